@@ -60,6 +60,9 @@ pub struct Synchronized {
     pub skipped: u64,
     /// What differs, by stack, type and label: a thousand of them at most.
     pub resources: Vec<StackResourceDrift>,
+    /// How much more differs.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub resources_not_listed: u64,
     /// Why objects were not seen: one for each reason and place.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unseen: Vec<Unseen>,
@@ -152,4 +155,9 @@ pub struct DriftChange {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub is: Option<Json>,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "what serde calls")]
+fn is_zero(count: &u64) -> bool {
+    *count == 0
 }

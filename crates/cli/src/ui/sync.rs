@@ -38,6 +38,12 @@ fn render(seen: &Value, style: Styles) -> String {
         let own = json!({ "resources": own.collect::<Vec<_>>() });
         let _ = write!(text, "\n{}\n{}", clean(stack).style(style.strong), drift::listed(&own, style));
     }
+    match count("resources_not_listed") {
+        0 => {}
+        more => {
+            let _ = writeln!(text, "\n… and {more} more: ask for fewer with `--query`");
+        }
+    }
     if items(seen, "unseen").next().is_some() {
         text.push('\n');
     }
@@ -87,6 +93,12 @@ mod tests {
              warning: 3 of the namespace `ACME` not looked at: no plugin serves it\n\
              warning: 2 of the stack `web` not looked at: an operation changes it\n"
         );
+    }
+
+    #[test]
+    fn what_is_not_listed_is_counted() {
+        let seen = json!({ "drifted": true, "checked": 9, "changed": 9, "resources": [], "resources_not_listed": 7 });
+        assert_eq!(plain(&seen), "Sync   9 changed\n\n… and 7 more: ask for fewer with `--query`\n");
     }
 
     #[test]

@@ -128,7 +128,8 @@ impl Control {
             );
             return Err(ControlError::new(WireCode::Forbidden, message));
         }
-        self.revert(&project, &stack).await
+        // It is what the policy would do, but done for whoever asks.
+        self.revert(p, &project, &stack).await
     }
 
     /// What the policies of one stack do now; `None` if that is nothing.
@@ -147,7 +148,7 @@ impl Control {
         let (actor, outcome) = match (end, interval(policies)) {
             (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
             (None, Some(interval)) if self.is_due(timers, stack, interval, now).await? => {
-                (RECONCILER, self.revert(project, stack).await)
+                (RECONCILER, self.revert(&acting(RECONCILER, project), project, stack).await)
             }
             (None, _) => return Ok(None),
         };
@@ -200,17 +201,17 @@ impl Control {
     /// where one would have to follow, somebody must say so.
     async fn revert(
         &self,
+        p: &Principal,
         project: &ProjectId,
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
-        let p = acting(RECONCILER, project);
         let labels = BTreeSet::from([stack.doc.label.clone()]);
-        let permits = self.permit_stacks(&p, APPLY, project, &labels).await?;
+        let permits = self.permit_stacks(p, APPLY, project, &labels).await?;
         let rows = self.reader.rows(&stack.id).await?;
         let mut making = Making::new(as_declared(project, stack, &rows));
-        self.load(&p, &mut making).await?;
+        self.load(p, &mut making).await?;
         let planning = self.forma_plan(&making)?;
-        let planning = self.with_reach(&p, &mut making, planning, OnFailure::Continue).await?;
+        let planning = self.with_reach(p, &mut making, planning, OnFailure::Continue).await?;
         let Planning { plan, mut secrets, warnings } = planning;
         let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
         demand_asked_for(&self.beyond(&plan, &own).await?, false)?;
@@ -219,11 +220,11 @@ impl Control {
         let warnings = warnings.iter().cloned().collect();
         let Making { rows, observed, .. } = making;
         let ready = Ready { plan, hash, secrets, rows, observed, warnings };
-        let permitted = self.permit_plan(&p, permits, "", project, &ready, &Decisions::new()).await?;
-        let planned = self.shown(&p, project, &ready, Vec::new()).await?;
+        let permitted = self.permit_plan(p, permits, "", project, &ready, &Decisions::new()).await?;
+        let planned = self.shown(p, project, &ready, Vec::new()).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
         let work = CarryingOut { project, kind, ready, planned, records, permitted };
-        Ok(self.carry_out(&p, work).await?.operation)
+        Ok(self.carry_out(p, work).await?.operation)
     }
 }
 

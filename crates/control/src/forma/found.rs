@@ -96,9 +96,18 @@ impl Control {
     pub async fn discover_everywhere(&self) -> Result<FoundAll, ControlError> {
         let mut all = FoundAll::default();
         for project in self.project_ids().await? {
-            let found = self.discover_found(&acting(DISCOVERER, &project), Some(&project), None).await?;
-            all.found.extend(found.found);
-            all.left_out.extend(found.left_out);
+            // What is wrong with one project is no reason not to look into the others.
+            match self.discover_found(&acting(DISCOVERER, &project), Some(&project), None).await {
+                Ok(found) => {
+                    all.found.extend(found.found);
+                    all.left_out.extend(found.left_out);
+                }
+                Err(error) => tracing::warn!(
+                    %project,
+                    error = &error as &dyn std::error::Error,
+                    "cannot look for what nobody declares in a project"
+                ),
+            }
         }
         Ok(all)
     }

@@ -58,6 +58,8 @@ pub struct Synchronized {
     pub skipped: usize,
     /// What differs, with the stack's name; not more than can be read.
     pub drifted: Vec<(String, ResourceDrift)>,
+    /// How much more differs.
+    pub not_listed: usize,
     /// Why objects were not seen, one line for each reason and place.
     pub unseen: Vec<Unseen>,
     /// Which objects answered and which did not.
@@ -107,6 +109,7 @@ impl Synchronized {
         self.failed += other.failed;
         self.skipped += other.skipped;
         let room = LISTED.saturating_sub(self.drifted.len());
+        self.not_listed += other.not_listed + other.drifted.len().saturating_sub(room);
         self.drifted.extend(other.drifted.into_iter().take(room));
         for Unseen { place, resources, reason } in other.unseen {
             self.unseen(place, resources, &reason);
@@ -122,6 +125,10 @@ impl Synchronized {
         self.unseen.sort_by(|left, right| left.place.cmp(&right.place));
         self
     }
+}
+
+fn unlooked(project: &ProjectId, error: &ControlError) {
+    tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot look at a project's objects");
 }
 
 /// A stack to look at: of a forma, or a formation.
@@ -173,12 +180,13 @@ impl Control {
         let (mut all, mut candidates) = (Vec::new(), Vec::new());
         for project in self.project_ids().await? {
             let p = acting(LOOKER, &project);
-            let stacks = self.looked_at(&p, &project, &Query::default()).await?;
-            for stack in &stacks {
-                let rows = self.reader.rows(&stack.id).await?;
-                candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
+            match self.objects_of(&p, &project).await {
+                Ok((stacks, found)) => {
+                    candidates.extend(found);
+                    all.push((p, project, stacks));
+                }
+                Err(error) => unlooked(&project, &error),
             }
-            all.push((p, project, stacks));
         }
         let due: BTreeSet<RowId> = timers.due(&candidates, cadence, now, ROUND).rows.into_iter().collect();
         drop(candidates);
@@ -186,14 +194,36 @@ impl Control {
             return Ok(None);
         }
         let mut round = Synchronized::default();
+        let mut unseen = due.clone();
         for (p, project, stacks) in &all {
-            round.add(self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await?);
+            // What is wrong with one project is no reason not to look at the others.
+            match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
+                Ok(seen) => round.add(seen),
+                Err(error) => unlooked(project, &error),
+            }
         }
         let now = self.clock.now();
         for (row, answered) in &round.looked {
+            unseen.remove(row);
             if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
         }
+        unseen.iter().for_each(|row| timers.failed(row, now));
         Ok(Some(round.sorted()))
+    }
+
+    /// What of a project can be looked at.
+    async fn objects_of(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<(Vec<Looked>, Vec<Candidate>), ControlError> {
+        let stacks = self.looked_at(p, project, &Query::default()).await?;
+        let mut candidates = Vec::new();
+        for stack in &stacks {
+            let rows = self.reader.rows(&stack.id).await?;
+            candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
+        }
+        Ok((stacks, candidates))
     }
 
     fn candidate(&self, row: &Row) -> Option<Candidate> {

@@ -80,6 +80,7 @@ fn view(seen: control::Synchronized) -> wire::Synchronized {
         failed: seen.failed as u64,
         skipped: seen.skipped as u64,
         resources: seen.drifted.into_iter().map(of_stack).collect(),
+        resources_not_listed: seen.not_listed as u64,
         unseen: seen.unseen.into_iter().map(unseen).collect(),
     }
 }
