@@ -157,13 +157,13 @@ async fn a_token_stands_for_its_first_outcome_where_the_type_knows_tokens() {
 #[tokio::test]
 async fn what_is_accepted_happens_later_whoever_looks() {
     let site = Site::new();
-    site.rule(Rule { outcome: Outcome::Later { millis: 50 }, ..Rule::default() });
+    site.rule(Rule { outcome: Outcome::Later { millis: 3_000 }, ..Rule::default() });
     let accepted = site.create(1, NAMED, json!({ "name": "a" })).await;
     assert_eq!(accepted.operation_status, OperationStatus::InProgress);
     let request_id = accepted.request_id.unwrap();
     assert!(site.cloud().look().unwrap().0.is_pending());
     assert_eq!(site.read(NAMED, "a").await, Err(OperationErrorCode::NotFound));
-    tokio::time::sleep(Duration::from_millis(60)).await;
+    tokio::time::sleep(Duration::from_millis(3_100)).await;
     let status = || StatusRequest {
         resource_type: NAMED.into(),
         request_id: request_id.clone(),
@@ -178,7 +178,7 @@ async fn what_is_accepted_happens_later_whoever_looks() {
 #[tokio::test]
 async fn reads_and_lists_lag_behind_as_the_script_says() {
     let site = Site::new();
-    site.script(&Script { lag: BTreeMap::from([(NAMED.to_owned(), 200)]), ..Script::default() });
+    site.script(&Script { lag: BTreeMap::from([(NAMED.to_owned(), 3_000)]), ..Script::default() });
     site.create(1, NAMED, json!({ "name": "a" })).await;
     let listed = || async {
         let request = ListRequest {
@@ -192,7 +192,7 @@ async fn reads_and_lists_lag_behind_as_the_script_says() {
     };
     assert_eq!(site.read(NAMED, "a").await, Err(OperationErrorCode::NotFound));
     assert_eq!(listed().await, []);
-    tokio::time::sleep(Duration::from_millis(250)).await;
+    tokio::time::sleep(Duration::from_millis(3_100)).await;
     assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
     assert_eq!(listed().await, ["a".into()]);
 }
