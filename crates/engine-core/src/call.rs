@@ -7,8 +7,8 @@ use crate::operation::Operation;
 use crate::{Act, Call, CallId, CallKind};
 use formwork_model::{
     Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
-    Outcome, PinnedType, Replacement, Row, Schema, Step, Stored, Timestamp, TypeCapabilities, UniqueValue,
-    WireCode, canonical_bytes, sha256_hex,
+    Outcome, Ownership, PinnedType, Replacement, Row, Schema, Segment, Step, Stored, Timestamp,
+    TypeCapabilities, UniqueValue, WireCode, canonical_bytes, sha256_hex,
 };
 use std::sync::Arc;
 
@@ -135,7 +135,7 @@ impl Operation {
             target: intent.target.clone(),
             token: intent.token,
             not_after: intent.not_after,
-            kind: ask(kind, object, schema, errand),
+            kind: ask(kind, object, (schema, self.ownership(step)), errand),
         };
         Ok((intent, call))
     }
@@ -169,6 +169,12 @@ impl Operation {
         ClientToken(self.key.token(&parts))
     }
 
+    /// Which fields the declaration of a step owns.
+    fn ownership(&self, step: &Step) -> Ownership {
+        let stack = self.plan.stacks.iter().find(|stack| stack.id == step.stack);
+        stack.map_or(Ownership::default(), |stack| stack.ownership)
+    }
+
     /// Ends a step that can't go on: with a failure, or, if an earlier call of it may have had an
     /// effect, with that doubt.
     pub(crate) fn fail(&mut self, now: Timestamp, key: Key, failure: Failure) {
@@ -191,14 +197,28 @@ fn acted_on<'r>(row: &'r Row, kind: IntentKind, errand: &Errand) -> Option<&'r O
     }
 }
 
-fn ask(kind: IntentKind, object: Option<&Object>, schema: &Arc<Schema>, errand: Errand) -> CallKind {
+/// What was sent last, as far as an update may take it away: a property that is no longer declared goes only where the
+/// declaration owns all, as the plan says (INV-4).
+fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored {
+    let (false, Some(members)) = (ownership == Ownership::Full, sent.members()) else { return sent.clone() };
+    let declared =
+        members.into_iter().filter(|(name, _)| desired.child(&Segment::Key(name.clone())).is_some());
+    Stored::object(declared.collect())
+}
+
+fn ask(
+    kind: IntentKind,
+    object: Option<&Object>,
+    (schema, ownership): (&Arc<Schema>, Ownership),
+    errand: Errand,
+) -> CallKind {
     match (errand, object) {
         (Errand::Delete(native_id), _) => CallKind::Delete { native_id },
         (Errand::Send(prepared) | Errand::Repeat(prepared), Some(object)) if kind == IntentKind::Update => {
             CallKind::Update {
                 native_id: object.native_id.clone(),
                 prior: prepared.observed.unwrap_or_else(|| object.echo.clone()),
-                sent: object.sent.clone(),
+                sent: still_owned(&object.sent, &prepared.sent, ownership),
                 schema: Arc::clone(schema),
                 desired: prepared.sent,
                 secrets: prepared.fills,

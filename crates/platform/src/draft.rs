@@ -100,6 +100,18 @@ pub(crate) fn update(
     object: StoredObject,
     given: &Given,
 ) -> Result<StoredObject, DomainError> {
+    update_without(tx, entry, key, object, given, &[])
+}
+
+/// An [`update`] that also clears some properties.
+pub(crate) fn update_without(
+    tx: &mut dyn DomainTx,
+    entry: &TypeEntry,
+    key: &InstanceKey,
+    object: StoredObject,
+    given: &Given,
+    removed: &[String],
+) -> Result<StoredObject, DomainError> {
     let home = object.project.clone();
     if home.is_none() != entry.is_global() {
         return Err(DomainError::NotFound { id: object.id });
@@ -109,7 +121,7 @@ pub(crate) fn update(
     // What is missing shows once the stored properties are merged in.
     check_given(entry, given, Completeness::Partial)?;
     let before = stored.open(key, &object.id);
-    let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given)?;
+    let (properties, secrets) = merged(tx, entry, home.as_ref(), &stored, &before, given, removed)?;
     let draft = Draft::new(entry, key, &object.id, home.as_ref(), properties, secrets)?;
     draft.vet(tx, given, Some(&before))?;
     if before.shut.is_empty() && draft.is_same_as(&before) {
@@ -168,8 +180,10 @@ fn merged(
     stored: &Document,
     before: &Opened,
     given: &Given,
+    removed: &[String],
 ) -> Result<(Secret<Json>, BTreeSet<Path>), DomainError> {
     let mut members = carried_over(entry, before.properties.expose(), given);
+    members.retain(|name, _| !removed.contains(name));
     let mut secrets = expanded(given.properties.expose(), &given.secret_paths);
     let carried = |path: &&Path| top_level(path).is_some_and(|name| members.contains_key(name));
     secrets.extend(before.secrets.iter().filter(carried).cloned());

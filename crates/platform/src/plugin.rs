@@ -23,6 +23,12 @@ const NAMESPACE: &str = "platform";
 /// The most ids that one page of a list holds.
 const MOST_LISTED: usize = 500;
 
+/// What an RFC 6902 patch removes, as pointers without the first slash: that of a whole property is its name.
+fn removed(patch: &Json) -> Vec<String> {
+    let removals = patch.as_array().into_iter().flatten().filter(|operation| operation["op"] == "remove");
+    removals.filter_map(|operation| Some(operation["path"].as_str()?.strip_prefix('/')?.to_owned())).collect()
+}
+
 #[async_trait]
 impl ResourcePlugin for Platform {
     fn namespace(&self) -> &'static str {
@@ -86,7 +92,9 @@ impl ResourcePlugin for Platform {
         let Some(entry) = Self::declarable(&request.resource_type) else {
             return Ok(unknown_type(operation, &request.resource_type));
         };
-        // The desired properties are those declared; the rest stays as it is (seed 4, "Plan Diff").
+        // The desired properties are those declared; the rest stays as it is (seed 4, "Plan Diff"),
+        // but for what a forma takes away.
+        let removed = removed(request.patch_document.expose());
         let given = Given {
             properties: request.desired_properties,
             secret_paths: request.secret_paths,
@@ -99,7 +107,7 @@ impl ResourcePlugin for Platform {
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(id.as_str())?.filter(|object| job_entry.owns(object, &project));
             let object = found.ok_or_else(|| DomainError::NotFound { id: id.to_string() })?;
-            let object = draft::update(tx, &job_entry, &key, object, &given)?;
+            let object = draft::update_without(tx, &job_entry, &key, object, &given, &removed)?;
             Ok(json!(View::of(&job_entry, &key, &object)?))
         });
         self.call(context, operation, &entry, job).await
