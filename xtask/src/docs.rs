@@ -1,6 +1,6 @@
 //! Documents that are generated from the code, so that they cannot say something else.
 
-use crate::{TaskError, formae, protocol, root, wire};
+use crate::{TaskError, formae, platform, protocol, root, wire};
 use formwork_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
 use formwork_platform::{Platform, rest_routes};
 use std::fmt::Write as _;
@@ -44,6 +44,7 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     }
     files.push(("docs/reference/types/README.md".to_owned(), index));
     files.push(formae::page()?);
+    files.push(platform::module());
     files.push(protocol::page()?);
     files.push(wire::generated()?);
     Ok(files)

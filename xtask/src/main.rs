@@ -19,6 +19,7 @@ mod blackbox;
 mod docs;
 mod formae;
 mod metamorphic;
+mod platform;
 mod protocol;
 mod wire;
 

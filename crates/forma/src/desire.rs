@@ -125,7 +125,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
         label: resource.label.clone(),
         alias: resource.alias.clone(),
         type_name: resource.type_name.clone(),
-        target: Some(resource.target.clone()),
+        target: Some(resource.target.clone()).filter(|target| !target.as_str().is_empty()),
         properties: guarded(resource.properties.clone(), &resource.type_name, catalog),
         import: None,
         depends_on: Vec::new(),

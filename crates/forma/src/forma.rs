@@ -144,7 +144,7 @@ pub struct Resource {
     pub type_name: TypeName,
     /// Its stack.
     pub stack: Arc<str>,
-    /// Its target.
+    /// Its target; empty for a type of the [platform](crate::platform).
     pub target: TargetName,
     /// A name that groups resources as their author likes.
     pub group: Option<Arc<str>>,

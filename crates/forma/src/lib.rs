@@ -15,6 +15,7 @@ pub mod library;
 mod lower;
 pub mod mirror;
 pub mod package;
+pub mod platform;
 pub mod tfvars;
 pub mod versions;
 pub mod wire;

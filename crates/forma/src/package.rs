@@ -33,6 +33,7 @@ static FILES: &[(&str, &str)] = files! {
     "internal/render.pkl"
     "internal/shapes.pkl"
     "internal/types.pkl"
+    "platform.pkl"
     "plugin-manifest.pkl"
     "writer.pkl"
 };

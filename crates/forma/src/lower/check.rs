@@ -128,7 +128,8 @@ impl Walk<'_, '_, '_> {
         };
         for resource in &forma.resources {
             for (places, used) in [(&stacks, &*resource.stack), (&targets, resource.target.as_str())] {
-                if !places.declared.contains(used) {
+                let is_nowhere = used.is_empty() && places.what == "target";
+                if !is_nowhere && !places.declared.contains(used) {
                     let key = if places.what == "stack" { "Stack" } else { "Target" };
                     self.undeclared(places, used, &resource.path.key(key), suggest);
                 }

@@ -168,7 +168,7 @@ impl Classes {
             from_tree(&session.export(member_hints)?).map_err(Stop::shape("memberHints"))?;
         let names = plan.fields.iter().map(|field| (Arc::clone(&field.key), Arc::clone(&field.name)));
         let schema = Arc::new(TypeSchema {
-            type_name: TypeName::new(text(session, type_name)?),
+            type_name: TypeName::from(crate::platform::type_name(&text(session, type_name)?)),
             schema: exported,
             member_hints,
             names: names.collect(),

@@ -449,6 +449,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let label = text(self.session, label)?;
         let stack = self.label_of(value, "stack")?;
         let target = self.label_of(value, "target")?;
+        let target = target.or_else(|| crate::platform::has(schema.type_name.as_str()).then(Arc::default));
         let type_name = schema.type_name.as_str().into();
         Ok(Found { value, class, span, label, type_name, stack, target })
     }
@@ -561,7 +562,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             && envelope.is_of_resource()
             && let (Some(label), Some(type_name)) = (envelope.label.clone(), envelope.type_name.clone())
         {
-            envelope.stack = Some(self.stack_of(&type_name, &label)?);
+            envelope.stack = Some(self.stack_of(&crate::platform::type_name(&type_name).into(), &label)?);
         }
         envelope.resolved(self.project)
     }

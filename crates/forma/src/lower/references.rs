@@ -2,6 +2,7 @@
 //!
 //! The wire's envelopes and frames (seed 1, "Resolvables and embedded values") are read here and nowhere else.
 
+use crate::platform;
 use base64::Engine as _;
 use formwork_model::{
     Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, Segment, StackKey, Visibility,
@@ -58,7 +59,7 @@ impl Envelope {
     /// What is missing of it.
     pub(crate) fn resolved(&self, project: &ProjectId) -> Result<Ref, String> {
         let property = self.property.as_deref().unwrap_or_default();
-        let type_name = self.type_name.as_deref().unwrap_or_default();
+        let type_name = platform::type_name(self.type_name.as_deref().unwrap_or_default());
         let Some(label) = self.label.clone() else {
             return Err(format!("A reference to `{property}` of a `{type_name}` has no label"));
         };
@@ -68,13 +69,21 @@ impl Envelope {
             POLICY => RefTarget::Policy(label),
             _ => RefTarget::Resource {
                 stack: self.stack.clone().map(|name| StackKey { project: project.clone(), name }),
-                type_name: self.type_name.as_deref().map(Into::into),
+                type_name: self.type_name.is_some().then(|| type_name.into()),
                 label: label.as_ref().into(),
             },
         };
+        let part = match (platform::has(type_name), property) {
+            (false, _) => RefPath::Property(path(property)),
+            (true, platform::ID) => RefPath::NativeId,
+            // Seed 4 lets properties refer to ids alone, which keeps credentials of the platform from other providers.
+            (true, _) => {
+                return Err(format!("Only the id of the `{type_name}` can be referred to: write `.res.id`"));
+            }
+        };
         Ok(Ref {
             to,
-            path: RefPath::Property(path(property)),
+            path: part,
             json: self.json.as_deref().map(path),
             visibility: if self.is_opaque { Visibility::Opaque } else { Visibility::Clear },
         })
@@ -101,8 +110,10 @@ pub(crate) fn envelope(reference: &Ref) -> Json {
     if let Some(stack) = stack {
         put("$stack", stack.into());
     }
-    if let RefPath::Property(path) = &reference.path {
-        put("$property", dotted(path).into());
+    match &reference.path {
+        RefPath::Property(path) => put("$property", dotted(path).into()),
+        RefPath::NativeId if platform::has(type_name) => put("$property", platform::ID.into()),
+        RefPath::NativeId | RefPath::Output(_) => {}
     }
     put("$visibility", if reference.visibility == Visibility::Opaque { "Opaque" } else { "Clear" }.into());
     if let Some(json) = &reference.json {

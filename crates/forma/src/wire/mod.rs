@@ -237,7 +237,7 @@ impl Reader<'_> {
             return Ok(Arc::clone(known));
         }
         let made = Arc::new(TypeSchema {
-            type_name: TypeName::from(type_name),
+            type_name: TypeName::from(crate::platform::type_name(type_name)),
             schema,
             member_hints: IndexMap::<String, FieldHint>::new(),
             names: IndexMap::new(),

@@ -1,0 +1,20 @@
+//! The types of formations in a forma: the agent platform's, and custom ones.
+//!
+//! A schema must name a type in three segments, so `agent` is written `Formwork::Platform::agent`. The prefix comes off
+//! where a forma is read, and from there on it is the one type that templates have.
+
+/// What a schema puts before the name of such a type.
+pub const PREFIX: &str = "Formwork::Platform::";
+
+/// The property by which a reference asks for the id of such a resource.
+pub(crate) const ID: &str = "id";
+
+/// The name of a type as the ledger has it.
+pub(crate) fn type_name(declared: &str) -> &str {
+    declared.strip_prefix(PREFIX).unwrap_or(declared)
+}
+
+/// Whether a type, by the name that the ledger has for it, is one of these. They live at no target.
+pub(crate) fn has(type_name: &str) -> bool {
+    !type_name.is_empty() && !type_name.contains("::")
+}

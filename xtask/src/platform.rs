@@ -1,0 +1,116 @@
+//! `@formae/platform.pkl`: the agent platform's types as classes, made from the definitions that serve templates.
+
+use formwork_forma::platform::PREFIX;
+use formwork_model::{Catalog as _, Json, Kind, PropertySchema, Schema};
+use formwork_platform::Platform;
+use pkl_parser::{Interner, parse_module};
+use std::fmt::Write as _;
+
+const HEAD: &str = r#"/// The types of the agent platform, which formations deploy, as resources of a forma. They live at no target.
+///
+/// Generated from the types' definitions (`cargo xtask docs`).
+module formae.platform
+
+import "formae.pkl"
+
+/// A text, or what will be one.
+typealias Text = String | formae.Value | formae.Resolvable | formae.Embedded
+
+/// A resource of a type that templates can name. Extend it for a custom type.
+abstract class PlatformResource extends formae.Resource {
+  /// What other resources may refer to.
+  hidden res: PlatformResolvable =
+    let (self = this)
+      new {
+        label = self.label
+        type = self.type()
+        stack = self.stack?.label
+      }
+}
+
+/// A resource of the platform as others refer to it.
+class PlatformResolvable extends formae.Resolvable {
+  /// Its id, as `ref` in a template.
+  hidden id: PlatformResolvable = (this) { property = "id" }
+}
+"#;
+
+/// The properties that every resource has.
+const TAKEN: [&str; 7] = ["label", "group", "target", "stack", "alias", "managed", "res"];
+
+/// The module's path in the workspace, and its text.
+pub(crate) fn module() -> (String, String) {
+    let (catalog, mut text) = (Platform::catalog(), HEAD.to_owned());
+    for rules in catalog.names().iter().filter_map(|name| catalog.get(name)) {
+        class(&mut text, rules.schema());
+    }
+    let text = pkl_format::format(&text).expect("names that are no identifiers are quoted");
+    ("crates/forma/pkl/platform.pkl".to_owned(), text)
+}
+
+fn class(text: &mut String, Schema { type_name, doc, properties }: &Schema) {
+    let _ = writeln!(
+        text,
+        "\n/// {doc}\n@formae.ResourceHint {{ type = \"{PREFIX}{type_name}\"; identifier = \"id\"; discoverable = false }}\n\
+         class {} extends PlatformResource {{",
+        camel_case(&format!("_{type_name}"))
+    );
+    for (key, property) in properties {
+        let name =
+            if TAKEN.contains(&&**key) { camel_case(&format!("{type_name}_{key}")) } else { camel_case(key) };
+        let hint = &property.hint;
+        let flags = [
+            ("createOnly", hint.create_only),
+            ("writeOnly", hint.write_only),
+            ("opaque", hint.opaque),
+            ("hasProviderDefault", hint.has_provider_default),
+        ];
+        let mut hints: Vec<String> =
+            flags.iter().filter(|(_, is)| *is).map(|(flag, _)| format!("{flag} = true")).collect();
+        if name != **key {
+            hints.push(format!("outputField = \"{key}\""));
+        }
+        let hints = if hints.is_empty() { String::new() } else { format!(" {{ {} }}", hints.join("; ")) };
+        let _ = writeln!(
+            text,
+            "\n/// {}\n@formae.FieldHint{hints}\n{}: {}",
+            property.doc,
+            quoted(name),
+            pkl_type(property)
+        );
+    }
+    text.push_str("}\n");
+}
+
+fn pkl_type(property: &PropertySchema) -> String {
+    let allowed: Vec<String> =
+        property.allowed.iter().filter(|it| it.is_string()).map(Json::to_string).collect();
+    let written = match property.kind {
+        Kind::String if !allowed.is_empty() => &format!("({})", allowed.join(" | ")),
+        Kind::String => "Text",
+        Kind::Boolean => "Boolean",
+        Kind::Integer => "Int",
+        Kind::Number => "Number",
+        Kind::Array => "Listing",
+        Kind::Object => "(*Dynamic | Mapping)",
+        Kind::Any => "Any",
+    };
+    let is_required = property.hint.required || property.hint.required_on_create;
+    format!("{written}{}", if is_required { "" } else { "?" })
+}
+
+fn camel_case(snake: &str) -> String {
+    let mut words = snake.split('_');
+    let mut name = words.next().unwrap_or_default().to_owned();
+    for mut letters in words.map(str::chars) {
+        name.extend(letters.next().map(|first| first.to_ascii_uppercase()));
+        name.extend(letters);
+    }
+    name
+}
+
+/// A name, in backticks if it is a keyword.
+fn quoted(name: String) -> String {
+    let is_identifier = parse_module(&format!("{name} = 0"), &Interner::new()).diagnostics.is_empty();
+    if is_identifier { name } else { format!("`{name}`") }
+}
