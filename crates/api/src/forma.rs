@@ -120,7 +120,7 @@ pub struct GraphForma {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "PascalCase")]
 pub struct FormaResource {
-    /// Its row in the ledger.
+    /// Its row in the ledger, or the record of its discovery.
     pub id: String,
     /// Its label.
     pub label: String,
@@ -137,9 +137,12 @@ pub struct FormaResource {
     /// The provider's id.
     #[serde(rename = "NativeID", default, skip_serializing_if = "Option::is_none")]
     pub native_id: Option<String>,
-    /// What was last applied.
-    #[schema(value_type = Object)]
-    pub properties: Json,
+    /// Whether a forma declares it; what was only discovered is in the stack `$unmanaged`.
+    pub managed: bool,
+    /// What was last applied, or discovered; absent in a summary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub properties: Option<Json>,
 }
 
 /// A stack.
@@ -181,6 +184,14 @@ pub struct FormaTarget {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<Object>)]
     pub reaping: Option<Json>,
+    /// `unknown`, `reachable`, `unreachable`, `reap-pending` or `reaped`.
+    pub health: String,
+    /// When it last answered a sync or a discovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_seen_at: Option<crate::Time>,
+    /// Since when it does not answer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_unreachable_at: Option<crate::Time>,
 }
 
 /// A request to look for what nobody declares.

@@ -13,6 +13,7 @@ mod error;
 mod event;
 mod forma;
 mod formation;
+mod inventory;
 pub mod json;
 mod managed;
 mod operation;
@@ -46,6 +47,7 @@ pub use forma::{
 pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
 };
+pub use inventory::{InstalledPlugin, Stats, TargetsReaped};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
 pub use page::Page;

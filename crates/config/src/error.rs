@@ -107,6 +107,16 @@ pub enum ConfigError {
         /// The key that was probably meant.
         nearest: Option<&'static str>,
     },
+    /// A setting of a plugin is not what it must be.
+    #[error("`{}`: {place} is wrong: {reason}", path.display())]
+    InvalidPluginSetting {
+        /// The file.
+        path: PathBuf,
+        /// The setting.
+        place: String,
+        /// What is wrong.
+        reason: serde_json::Error,
+    },
     /// A file of profiles or plugins is not JSON.
     #[error("`{path}` is not JSON (line {line}, column {column})")]
     MalformedProfiles {
@@ -174,7 +184,7 @@ impl ConfigError {
                     .to_owned(),
             ),
             Self::UnknownPluginKey { nearest: None, .. } => {
-                Some("a plugin has `enabled`, `environment` and `rateLimit`".to_owned())
+                Some("a plugin has `enabled`, `environment`, `rateLimit`, `discoveryFilters`, `resourceTypesToDiscover` and `labelConfig`".to_owned())
             }
             Self::UnknownPluginKey { nearest: Some(nearest), .. }
             | Self::UnknownProfileKey { nearest: Some(nearest), .. } => {

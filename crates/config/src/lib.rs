@@ -12,6 +12,7 @@ mod admin_token;
 mod connection;
 mod data_dir;
 mod database;
+mod discovery;
 mod environment;
 mod error;
 mod intervals;

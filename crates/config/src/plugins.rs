@@ -1,10 +1,11 @@
 //! Plugins: where they are, and what the operator says of each.
 //!
-//! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …}}`. A plugin's process has
+//! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …, …}}`. A plugin's process has
 //! the variables that are named for it, and a few that every program needs; never one of Formwork's own.
 
-use crate::{ConfigError, DataDir, Environment, VARIABLES, name};
+use crate::{ConfigError, DataDir, Environment, VARIABLES, discovery, name};
 use formwork_model::Suggest;
+use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_secret::Secret;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -16,7 +17,8 @@ use std::path::{Path, PathBuf};
 const USUAL: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
 
 /// The settings of a plugin, as the file spells them.
-const KEYS: [&str; 3] = ["enabled", "environment", "rateLimit"];
+const KEYS: [&str; 6] =
+    ["enabled", "environment", "rateLimit", "discoveryFilters", "resourceTypesToDiscover", "labelConfig"];
 
 /// Where plugins are, and what the operator says of them.
 #[derive(Clone, Debug)]
@@ -42,6 +44,12 @@ pub struct PluginEntry {
     pub environment: BTreeMap<String, Secret<String>>,
     /// The most calls per second to its namespace; 0 is no limit.
     pub rate_limit: Option<u32>,
+    /// What discovery passes over, beside what the plugin's own filters say.
+    pub discovery_filters: Vec<MatchFilter>,
+    /// The only types that are discovered; all, if there are none.
+    pub types_to_discover: Vec<String>,
+    /// Queries for labels that win over the plugin's.
+    pub label_config: LabelConfig,
 }
 
 impl PluginSettings {
@@ -116,7 +124,14 @@ fn parse_entry(
     let mut parsed = PluginEntry::default();
     for (key, value) in entry {
         let place = || format!("`{key}` of the plugin `{plugin}`");
+        let wrong =
+            |reason| ConfigError::InvalidPluginSetting { path: path.to_owned(), place: place(), reason };
         match key.as_str() {
+            "discoveryFilters" => parsed.discovery_filters = discovery::filters(value).map_err(wrong)?,
+            "labelConfig" => parsed.label_config = discovery::labels(value).map_err(wrong)?,
+            "resourceTypesToDiscover" => {
+                parsed.types_to_discover = serde_json::from_value(value).map_err(wrong)?
+            }
             "enabled" => {
                 let enabled = value.as_bool().ok_or_else(|| invalid(path, place(), "true or false"))?;
                 parsed.disabled = !enabled;
@@ -200,6 +215,8 @@ mod tests {
             r#"{"cloud": {"environment": ["JWT_SECRET"]}}"#,
             r#"{"cloud": {"rateLimit": -1}}"#,
             r#"{"cloud": {"ratelimit": 1}}"#,
+            r#"{"cloud": {"discoveryFilters": [{"resourceType": []}]}}"#,
+            r#"{"cloud": {"labelConfig": {"defaultQuery": "Name"}}}"#,
             r#"{"cloud": "#,
         ]
         .map(|text| settings(text).expect_err("not valid"));

@@ -3,8 +3,8 @@
 use crate::formation::MaskedTemplates;
 use crate::target::TargetPlugin;
 use crate::{
-    ControlError, OutsideTypes, PluginTypes, Schemas, TypeCatalog, finish::Finisher, instance,
-    logins::Logins, reading::Reading, turns::Turns,
+    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, Schemas, TypeCatalog, finish::Finisher,
+    instance, logins::Logins, reading::Reading, turns::Turns,
 };
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_formation::Limits;
@@ -34,6 +34,7 @@ pub struct Control {
     pub(crate) platform: Arc<Platform>,
     pub(crate) catalog: Arc<TypeCatalog>,
     pub(crate) schemas: Option<Arc<dyn Schemas>>,
+    installed: Vec<InstalledPlugin>,
     pub(crate) key: InstanceKey,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) limits: Limits,
@@ -83,7 +84,7 @@ impl Control {
         let OutsideTypes { custom, plugins } = outside.into();
         instance::claim(&*store, &key).await?;
         let platform = Platform::new(store.clone(), key.clone());
-        let PluginTypes { catalog: declared, served, schemas } = plugins;
+        let PluginTypes { catalog: declared, served, schemas, installed } = plugins;
         let registry = Arc::new(registry(&platform, &custom, served, &clock)?);
         let catalog = Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared));
         let reader = store.reader();
@@ -99,6 +100,7 @@ impl Control {
             platform,
             catalog,
             schemas,
+            installed,
             key,
             clock,
             limits: options.limits,
@@ -133,6 +135,22 @@ impl Control {
     /// recovered.
     pub async fn shutdown(&self, grace: Duration) {
         self.engine.shutdown(grace).await;
+    }
+
+    /// The plugins that are installed. Like the types that exist, that is no secret from whoever is signed in.
+    pub fn plugins(&self) -> &[InstalledPlugin] {
+        &self.installed
+    }
+
+    /// One of the [plugins](Self::plugins).
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`.
+    pub fn plugin(&self, name: &str) -> Result<&InstalledPlugin, ControlError> {
+        self.installed
+            .iter()
+            .find(|plugin| plugin.name == name)
+            .ok_or_else(|| ControlError::not_found("Plugin", name))
     }
 
     /// The types that exist.

@@ -40,6 +40,7 @@ impl Hooks for Finisher {
             writes.push(doc.update(&stack.id, None));
         }
         writes.extend(adopted(ending));
+        writes.extend(forma::target_records(&*self.reader, ending).await?);
         Ok(writes)
     }
 }

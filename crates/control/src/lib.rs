@@ -49,10 +49,11 @@ pub use commands::{
 pub use control::{Control, ControlOptions};
 pub use error::ControlError;
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, Doomed, ExtractForma, ExtractedForma,
-    FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource, InventoryPolicy,
-    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Place, PlannedForma, PolicyAction,
-    PolicyTimers, StackDrift, SyncTimers, Synchronize, Synchronized, Unseen,
+    AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
+    ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource, HealthState,
+    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Place, PlannedForma,
+    PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize, Synchronized,
+    TargetHealth, Unseen,
 };
 pub use formation::{
     CreateFormation, Decisions, DeniedAction, Deploy, DriftChange, DriftFound, FormationDrift,
@@ -71,7 +72,7 @@ pub use tokens::{NewToken, TokenRecord};
 pub use users::{Login, NewUser, UserView};
 
 pub(crate) use types::TypeCatalog;
-pub use types::{OutsideTypes, PluginTypes, Schemas, TypeFields};
+pub use types::{InstalledPlugin, OutsideTypes, PluginTypes, Schemas, TypeFields};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};

@@ -294,7 +294,7 @@ impl Control {
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             // What is made in a project checks that it is there, in its own transaction; so nothing
             // can come in between.
-            for type_name in types.iter().map(String::as_str).chain(["formation"]) {
+            for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
                 demand_none(tx, &project, type_name)?;
             }
             crate::tokens::revoke_all_of(tx, &project)?;

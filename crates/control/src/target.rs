@@ -7,8 +7,8 @@
 use async_trait::async_trait;
 use formwork_model::{
     CheckContext, Diagnostic, DiagnosticCode, Expr, ExprLeaf, ImmutableRule, Json, Kind, LookupRule, Part,
-    Path, PropertySchema, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities, TypeRules,
-    Visibility, sha256_hex,
+    Path, PropertySchema, REAPED, Ref, RetryRule, Schema, Secret, Segment, TARGET_TYPE, TypeCapabilities,
+    TypeRules, Visibility, sha256_hex,
 };
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, Operation, PluginError, ProgressResult, ReadRequest,
@@ -38,6 +38,13 @@ impl TargetRules {
             ("config", PropertySchema::new(Kind::Object, config).required()),
             ("discoverable", PropertySchema::new(Kind::Boolean, discoverable)),
             ("reaping", PropertySchema::new(Kind::Object, reaping)),
+            (
+                REAPED,
+                PropertySchema::new(
+                    Kind::Boolean,
+                    "Set while its resources are given up; not to be declared.",
+                ),
+            ),
         ];
         let schema = Schema {
             type_name: TARGET_TYPE.into(),
@@ -74,6 +81,15 @@ impl TypeRules for TargetRules {
             context.report(&Path::of(["namespace"]), |path| {
                 let message = format!("`{text}` is no namespace: a capital letter, then letters and digits");
                 Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+            });
+        }
+        if properties.at(&Path::of([REAPED])).is_some() {
+            context.report(&Path::of([REAPED]), |path| {
+                Diagnostic::error(
+                    DiagnosticCode::InvalidValue,
+                    path,
+                    "Only the reaper says that a target is `reaped`",
+                )
             });
         }
         properties.for_each_leaf(&mut |at, leaf| {

@@ -55,6 +55,21 @@ pub struct PluginTypes {
     pub served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     /// The schemas of the types, for what is written from what is there.
     pub schemas: Option<Arc<dyn Schemas>>,
+    /// The plugins themselves, by name.
+    pub installed: Vec<InstalledPlugin>,
+}
+
+/// A plugin as callers may know of it: nothing of the machine that it is on.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InstalledPlugin {
+    /// Its name.
+    pub name: String,
+    /// The version that is used.
+    pub version: String,
+    /// The first segment of its types.
+    pub namespace: String,
+    /// Those of its types that can be used: none, if it is broken or turned off.
+    pub types: Vec<TypeName>,
 }
 
 /// All types of an instance. Fixed from the start to the end of a process, so that no deploy can

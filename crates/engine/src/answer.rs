@@ -130,6 +130,17 @@ impl Unanswered {
         }
     }
 
+    /// Whether it is what a provider that can't be reached looks like (`forma-behaviour.md` §6.5). A refusal, or a
+    /// plugin that is broken, says nothing of that.
+    pub(crate) fn is_unreachable(&self) -> bool {
+        matches!(
+            self,
+            Self::Refused { code: OperationErrorCode::ServiceUnavailable, .. }
+                | Self::Failed(PluginError::Deadline { .. })
+                | Self::Deadline
+        )
+    }
+
     /// It in words, without what the censor knows.
     pub(crate) fn failure(&self, censor: &Censor) -> Failure {
         match self {
@@ -160,6 +171,9 @@ pub(crate) fn found(raw: Raw<ReadResult>) -> Result<Option<Shown>, Unanswered> {
 pub(crate) fn page(raw: Raw<ListResult>) -> Result<ListResult, Unanswered> {
     let result = answered(raw)?;
     match result.error_code {
+        None if result.resource_properties.values().any(|it| too_deep(Some(it))) => {
+            Err(Unanswered::Nonsense(deeper()))
+        }
         None => Ok(result),
         Some(code) => Err(Unanswered::Refused { code, message: result.status_message }),
     }

@@ -5,9 +5,9 @@ use crate::Clock;
 use crate::answer::{Raw, Shown, Unanswered, found, page};
 use crate::calls::bounded;
 use crate::rate::{Rates, Share};
-use formwork_model::{NativeId, OperationErrorCode, Timestamp, sha256_hex};
+use formwork_model::{Json, NativeId, OperationErrorCode, Timestamp, sha256_hex};
 use formwork_plugin::{CallContext, ListRequest, ListResult, PluginError, ReadRequest, ResourcePlugin};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -67,13 +67,13 @@ impl Asking<'_> {
         first: ListRequest,
         most: usize,
         until: Timestamp,
-    ) -> Result<Vec<NativeId>, Unanswered> {
+    ) -> Result<Listing, Unanswered> {
         let (mut request, mut listing) = (first, Listing::default());
         loop {
             let answer = self.page(&request).await?;
             request.page_token = listing.take(answer, most)?;
             if request.page_token.is_none() {
-                return Ok(listing.ids);
+                return Ok(listing);
             }
             if self.clock.now() >= until {
                 return Err(Unanswered::Endless("its list does not end in time".to_owned()));
@@ -81,7 +81,8 @@ impl Asking<'_> {
         }
     }
 
-    async fn page(&self, request: &ListRequest) -> Result<ListResult, Unanswered> {
+    /// One page of a list.
+    pub(crate) async fn page(&self, request: &ListRequest) -> Result<ListResult, Unanswered> {
         let ask = |context: CallContext| {
             let request = request.clone();
             async move { self.plugin.list(&context, request).await }
@@ -133,8 +134,10 @@ impl Asking<'_> {
 
 /// The pages of a list so far.
 #[derive(Default)]
-struct Listing {
-    ids: Vec<NativeId>,
+pub(crate) struct Listing {
+    pub(crate) ids: Vec<NativeId>,
+    /// The properties of the objects that were listed with them.
+    pub(crate) properties: BTreeMap<NativeId, Json>,
     known: BTreeSet<NativeId>,
     bytes: usize,
     pages: usize,
@@ -144,10 +147,11 @@ struct Listing {
 
 impl Listing {
     /// Takes a page in; the token of the next.
-    fn take(&mut self, page: ListResult, most: usize) -> Result<Option<String>, Unanswered> {
+    fn take(&mut self, mut page: ListResult, most: usize) -> Result<Option<String>, Unanswered> {
         for id in page.native_ids {
             self.bytes += id.as_str().len();
             if self.known.insert(id.clone()) {
+                self.properties.extend(page.resource_properties.remove_entry(&id));
                 self.ids.push(id);
             }
         }

@@ -3,17 +3,18 @@
 //! Nothing is stored and nothing is changed. A type whose list fails is left out with its reason, and
 //! so are the types below it; the others are found all the same.
 
-use crate::ask::{Asking, PAGE, PARALLEL};
+use crate::ask::{Asking, Listing, PAGE, PARALLEL};
 use crate::calls::missing_plugin;
 use crate::censor::Censor;
 use crate::conceal::{Secrecy, SecretPlaces, conceal};
-use crate::discovered::{Labels, Queries};
+use crate::discovered::{Labels, Queries, passes_over_all};
+use crate::fill::without_secrets;
 use crate::observe::Observer;
 use crate::rate::Share;
 use crate::targets::Config;
 use formwork_model::{
-    ActorId, Catalog, Failure, Json, NativeId, Parent, Path, ProjectId, Row, Schema, Stored, Timestamp,
-    TypeName, TypeRules, WireCode,
+    ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Schema, Stored,
+    Timestamp, TypeName, TypeRules, WireCode,
 };
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -45,6 +46,8 @@ pub struct DiscoverRequest {
     pub catalog: Arc<dyn Catalog>,
     /// What rows stand for already.
     pub managed: BTreeSet<(TypeName, NativeId)>,
+    /// The labels that objects have already, managed or found before: each keeps its own.
+    pub labels: BTreeMap<(TypeName, NativeId), String>,
 }
 
 /// What was found.
@@ -54,6 +57,31 @@ pub struct Discoveries {
     pub found: Vec<Discovered>,
     /// The types that could not be looked for, or not to the end.
     pub left_out: Vec<Undiscovered>,
+    /// What the lists say of the target.
+    pub reachability: Reachability,
+}
+
+/// What calls say of their target (`forma-behaviour.md` §6.5). Of several the greatest counts: one answer outweighs any
+/// number of silences.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Reachability {
+    /// Nothing: no call was made, or it failed for another reason.
+    #[default]
+    Unknown,
+    /// The provider is unavailable, or does not answer in time.
+    Unreachable,
+    /// The provider answers.
+    Reachable,
+}
+
+impl From<&Observation> for Reachability {
+    fn from(seen: &Observation) -> Self {
+        match seen {
+            Observation::Present { .. } | Observation::Gone { .. } => Self::Reachable,
+            Observation::Failed { unreachable: true, .. } => Self::Unreachable,
+            Observation::Failed { unreachable: false, .. } => Self::Unknown,
+        }
+    }
 }
 
 /// An object that no row stands for.
@@ -96,7 +124,11 @@ struct Above {
 
 impl Observer {
     /// Looks for objects that no row stands for.
-    pub(crate) async fn discover(&self, request: DiscoverRequest) -> Discoveries {
+    pub(crate) async fn discover(&self, mut request: DiscoverRequest) -> Discoveries {
+        request.types.retain(|type_name| {
+            let plugin = self.registry.plugin(type_name);
+            plugin.is_none_or(|plugin| !passes_over_all(&plugin.discovery_filters(), type_name))
+        });
         let place = crate::targets::Place::of_row(request.target.as_ref());
         let providers = self.providers(&request.project, &request.actor);
         let config = place.config(&providers, &BTreeMap::new()).await;
@@ -118,7 +150,7 @@ impl Observer {
             censor: Censor::new(&config.secrets),
             request: &request,
             config,
-            labels: Labels::default(),
+            labels: Labels::new(&request.labels),
             above: BTreeMap::new(),
             told: BTreeMap::new(),
             discovery: Discoveries::default(),
@@ -176,7 +208,7 @@ struct Search<'a> {
     censor: Censor,
     request: &'a DiscoverRequest,
     config: Config,
-    labels: Labels,
+    labels: Labels<'a>,
     /// What there is of the types that others are part of, of those that were listed to the end.
     above: BTreeMap<TypeName, Vec<Above>>,
     /// Which of their properties lists are told.
@@ -191,9 +223,16 @@ impl Search<'_> {
         let plugin = self.observer.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let queries = Queries::new(&plugin.discovery_filters(), &plugin.label_config())
             .map_err(|bad| Failure::new(WireCode::PluginUnavailable, bad.to_string()))?;
-        let asked = Asked { search: self, plugin: &*plugin, rules: &*rules, type_name };
-        let listed = asked.list_all().await?;
-        let (seen, failed) = asked.read_all(listed).await;
+        let mut asked = Asked {
+            search: self,
+            plugin: &*plugin,
+            rules: &*rules,
+            type_name,
+            reachability: self.discovery.reachability,
+        };
+        let seen = asked.see_all().await;
+        self.discovery.reachability = asked.reachability;
+        let (seen, failed) = seen?;
         self.report(&*rules, &queries, &seen);
         if let Some(told) = self.told.get(type_name) {
             let above = seen.into_iter().map(|one| Above::of(one, told)).collect();
@@ -212,17 +251,21 @@ impl Search<'_> {
         let parent_type = rules.discovery().and_then(|discovery| Some(&discovery.parent.as_ref()?.type_name));
         let places = secret_properties(rules.schema());
         for one in seen {
-            let managed = self.request.managed.contains(&(type_name.clone(), one.native_id.clone()));
-            if managed || queries.passes_over(type_name, &one.properties) {
+            let object = (type_name.clone(), one.native_id.clone());
+            if self.request.managed.contains(&object) || queries.passes_over(type_name, &one.properties) {
                 continue;
             }
-            let label = self.labels.unique(&queries.label(type_name, &one.native_id, &one.properties));
             let secrecy = Secrecy { places: &places, censor: &self.censor, key: &self.observer.key };
+            let properties = conceal(one.properties.clone(), &[], secrecy);
+            // A label is shown to everybody, whatever its query points at.
+            let label = self
+                .labels
+                .of(&object, &queries.label(type_name, &one.native_id, &without_secrets(&properties)));
             self.discovery.found.push(Discovered {
                 type_name: type_name.clone(),
                 native_id: one.native_id.clone(),
                 label,
-                properties: conceal(one.properties.clone(), &[], secrecy),
+                properties,
                 parent: parent_type.cloned().zip(one.parent.clone()),
             });
         }
@@ -242,19 +285,47 @@ struct Asked<'a> {
     plugin: &'a dyn ResourcePlugin,
     rules: &'a dyn TypeRules,
     type_name: &'a TypeName,
+    reachability: Reachability,
 }
 
-/// An id as it was listed, below which parent.
-type Listed = (NativeId, Option<NativeId>);
+/// An object as it was listed.
+struct Listed {
+    native_id: NativeId,
+    /// Its properties, if the list has them.
+    properties: Option<Json>,
+    /// Below which parent.
+    parent: Option<NativeId>,
+}
+
+impl Listed {
+    fn all(listing: Listing, parent: Option<&NativeId>) -> impl Iterator<Item = Self> {
+        let Listing { ids, mut properties, .. } = listing;
+        ids.into_iter().map(move |native_id| Self {
+            properties: properties.remove(&native_id),
+            native_id,
+            parent: parent.cloned(),
+        })
+    }
+}
 
 impl Asked<'_> {
+    /// The objects that matter, and the first failure to read one. A managed one matters only as a parent.
+    async fn see_all(&mut self) -> Result<(Vec<Seen>, Option<Failure>), Failure> {
+        let mut listed = self.list_all().await?;
+        if !self.search.told.contains_key(self.type_name) {
+            let managed = &self.search.request.managed;
+            listed.retain(|one| !managed.contains(&(self.type_name.clone(), one.native_id.clone())));
+        }
+        Ok(self.read_all(listed).await)
+    }
+
     /// All native ids, below each parent in turn.
-    async fn list_all(&self) -> Result<Vec<Listed>, Failure> {
+    async fn list_all(&mut self) -> Result<Vec<Listed>, Failure> {
         let until = self.search.observer.clock.now().plus(LISTING_MILLIS);
         let parent = self.rules.discovery().and_then(|discovery| discovery.parent.as_ref());
         let Some(parent) = parent else {
             let ids = self.list(BTreeMap::new(), MOST, until).await?;
-            return Ok(ids.into_iter().map(|id| (id, None)).collect());
+            return Ok(Listed::all(ids, None).collect());
         };
         let Some(above) = self.search.above.get(&parent.type_name) else {
             let message = format!("`{}`, which it is part of, could not be listed", parent.type_name);
@@ -265,18 +336,19 @@ impl Asked<'_> {
             let left = MOST.saturating_sub(listed.len());
             let ids = self.list(parameters(parent, &one.properties), left, until).await?;
             // A plugin that takes no notice of the parameters names the same ones below every parent.
-            let new = ids.into_iter().filter(|id| known.insert(id.clone()));
-            listed.extend(new.map(|id| (id, Some(one.native_id.clone()))));
+            listed.extend(
+                Listed::all(ids, Some(&one.native_id)).filter(|it| known.insert(it.native_id.clone())),
+            );
         }
         Ok(listed)
     }
 
     async fn list(
-        &self,
+        &mut self,
         list_parameters: BTreeMap<String, Json>,
         most: usize,
         until: Timestamp,
-    ) -> Result<Vec<NativeId>, Failure> {
+    ) -> Result<Listing, Failure> {
         let request = ListRequest {
             resource_type: self.type_name.clone(),
             target_config: self.search.config.told(self.plugin),
@@ -285,13 +357,21 @@ impl Asked<'_> {
             list_parameters,
         };
         let listed = self.asking().list(request, most, until).await;
+        self.reachability = self.reachability.max(match &listed {
+            Ok(_) => Reachability::Reachable,
+            Err(unanswered) if unanswered.is_unreachable() => Reachability::Unreachable,
+            Err(_) => Reachability::Unknown,
+        });
         listed.map_err(|unanswered| unanswered.failure(&self.search.censor))
     }
 
     /// Reads what was listed. What is gone by now is left out; the first failure is told.
     async fn read_all(&self, listed: Vec<Listed>) -> (Vec<Seen>, Option<Failure>) {
-        let reads = listed.into_iter().map(|(native_id, parent)| async move {
-            let properties = self.read(&native_id).await?;
+        let reads = listed.into_iter().map(|Listed { native_id, properties, parent }| async move {
+            let properties = match properties {
+                None => self.read(&native_id).await?,
+                listed => listed,
+            };
             Ok::<_, Failure>(properties.map(|properties| Seen { native_id, properties, parent }))
         });
         let mut reads = stream::iter(reads).buffered(PARALLEL);

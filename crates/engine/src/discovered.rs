@@ -6,6 +6,12 @@ use formwork_plugin::{LabelConfig, MatchFilter};
 use serde_json_path::JsonPath;
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Whether all objects of a type are passed over, whatever they are like.
+pub(crate) fn passes_over_all(filters: &[MatchFilter], type_name: &TypeName) -> bool {
+    let mut types = filters.iter().filter(|it| it.conditions.is_empty()).flat_map(|it| &it.resource_types);
+    types.any(|name| name == type_name.as_str())
+}
+
 /// The queries of a plugin, ready to be asked. One that is none is told once, and for whom it counts.
 pub(crate) struct Queries {
     filters: Vec<Filter>,
@@ -103,19 +109,36 @@ fn first_text(query: &JsonPath, properties: &Json) -> Option<String> {
     texts.next()
 }
 
-/// Makes labels unique: the second of a name gets `-2`, and so on.
-#[derive(Debug, Default)]
-pub(crate) struct Labels(BTreeSet<String>);
+/// Makes labels unique: the second of a name gets `-2`, and so on. An object that has a label keeps it, since a forma
+/// that was extracted adopts by label.
+#[derive(Debug)]
+pub(crate) struct Labels<'k> {
+    known: &'k BTreeMap<(TypeName, NativeId), String>,
+    reserved: BTreeSet<(&'k TypeName, &'k str)>,
+    /// The labels given out, each with the last suffix that was tried for it.
+    given: BTreeMap<String, u64>,
+}
 
-impl Labels {
-    pub(crate) fn unique(&mut self, label: &str) -> String {
-        let mut unique = label.to_owned();
-        let mut number = 2_u64;
-        while !self.0.insert(unique.clone()) {
-            unique = format!("{label}-{number}");
-            number += 1;
+impl<'k> Labels<'k> {
+    pub(crate) fn new(known: &'k BTreeMap<(TypeName, NativeId), String>) -> Self {
+        let reserved = known.iter().map(|((type_name, _), label)| (type_name, label.as_str())).collect();
+        Self { known, reserved, given: BTreeMap::new() }
+    }
+
+    /// The label of an object that would like to be called so.
+    pub(crate) fn of(&mut self, object: &(TypeName, NativeId), wanted: &str) -> String {
+        if let Some(label) = self.known.get(object) {
+            return label.clone();
         }
-        unique
+        let mut suffix = self.given.get(wanted).copied().unwrap_or(1);
+        let mut label = wanted.to_owned();
+        while self.given.contains_key(&label) || self.reserved.contains(&(&object.0, label.as_str())) {
+            suffix += 1;
+            label = format!("{wanted}-{suffix}");
+        }
+        self.given.insert(label.clone(), 1);
+        self.given.insert(wanted.to_owned(), suffix);
+        label
     }
 }
 
@@ -178,9 +201,18 @@ mod tests {
 
     #[test]
     fn labels_are_made_unique() {
-        let mut labels = Labels::default();
-        let unique = ["a", "a", "a-2", "a"].map(|label| labels.unique(label));
+        let known = BTreeMap::new();
+        let mut labels = Labels::new(&known);
+        let unique = ["a", "a", "a-2", "a"].map(|label| labels.of(&("T".into(), "new".into()), label));
         assert_eq!(unique, ["a", "a-2", "a-2-2", "a-3"]);
+    }
+
+    #[test]
+    fn a_label_stays_with_its_object_whatever_is_listed_before_it() {
+        let object = |id: &str| ("T".into(), id.into());
+        let known = BTreeMap::from([(object("old"), "a".to_owned())]);
+        let mut labels = Labels::new(&known);
+        assert_eq!(["new", "old"].map(|id| labels.of(&object(id), "a")), ["a-2", "a"]);
     }
 
     #[test]

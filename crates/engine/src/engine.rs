@@ -149,6 +149,12 @@ impl Engine {
         self.observer().observe(request).await
     }
 
+    /// Observes by lists, where plugins list properties: the answer has those of the rows whose objects are as they
+    /// were left. The others take [`observe`](Self::observe).
+    pub async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
+        self.observer().confirm(request).await
+    }
+
     /// Looks for objects at a target that no row stands for. Nothing is changed or stored.
     pub async fn discover(&self, request: DiscoverRequest) -> Discoveries {
         self.observer().discover(request).await

@@ -149,7 +149,7 @@ impl Search<'_> {
             },
         };
         let listed = self.asking().list(request, MOST, self.call.deadline).await;
-        listed.map_err(|unanswered| unanswered.failure(&self.censor))
+        listed.map(|listing| listing.ids).map_err(|unanswered| unanswered.failure(&self.censor))
     }
 
     /// An object's properties; `None` if it is gone.

@@ -12,6 +12,7 @@ mod ask;
 mod calls;
 mod censor;
 mod conceal;
+mod confirm;
 mod decisions;
 mod discover;
 mod discovered;
@@ -38,7 +39,7 @@ mod supervisor;
 mod targets;
 mod work;
 
-pub use discover::{DiscoverRequest, Discovered, Discoveries, Undiscovered};
+pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};
 pub use engine::Engine;
 pub use formwork_engine_core::{Limits, Waiting, WaitsFor};
 pub use formwork_store::{Clock, SystemClock};

@@ -1,6 +1,6 @@
 //! Looking at objects before a plan is made: in parallel, each within its deadline.
 
-use crate::answer::Unanswered;
+use crate::answer::{Shown, Unanswered};
 use crate::ask::{Asking, PARALLEL, Until};
 use crate::calls::missing_plugin;
 use crate::censor::Censor;
@@ -47,11 +47,16 @@ struct Patience {
 }
 
 /// Whether an object is what the provider answered to our last write.
-fn is_as_left(seen: &Observation, object: &Object) -> bool {
+pub(crate) fn is_as_left(seen: &Observation, object: &Object) -> bool {
     match seen {
         Observation::Present { properties, .. } => same(&properties.comparable(), &object.echo.comparable()),
         Observation::Gone { .. } | Observation::Failed { .. } => false,
     }
+}
+
+/// The observation of an object whose provider could not be asked.
+fn unasked(row: &Row, failure: Failure) -> Observation {
+    Observation::Failed { row: row.id.clone(), message: failure.message, unreachable: false }
 }
 
 /// The configurations of targets, or why there is none, by stack and target.
@@ -97,13 +102,9 @@ impl Observer {
         patience: Patience,
         context: CallContext,
     ) -> Observation {
-        let seen = match config {
+        match config {
             Ok(config) => self.see(row, object, config, patience, context).await,
-            Err(failure) => Err(failure),
-        };
-        match seen {
-            Ok(observation) => observation,
-            Err(failure) => Observation::Failed { row: row.id.clone(), message: failure.message },
+            Err(failure) => unasked(row, failure),
         }
     }
 
@@ -116,10 +117,11 @@ impl Observer {
         config: Config,
         patience: Patience,
         context: CallContext,
-    ) -> Result<Observation, Failure> {
-        let first = self.read(row, object, config.clone(), patience, context.clone()).await?;
-        if patience.settle_millis == 0 || is_as_left(&first, object) {
-            return Ok(first);
+    ) -> Observation {
+        let first = self.read(row, object, config.clone(), patience, context.clone()).await;
+        let has_failed = matches!(first, Observation::Failed { .. });
+        if patience.settle_millis == 0 || has_failed || is_as_left(&first, object) {
+            return first;
         }
         tokio::time::sleep(Duration::from_millis(patience.settle_millis)).await;
         self.read(row, object, config, patience, context).await
@@ -132,9 +134,10 @@ impl Observer {
         config: Config,
         Patience { timeout_millis, share, .. }: Patience,
         context: CallContext,
-    ) -> Result<Observation, Failure> {
-        let plugin =
-            self.registry.plugin(&object.type_name).ok_or_else(|| missing_plugin(&object.type_name))?;
+    ) -> Observation {
+        let Some(plugin) = self.registry.plugin(&object.type_name) else {
+            return unasked(row, missing_plugin(&object.type_name));
+        };
         let request = ReadRequest {
             resource_type: object.type_name.clone(),
             native_id: object.native_id.clone(),
@@ -148,15 +151,25 @@ impl Observer {
             stack: Some(row.stack.clone()),
             ..context
         };
-        let shown = match self.asking(&*plugin, context, timeout_millis, share).read(&request).await {
-            Ok(shown) => shown,
-            Err(unanswered) => return Err(self.failure(row, config.secrets, &unanswered).await),
-        };
-        let (row_id, native_id) = (row.id.clone(), object.native_id.clone());
-        let Some(shown) = shown else { return Ok(Observation::Gone { row: row_id, native_id }) };
-        let (places, censor) = (secret_places(row), Censor::new(&config.secrets));
-        let properties = shown.concealed(self.secrecy(&places, &censor));
-        Ok(Observation::Present { row: row_id, native_id, properties, at: self.clock.now() })
+        match self.asking(&*plugin, context, timeout_millis, share).read(&request).await {
+            Ok(Some(shown)) => self.present(row, object, shown, &Censor::new(&config.secrets)),
+            Ok(None) => Observation::Gone { row: row.id.clone(), native_id: object.native_id.clone() },
+            Err(unanswered) => Observation::Failed {
+                row: row.id.clone(),
+                message: self.failure(row, config.secrets, &unanswered).await.message,
+                unreachable: unanswered.is_unreachable(),
+            },
+        }
+    }
+
+    /// The observation of an object that a provider shows.
+    pub(crate) fn present(&self, row: &Row, object: &Object, shown: Shown, censor: &Censor) -> Observation {
+        Observation::Present {
+            row: row.id.clone(),
+            native_id: object.native_id.clone(),
+            properties: shown.concealed(self.secrecy(&secret_places(row), censor)),
+            at: self.clock.now(),
+        }
     }
 
     /// The properties of an object that a person names as the outcome of a step of a row; `None` if there
@@ -206,7 +219,7 @@ impl Observer {
     }
 
     /// The configuration of every target that objects live at, once each.
-    async fn configs(&self, providers: &Providers<'_>, rows: &[Row], targets: &[Row]) -> Configs {
+    pub(crate) async fn configs(&self, providers: &Providers<'_>, rows: &[Row], targets: &[Row]) -> Configs {
         let mut configs = Configs::new();
         for row in rows {
             let Some(target) = row.current.as_ref().map(|object| &object.target) else { continue };

@@ -195,6 +195,7 @@ async fn discover(cloud: Cloud, types: &[&str], managed: &[(&str, &str)]) -> Dis
         target: None,
         types: types.iter().map(|name| (*name).into()).collect(),
         catalog: Arc::new(Types),
+        labels: BTreeMap::new(),
         managed: managed.iter().map(|(kind, id)| ((*kind).into(), (*id).into())).collect::<BTreeSet<_>>(),
     };
     engine(&world, cloud).discover(request).await

@@ -100,6 +100,7 @@ impl<'s> World<'s> {
         let served = Arc::new(FakeCloudProcess::default());
         let types = self.stage.catalog.names();
         let plugins = PluginTypes {
+            installed: Vec::new(),
             catalog: Some(Arc::clone(&self.stage.catalog) as Arc<dyn Catalog>),
             served: vec![(served, types)],
             schemas: None,

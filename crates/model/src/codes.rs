@@ -79,6 +79,8 @@ codes! {
         Canceled = "CANCELED",
         /// Something of another formation still refers to what would be deleted.
         StillReferenced = "STILL_REFERENCED",
+        /// A target was out of reach for so long that its resources were given up.
+        TargetReaped = "TARGET_REAPED",
         /// Whether an effect happened is not known.
         OutcomeUnknown = "OUTCOME_UNKNOWN",
         /// A plaintext that nobody holds is needed.

@@ -60,8 +60,8 @@ pub use suggest::Suggest;
 pub use tree::{Leaf, Tree};
 pub use types::{
     Catalog, CheckContext, Concurrency, ConfigKey, ConfigShape, Discovery, IamActions, ImmutableRule,
-    ListParameter, LookupRule, Observation, Parent, Replacement, RetryRule, SecretKeeping, TARGET_STACK,
-    TARGET_TYPE, TypeCapabilities, TypeRules, WriteOnlyRule, is_target_stack, target_stack,
+    ListParameter, LookupRule, Observation, Parent, REAPED, Replacement, RetryRule, SecretKeeping,
+    TARGET_STACK, TARGET_TYPE, TypeCapabilities, TypeRules, WriteOnlyRule, is_target_stack, target_stack,
 };
 pub use unknown_type::UnknownType;
 pub use value::{

@@ -214,6 +214,23 @@ impl Row {
         self.current.is_some() || !self.deposed.is_empty() || self.intent.is_some()
     }
 
+    /// Where its object lives, or may live; `None` for a tombstone.
+    pub fn target(&self) -> Option<&TargetName> {
+        let current = self.current.as_ref().map(|object| &object.target);
+        let pending = self.intent.as_ref().map(|intent| &intent.target);
+        let target = current.or(pending).or_else(|| self.deposed.first().map(|object| &object.target));
+        target.map(|target| &target.name)
+    }
+
+    /// Whether it is a target that is [reaped](crate::REAPED).
+    pub fn is_reaped(&self) -> bool {
+        self.type_name.as_str() == crate::TARGET_TYPE
+            && self
+                .current
+                .as_ref()
+                .is_some_and(|object| object.sent.at(&Path::of([crate::REAPED])).is_some())
+    }
+
     /// The objects that are its own: the one that it stands for, those that it still has to clean up,
     /// and the one that an open intent acts on or has half made.
     pub fn objects(&self) -> impl Iterator<Item = (&TypeName, &NativeId)> {

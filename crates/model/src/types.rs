@@ -117,6 +117,10 @@ pub struct ListParameter {
 /// the `namespace` of the types that may name it and their `config`.
 pub const TARGET_TYPE: &str = "target";
 
+/// The property that a target has while it is reaped: it was out of reach for so long that its resources are given up.
+/// Nobody can declare it, so declaring the target takes it off.
+pub const REAPED: &str = "reaped";
+
 /// The name of the stack that a project's targets are in, which resources of all its stacks may live at.
 /// No author's stack begins with a dollar sign.
 pub const TARGET_STACK: &str = "$targets";
@@ -356,6 +360,9 @@ pub enum Observation {
         row: RowId,
         /// Why.
         message: String,
+        /// Whether its provider seems out of reach, as opposed to refusing, or its plugin being broken.
+        #[serde(default)]
+        unreachable: bool,
     },
 }
 

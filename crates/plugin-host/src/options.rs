@@ -1,5 +1,7 @@
 //! What a host is told once.
 
+use formwork_plugin::wire::Announcement;
+use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -74,9 +76,31 @@ pub struct PluginOptions {
     pub environment: BTreeMap<String, Secret<String>>,
     /// The calls per second that are made to its namespace; 0 is no limit, `None` leaves it to the plugin.
     pub rate_limit: Option<u32>,
+    /// What discovery passes over, beside what the plugin's own filters say.
+    pub discovery_filters: Vec<MatchFilter>,
+    /// The only types that are discovered; all, if there are none.
+    pub types_to_discover: Vec<String>,
+    /// Queries for labels that win over the plugin's.
+    pub label_config: LabelConfig,
 }
 
 impl PluginOptions {
+    /// What a plugin says of its discovery, with what the operator adds.
+    pub(crate) fn amend(&self, mut said: Announcement) -> Announcement {
+        said.discovery_filters.extend(self.discovery_filters.iter().cloned());
+        if !self.types_to_discover.is_empty() {
+            let names = said.types.iter().map(|served| served.name.to_string());
+            let resource_types = names.filter(|name| !self.types_to_discover.contains(name)).collect();
+            said.discovery_filters.push(MatchFilter { resource_types, conditions: Vec::new() });
+        }
+        let LabelConfig { default_query, resource_overrides } = self.label_config.clone();
+        said.label_config.resource_overrides.extend(resource_overrides);
+        if !default_query.is_empty() {
+            said.label_config.default_query = default_query;
+        }
+        said
+    }
+
     /// The names of the variables that its process finds besides.
     pub(crate) fn variables(&self) -> Vec<String> {
         self.environment.keys().cloned().collect()

@@ -289,6 +289,7 @@ async fn sound(
         }
     }
     let Inspected { manifest, resources, configs, announcement, .. } = inspected;
+    let announcement = announcement.map(|own| said.amend(own));
     let namespace = manifest.namespace.clone().unwrap_or_default();
     let hosted =
         Hosted::new(namespace.clone(), Arc::clone(&supervisor), announcement.clone(), said.rate_limit);

@@ -59,7 +59,8 @@ impl Bench {
         let store = MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() });
         let options =
             ControlOptions { limits: Limits::default(), engine: EngineOptions::new("bench".into()) };
-        let plugins = PluginTypes { catalog: Some(catalog), served: served.clone(), schemas: None };
+        let plugins =
+            PluginTypes { catalog: Some(catalog), served: served.clone(), ..PluginTypes::default() };
         let outside = OutsideTypes { plugins, ..OutsideTypes::default() };
         let key = InstanceKey::generate();
         let control = Control::open_with(Arc::new(store), key, clock, options, outside);

@@ -2,6 +2,7 @@
 
 use formwork_model::{Digest, Json, NativeId, OperationErrorCode, Path, TypeName};
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// How a call went.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -194,12 +195,22 @@ pub struct ListResult {
     /// Ours: what went wrong, in words.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_message: Option<String>,
+    /// Ours: what a read with `redact_sensitive` would answer, for the objects of this page whose properties the
+    /// provider lists in full. Discovery and sync then need no read for them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub resource_properties: BTreeMap<NativeId, Json>,
 }
 
 impl ListResult {
     /// A page; without a token for the next one it is the last.
     pub fn page(native_ids: Vec<NativeId>, next_page_token: Option<String>) -> Self {
         Self { native_ids, next_page_token, ..Self::default() }
+    }
+
+    /// A page of objects with their [properties](Self::resource_properties).
+    pub fn detailed_page(objects: Vec<(NativeId, Json)>, next_page_token: Option<String>) -> Self {
+        let native_ids = objects.iter().map(|(id, _)| id.clone()).collect();
+        Self { resource_properties: objects.into_iter().collect(), ..Self::page(native_ids, next_page_token) }
     }
 
     /// The type can't be listed.

@@ -182,6 +182,9 @@ fn schemas() -> Map<String, Json> {
     add::<wire::StackResourceDrift>(&mut all);
     add::<wire::Unseen>(&mut all);
     add::<wire::PolicyActed>(&mut all);
+    add::<wire::TargetsReaped>(&mut all);
+    add::<wire::Stats>(&mut all);
+    add::<wire::InstalledPlugin>(&mut all);
     add::<wire::StackReconciled>(&mut all);
     add::<wire::FormaCommand>(&mut all);
     add::<wire::FormaAnswer>(&mut all);

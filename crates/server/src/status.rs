@@ -53,6 +53,7 @@ pub fn status_of(code: WireCode) -> StatusCode {
         | W::FormationReplaceCleanupFailed
         | W::Canceled
         | W::StillReferenced
+        | W::TargetReaped
         | W::OutcomeUnknown
         | W::TriggerNotActive
         | W::OrchestrationRunNotCancellable

@@ -57,13 +57,15 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
     output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork-plugin-local"])?;
     let count = RESOURCES.to_string();
     let forma = ["main.pkl", "--count", &count];
-    let commands: [(&str, Vec<&str>); 6] = [
+    let commands: [(&str, Vec<&str>); 8] = [
         ("`eval` of `examples/quickstart`, nothing parsed before", vec!["eval", "quickstart.pkl"]),
         ("`eval` of 10,000 resources, each with a reference", with(&["eval"], &forma, &[])),
         ("`apply --simulate`, nothing there", with(&["apply"], &forma, &["--simulate"])),
         ("`apply`", with(&["apply"], &forma, &["--yes"])),
         ("`apply --simulate`, nothing changed", with(&["apply"], &forma, &["--simulate"])),
         ("`apply`, one changed", with(&["apply"], &forma, &["--yes", "--last", "b"])),
+        ("`sync`", vec!["sync"]),
+        ("`extract`", vec!["extract", "extracted", "--query", "stack:many"]),
     ];
     let mut times = vec![Vec::new(); commands.len()];
     for _ in 0..RUNS {

@@ -17,6 +17,7 @@ const PROGRAMS: &[(&str, &str, &str)] = &[
     ("formwork-planner", "plan_bench", "Planning"),
     ("formwork-store", "store_bench", "The store"),
     ("formwork-engine", "apply_bench", "Applying: wide, chain, memory, recovery"),
+    ("formwork-control", "forma_bench", "A forma of 10,000 resources: plan, apply, sync, discover"),
     ("formwork-plugin-host", "process_bench", "Calls to the process of a plugin"),
 ];
 const RUNS: usize = 21;

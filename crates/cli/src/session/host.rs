@@ -3,21 +3,18 @@
 use super::interrupt::StopRequest;
 use super::lock::{DataLock, Holder};
 use super::recovery::Awaited;
-use super::upkeep::Upkeep;
+use super::upkeep::keep_up;
 use super::{Need, SessionError, log, plugins, stores};
 use crate::ui::say;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
-use formwork_control::{
-    Control, ControlOptions, CustomTypes, OutsideTypes, PolicyAction, PolicyTimers, Surroundings,
-};
+use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Timestamp, WireCode};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
 use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown};
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -201,19 +198,22 @@ impl Host {
     /// what others leave: another machine's process that died, or an operation of its own that had to
     /// be given up while the store was away.
     pub(crate) async fn serve_until(self, settings: &Settings, stop: &mut StopRequest) {
+        tokio::select! {
+            () = self.recover_until(stop) => {}
+            () = keep_up(&self.control, settings) => {}
+        }
+        self.stop().await;
+    }
+
+    async fn recover_until(&self, stop: &mut StopRequest) {
         let mut purged: Option<Instant> = None;
-        let mut timers = PolicyTimers::default();
-        let mut upkeep = Upkeep::new(settings);
-        // A look may take minutes: what else there is to do goes on beside it.
-        let mut looking = pin!(upkeep.go_on(&self.control));
         loop {
             if purged.is_none_or(|purged| purged.elapsed() > PURGE) {
                 purged = Some(Instant::now());
                 self.purge().await;
             }
             tokio::select! {
-                () = stop.wait() => break,
-                () = &mut looking => {}
+                () = stop.wait() => return,
                 () = tokio::time::sleep(RECOVER) => {}
             }
             if let Err(error) = self.recover(false).await {
@@ -221,31 +221,6 @@ impl Host {
                     error = &error as &dyn std::error::Error,
                     "cannot look for interrupted operations"
                 );
-            }
-            self.act_on_policies(&mut timers).await;
-        }
-        self.stop().await;
-    }
-
-    /// Begins what policies of stacks ask for by now.
-    async fn act_on_policies(&self, timers: &mut PolicyTimers) {
-        let actions = match self.control.act_on_policies(timers).await {
-            Ok(actions) => actions,
-            Err(error) => {
-                tracing::warn!(
-                    error = &error as &dyn std::error::Error,
-                    "cannot look at the policies of stacks"
-                );
-                return;
-            }
-        };
-        for PolicyAction { project, stack, actor, outcome } in actions {
-            match outcome {
-                Ok(operation) => tracing::info!(%project, stack, actor, %operation, "a policy acts"),
-                Err(error) => {
-                    let error = &error as &dyn std::error::Error;
-                    tracing::warn!(%project, stack, actor, error, "a policy cannot act; it tries again later");
-                }
             }
         }
     }

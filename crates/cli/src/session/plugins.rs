@@ -2,10 +2,11 @@
 
 use super::SessionError;
 use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
-use formwork_control::{PluginTypes, Schemas, TypeFields};
+use formwork_control::{InstalledPlugin, PluginTypes, Schemas, TypeFields};
 use formwork_forma::extract::write::PackageShapes;
 use formwork_forma::versions::{Narrowing, SchemaManifest};
-use formwork_plugin_host::{HostOptions, Overhear, PluginOptions, Plugins};
+use formwork_model::TypeRules as _;
+use formwork_plugin_host::{HostOptions, Overhear, Plugin, PluginOptions, Plugins};
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -59,16 +60,28 @@ fn host_options(settings: PluginSettings, cache: Option<PathBuf>) -> HostOptions
 }
 
 fn options(entry: PluginEntry) -> PluginOptions {
-    let PluginEntry { disabled, environment, rate_limit } = entry;
-    PluginOptions { disabled, environment, rate_limit }
+    let PluginEntry { disabled, environment, rate_limit, discovery_filters, types_to_discover, label_config } =
+        entry;
+    PluginOptions { disabled, environment, rate_limit, discovery_filters, types_to_discover, label_config }
 }
 
 /// Their types, as the use cases take them.
 pub(crate) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
     PluginTypes {
+        installed: plugins.all().iter().map(installed).collect(),
         catalog: Some(plugins.clone()),
         served: plugins.registrations(),
         schemas: Some(Arc::new(Installed(Arc::clone(plugins)))),
+    }
+}
+
+fn installed(plugin: &Plugin) -> InstalledPlugin {
+    let usable = plugin.types.iter().filter(|rules| rules.unavailable().is_none());
+    InstalledPlugin {
+        name: plugin.name.clone(),
+        version: plugin.version.clone(),
+        namespace: plugin.namespace.clone(),
+        types: usable.map(|rules| rules.schema().type_name.clone()).collect(),
     }
 }
 

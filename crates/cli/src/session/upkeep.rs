@@ -1,56 +1,100 @@
-//! What an agent does by itself, again and again: looking at objects, and for what nobody declares.
+//! What an agent does by itself, again and again: sync, discovery, policies and reaping, none waiting for another.
+//!
+//! Any of it may be dropped at any moment: what was seen and not kept is seen again, and an operation that has begun
+//! runs by itself.
 
 use formwork_config::Settings;
-use formwork_control::{Cadence, Control, SyncTimers, Synchronized};
+use formwork_control::{
+    Cadence, Control, DiscoveryTimers, PolicyAction, PolicyTimers, Reaping, SyncTimers, Synchronized,
+};
 use std::time::Duration;
-use tokio::time::Instant;
+use tokio::time::sleep;
 
 /// How often is looked whether anything is due.
-const LOOK: Duration = Duration::from_secs(1);
+const TICK: Duration = Duration::from_secs(2);
+/// Targets that are out of reach are tried as often as objects are looked at, within these bounds.
+const SOONEST_REAP: Duration = Duration::from_secs(30);
+const LATEST_REAP: Duration = Duration::from_secs(300);
 
-/// Looks for as long as the agent serves.
-pub(super) struct Upkeep {
-    cadence: Cadence,
-    timers: SyncTimers,
-    discovery: Option<Duration>,
-    discovered: Instant,
+/// Does what is due, until it is dropped.
+pub(super) async fn keep_up(control: &Control, settings: &Settings) {
+    tokio::join!(
+        sync(control, settings),
+        discover(control, settings),
+        act_on_policies(control),
+        reap(control, settings)
+    );
 }
 
-impl Upkeep {
-    pub(super) fn new(settings: &Settings) -> Self {
-        let millis =
-            |every: Option<Duration>| every.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
-        let by_type = settings.sync.by_type.iter().map(|(types, every)| (types.clone(), millis(*every)));
-        Self {
-            cadence: Cadence { others: millis(settings.sync.others), by_type: by_type.collect() },
-            timers: SyncTimers::default(),
-            discovery: settings.discovery,
-            discovered: Instant::now(),
+async fn sync(control: &Control, settings: &Settings) {
+    let by_type = settings.sync.by_type.iter().map(|(types, every)| (types.clone(), every.map(millis)));
+    let cadence = Cadence { others: settings.sync.others.map(millis), by_type: by_type.collect() };
+    let mut timers = SyncTimers::default();
+    loop {
+        sleep(TICK).await;
+        match control.synchronize_due(&mut timers, &cadence).await {
+            Ok(Some(seen)) => tell(&seen),
+            Ok(None) => {}
+            Err(error) => warn(&error, "cannot look at objects"),
         }
     }
+}
 
-    /// Does what is due, until it is dropped. Nothing of it is ever half done: what was seen and not kept is seen again.
-    pub(super) async fn go_on(&mut self, control: &Control) {
-        loop {
-            tokio::time::sleep(LOOK).await;
-            match control.synchronize_due(&mut self.timers, &self.cadence).await {
-                Ok(Some(seen)) => tell(&seen),
-                Ok(None) => {}
-                Err(error) => warn(&error, "cannot look at objects"),
+async fn discover(control: &Control, settings: &Settings) {
+    let Some(interval) = settings.discovery else { return };
+    let mut timers = DiscoveryTimers::default();
+    loop {
+        sleep(TICK).await;
+        match control.discover_due(&mut timers, millis(interval)).await {
+            Ok(Some(all)) => {
+                tracing::info!(found = all.found.len(), "discovered");
+                for (at, it) in all.left_out {
+                    tracing::warn!(at, kind = %it.type_name, reason = it.failure.message, "cannot discover a type");
+                }
             }
-            self.discover(control).await;
-        }
-    }
-
-    async fn discover(&mut self, control: &Control) {
-        if self.discovery.is_none_or(|every| self.discovered.elapsed() < every) {
-            return;
-        }
-        match control.discover_everywhere().await {
-            Ok(all) => tracing::info!(found = all.found.len(), left_out = all.left_out.len(), "discovered"),
+            Ok(None) => {}
             Err(error) => warn(&error, "cannot look for what nobody declares"),
         }
-        self.discovered = Instant::now();
+    }
+}
+
+async fn act_on_policies(control: &Control) {
+    let mut timers = PolicyTimers::default();
+    loop {
+        sleep(TICK).await;
+        match control.act_on_policies(&mut timers).await {
+            Ok(actions) => actions.into_iter().for_each(tell_action),
+            Err(error) => warn(&error, "cannot look at the policies of stacks"),
+        }
+    }
+}
+
+async fn reap(control: &Control, settings: &Settings) {
+    let interval = settings.sync.others.unwrap_or(LATEST_REAP).clamp(SOONEST_REAP, LATEST_REAP);
+    loop {
+        sleep(interval).await;
+        match control.reap_everywhere().await {
+            Ok(all) => {
+                for Reaping { project, targets, operation } in all {
+                    tracing::warn!(%project, ?targets, %operation, "targets were out of reach for too long: reaped");
+                }
+            }
+            Err(error) => warn(&error, "cannot look at the health of targets"),
+        }
+    }
+}
+
+fn millis(interval: Duration) -> u64 {
+    u64::try_from(interval.as_millis()).unwrap_or(u64::MAX)
+}
+
+fn tell_action(PolicyAction { project, stack, actor, outcome }: PolicyAction) {
+    match outcome {
+        Ok(operation) => tracing::info!(%project, stack, actor, %operation, "a policy acts"),
+        Err(error) => {
+            let error = &error as &dyn std::error::Error;
+            tracing::warn!(%project, stack, actor, error, "a policy cannot act; it tries again later");
+        }
     }
 }
 

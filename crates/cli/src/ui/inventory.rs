@@ -15,7 +15,7 @@ pub(crate) fn print(of: &Inventory, found: &Value) -> io::Result<()> {
     let (columns, nothing): (&[&str], &str) = match of {
         Inventory::Resources(_) => (&["Stack", "Type", "Label", "Target", "NativeID"], "no resources"),
         Inventory::Stacks(_) => (&["Label", "Resources", "Description"], "no stacks"),
-        Inventory::Targets(_) => (&["Label", "Namespace"], "no targets"),
+        Inventory::Targets(_) => (&["Label", "Namespace", "Health"], "no targets"),
         Inventory::Policies(_) => (&["Label", "Type", "AttachedStacks", "Config"], "no policies"),
     };
     json::print_text(&table::of_items(columns, found.as_array().into_iter().flatten(), nothing))

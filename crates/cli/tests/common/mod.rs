@@ -129,6 +129,8 @@ impl Home {
         let log = self.path().join("agent.log");
         let file = fs::File::options().create(true).append(true).open(&log).expect("a log file");
         let mut command = self.command(&[&["agent", "start"], arguments].concat());
+        // It would begin some seconds into a test, or not, as the machine is busy.
+        command.env("FORMWORK_DISCOVERY_INTERVAL", "off");
         command.envs(environment.iter().copied()).stdout(Stdio::null()).stderr(file);
         let agent = Agent { child: command.spawn().expect("it starts") };
         let pid = agent.child.id();

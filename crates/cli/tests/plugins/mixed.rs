@@ -1,7 +1,8 @@
-//! `examples/mixed`: an agent and its database in one formation.
+//! `examples/mixed`: an agent and its database in one formation, and in one forma.
 
 use crate::common::{Home, text};
 use crate::processes::repository;
+use crate::reach::{World, resource};
 use crate::real::world;
 use formwork_store::testing::TestPostgres;
 use serde_json::Value;
@@ -49,4 +50,68 @@ fn an_agent_and_its_database_are_one_formation() {
     home.run(&["delete-formation", "--formation-id", id]).ok();
     let left = "SELECT count(*)::text FROM pg_roles WHERE rolname LIKE 'shop\\_%'";
     assert_eq!(server.ask("postgres", left), "0");
+}
+
+#[test]
+fn an_agent_and_its_database_are_one_forma() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let (home, root) = world();
+    server.require_password("depot_keeper");
+    let [forma, host, directory] = [&*repository("examples/mixed/main.pkl"), server.directory(), &*root]
+        .map(|path| path.display().to_string());
+    let run = |command: &[&str]| {
+        home.run(&[command, &[&forma, "--host", &host, "--root", &directory]].concat()).ok()
+    };
+    run(&["apply", "--mode", "reconcile", "--yes"]);
+    let written = fs::read_to_string(root.join("depot-clerk.env")).expect("there");
+    let value = |name: &str| written.lines().find_map(|line| line.strip_prefix(name)).expect("it is set");
+    assert!(server.logs_in("depot_keeper", value("PGPASSWORD=")));
+    let agent = home.json(&["get-agent", value("AGENT_ID=")]);
+    assert_eq!(agent["instructions"], "Parcels are in the schema parcels; you connect as depot_keeper.");
+    assert_eq!(agent["knowledge_config"]["memory_ids"][0], home.all(&["list-memories"])[0]["id"]);
+
+    run(&["apply", "--mode", "reconcile", "--simulate", "--detailed-exitcode"]);
+    run(&["destroy", "--yes"]);
+    assert!(home.objects().is_empty());
+    assert_eq!(
+        server.ask("postgres", "SELECT count(*)::text FROM pg_roles WHERE rolname = 'depot_keeper'"),
+        "0"
+    );
+}
+
+/// Writes a forma of one stack that may use the platform's types.
+fn write(world: &World, items: &str) {
+    world.write("main.pkl", "app", "", items);
+    let forma = fs::read_to_string(world.home.path().join("main.pkl")).expect("there");
+    world.home.write("main.pkl", forma.replacen("import", "import \"@formae/platform.pkl\"\nimport", 1));
+}
+
+#[test]
+fn types_of_the_platform_need_no_target_and_lose_what_is_no_longer_declared() {
+    let world = World::new();
+    let description = |more: &str| {
+        write(&world, &format!("  new platform.Memory {{ label = \"m\"; name = \"notes\"; {more} }}\n"));
+        world.apply("main.pkl", &[]).ok();
+        world.apply("main.pkl", &["--simulate", "--detailed-exitcode"]).ok();
+        world.home.all(&["list-memories"])[0]["description"].clone()
+    };
+    assert_eq!(description("description = \"first\""), "first");
+    assert_eq!(description("description = \"second\""), "second");
+    assert_eq!(description(""), Value::Null);
+}
+
+#[test]
+fn what_breaks_the_rules_of_its_type_or_is_at_a_target_of_another_is_refused_at_its_line() {
+    let world = World::new();
+    let items = [
+        "  new formae.Target { label = \"other\"; namespace = \"OTHER\"; config = new Dynamic {} }\n",
+        &world.target("a", "token-1"),
+        "\n",
+        &resource("one", ""),
+        "  new platform.Memory { label = \"m\"; name = \"m\"; target { label = \"here\" } }\n",
+        "  new platform.Agent { label = \"a\"; aiProviderId = \"x\"; modelRouteId = \"y\" }\n",
+    ];
+    write(&world, &items.concat());
+    crate::golden!("against the rules of types", world.apply("main.pkl", &[]).exits(1).shown());
+    assert!(world.effects("a").is_empty());
 }

@@ -9,7 +9,7 @@ use std::io::{Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 
 /// A forma of one stack with policies.
-fn write(world: &World, file: &str, stack: &str, policies: &str, target: &str, resources: &str) {
+pub(crate) fn write(world: &World, file: &str, stack: &str, policies: &str, target: &str, resources: &str) {
     world.home.write(
         file,
         format!(
@@ -31,6 +31,11 @@ fn change(world: &World, name: &str, property: &str, value: &str) {
     assert!(cloud.edit(&id, &changes).expect("it can be edited"));
 }
 
+fn wait_for_a_refusal(world: &World) {
+    let log = || std::fs::read_to_string(world.home.path().join("agent.log")).unwrap_or_default();
+    wait_for("a policy to be refused", || log().contains("a policy cannot act"));
+}
+
 /// Who began the newest operation of a project.
 fn actor(world: &World) -> [String; 2] {
     let newest = ["command", "list", "--max-results", "1", "--output-consumer", "machine"];
@@ -41,7 +46,6 @@ fn actor(world: &World) -> [String; 2] {
 #[test]
 fn a_stack_ends_when_its_time_is_up() {
     let world = World::new();
-    let _agent = world.home.agent();
     let target = world.target("a", "token-1");
     let ttl = "new formae.TTLPolicy { ttl = 1.s }";
     write(&world, "net.pkl", "net", ttl, &target, &resource("one", ""));
@@ -49,7 +53,8 @@ fn a_stack_ends_when_its_time_is_up() {
     world.apply("net.pkl", &[]).ok();
     world.apply("app.pkl", &[]).ok();
     // What depends on it in another stack keeps it, until that is gone.
-    std::thread::sleep(std::time::Duration::from_secs(7));
+    let _agent = world.home.agent();
+    wait_for_a_refusal(&world);
     assert_eq!(world.names("a"), ["one", "three"]);
     world.home.run(&["destroy", "app.pkl", "--yes"]).ok();
     wait_for("the stack to end", || world.names("a").is_empty());
@@ -118,18 +123,25 @@ fn a_stack_goes_back_to_what_was_declared_last() {
     assert_eq!(actor(&world), ["policy:auto-reconcile", "auto-reconciler"]);
 
     // What somebody destroyed is not brought back.
-    world.home.run(&["destroy", "--query", &format!("stack:net type:{RESOURCE} label:kept"), "--yes"]).ok();
+    let kept = format!("stack:net type:{RESOURCE} label:kept");
+    wait_for("the policy's operation to make way", || {
+        world.home.run(&["destroy", "--query", &kept, "--yes"]).code == Some(0)
+    });
     std::thread::sleep(std::time::Duration::from_secs(7));
     assert_eq!(world.names("a"), ["one"]);
     assert_eq!(world.value("a", "one", "value"), Value::from("second"));
 }
 
-/// Posts to the agent as its administrator; answers with the status and the body.
 fn post(world: &World, path: &str) -> (u16, Value) {
+    ask(world, "POST", path)
+}
+
+/// Asks the agent as its administrator; answers with the status and the body.
+pub(crate) fn ask(world: &World, method: &str, path: &str) -> (u16, Value) {
     let mut agent = UnixStream::connect(world.home.data().join("agent.sock")).expect("an agent");
     let token = std::fs::read_to_string(world.home.data().join("admin.token")).expect("a token");
     let head = format!(
-        "POST /api/v1{path} HTTP/1.0\r\nhost: agent\r\nauthorization: Bearer {}\r\ncontent-length: 0\r\n\r\n",
+        "{method} /api/v1{path} HTTP/1.0\r\nhost: agent\r\nauthorization: Bearer {}\r\ncontent-length: 0\r\n\r\n",
         token.trim()
     );
     agent.write_all(head.as_bytes()).expect("written");
@@ -157,7 +169,8 @@ fn policies_act_when_they_are_asked_to() {
     let (status, ended) = post(&world, "/admin/check-ttl");
     // The agent may have been first.
     assert!(status == 200 && (ended[0]["stack"] == "app" || ended == json!([])), "{status} {ended}");
-    wait_for("the stack to end", || world.names("a") == ["one"]);
+    wait_for("the stack to end", || inventory(&world.home, "stacks")[0]["Label"] == "net");
+    assert_eq!(world.names("a"), ["one"]);
 
     let (status, begun) = post(&world, "/stacks/net/reconcile");
     assert!(status == 202 && begun["command_id"].is_string(), "{status} {begun}");
@@ -184,7 +197,7 @@ fn a_stack_does_not_go_back_by_replacing_what_others_are_made_of() {
     change(&world, "one", "name", "by hand");
 
     let _agent = world.home.agent();
-    std::thread::sleep(std::time::Duration::from_secs(7));
+    wait_for_a_refusal(&world);
     assert_eq!(world.names("a"), ["by hand", "kid"], "the stack `app` would have to follow");
     assert_eq!(world.effects("a").len(), before + 1, "nothing was done but by hand");
 

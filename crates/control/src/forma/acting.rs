@@ -8,13 +8,14 @@ use super::due::{PolicyTimers, effective, end, interval};
 use super::reach::{Named, demand_asked_for, following};
 use super::ready::{Making, stack_question};
 use super::stacks::StackRecord;
+use crate::authorise::Permits;
 use crate::formation::Ready;
 use crate::query::Query;
 use crate::{Control, ControlError, Decisions, Principal, Role};
 use formwork_iam::{Layer, Subject};
 use formwork_model::{
-    ActorId, Desired, Handling, Json, Matching, Mode, OnFailure, OperationId, OperationKind, Ownership,
-    ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+    ActorId, Desired, Json, Matching, Mode, OnFailure, OperationId, OperationKind, Ownership, ProjectId, Row,
+    StackDesired, StackKey, Timestamp, WireCode,
 };
 use formwork_planner::Planning;
 use std::collections::BTreeSet;
@@ -24,12 +25,15 @@ use std::sync::Arc;
 const EXPIRER: &str = "policy:ttl";
 /// Who makes stacks as they were declared.
 const RECONCILER: &str = "policy:auto-reconcile";
+/// Who gives up targets that are out of reach.
+pub(super) const REAPER: &str = "policy:reap";
 
 /// What an actor is, as commands name their sources.
 pub(crate) fn source(actor: &ActorId) -> &'static str {
     match actor.as_str() {
         EXPIRER => "stack-expirer",
         RECONCILER => "auto-reconciler",
+        REAPER => "target-reaper",
         _ => "user",
     }
 }
@@ -154,7 +158,9 @@ impl Control {
         };
         match &outcome {
             Ok(_) => timers.acted(&stack.id),
-            Err(error) if error.code == WireCode::OperationInProgress => return Ok(None),
+            Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
+                return Ok(None);
+            }
             Err(_) => timers.failed(&stack.id, now),
         }
         if outcome.is_ok() && actor == RECONCILER {
@@ -207,14 +213,37 @@ impl Control {
     ) -> Result<Option<OperationId>, ControlError> {
         let labels = BTreeSet::from([stack.doc.label.clone()]);
         let permits = self.permit_stacks(p, APPLY, project, &labels).await?;
-        let rows = self.reader.rows(&stack.id).await?;
-        let mut making = Making::new(as_declared(project, stack, &rows));
+        let reaped = self.reaped(project).await?;
+        let mut rows = self.reader.rows(&stack.id).await?;
+        rows.retain(|row| !reaped.hides(row));
+        let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
+        self.redeclare(p, permits, as_declared(project, stack, &rows), &rows, &own).await
+    }
+
+    /// Applies what was made from rows instead of from a forma, and changes nothing but what is named.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS` also if one of the rows was changed since it was read: applying it would undo what
+    /// somebody has just declared, or bring back what was just destroyed.
+    pub(super) async fn redeclare(
+        &self,
+        p: &Principal,
+        permits: Permits,
+        desired: Desired,
+        made_from: &[Row],
+        own: &Named,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let project = &desired.project.clone();
+        let mut making = Making::new(desired);
+        making.reach.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.load(p, &mut making).await?;
+        demand_unchanged(made_from, &making.rows)?;
         let planning = self.forma_plan(&making)?;
         let planning = self.with_reach(p, &mut making, planning, OnFailure::Continue).await?;
         let Planning { plan, mut secrets, warnings } = planning;
-        let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
-        demand_asked_for(&self.beyond(&plan, &own).await?, false)?;
+        // What is reached is loaded anew, and these with it.
+        demand_unchanged(made_from, &making.rows)?;
+        demand_asked_for(&self.beyond(&plan, own).await?, false)?;
         self.add_row_secrets(&plan, &making.rows, &mut secrets).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
@@ -228,11 +257,18 @@ impl Control {
     }
 }
 
+/// Refuses unless rows are still of the revisions that they were read in.
+fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
+    let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
+    let Some(moved) = before.iter().find(|row| !now.contains(&(&row.id, row.revision))) else {
+        return Ok(());
+    };
+    let message = format!("Another operation has just changed '{}'. Try again.", moved.label);
+    Err(ControlError::new(WireCode::OperationInProgress, message))
+}
+
 /// The stack as its rows have it. A patch, which takes nothing away.
 fn as_declared(project: &ProjectId, stack: &StackRecord, rows: &[Row]) -> Desired {
-    let declared = |row: &Row| -> Option<ResourceDesired> {
-        Some(ResourceDesired { handling: Handling::default(), ..following(row)? })
-    };
     let stack = StackDesired {
         id: stack.id.clone(),
         key: StackKey::new(project.clone(), stack.doc.label.as_str()),
@@ -240,7 +276,7 @@ fn as_declared(project: &ProjectId, stack: &StackRecord, rows: &[Row]) -> Desire
         ownership: Ownership::DeclaredOnly,
         matching: Matching::TypeLabelTarget,
         on_failure: OnFailure::Continue,
-        resources: rows.iter().filter(|row| row.is_live()).filter_map(declared).collect(),
+        resources: rows.iter().filter(|row| row.is_live()).filter_map(following).collect(),
         outputs: indexmap::IndexMap::new(),
         metadata: None,
     };

@@ -5,13 +5,15 @@ use super::ready::{Making, stack_question};
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discovered, Undiscovered};
 use formwork_model::{
-    Action, Json, Label, NativeId, Path, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored,
-    TARGET_TYPE, TargetName, TypeName, sha256_hex, target_stack,
+    Action, Generation, Json, Label, NativeId, Path, Plan, ProjectId, ResourceDesired, Row, RowId, RowRef,
+    StackId, Stored, TARGET_TYPE, TargetName, Timestamp, TypeName, sha256_hex, target_stack,
 };
 use formwork_planner::Import;
-use formwork_store::{DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
+use formwork_store::{
+    DomainTx, Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
+};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of the records.
 const FOUND: &str = "forma_found";
@@ -21,6 +23,13 @@ const DISCOVERER: &str = "agent:discovery";
 
 /// The most records of one target that are looked through.
 const MOST: usize = 1_000_000;
+
+/// How long after a target is first known, or changed, it is looked into, in milliseconds.
+const FIRST_LOOK: u64 = 10_000;
+
+/// When an agent looks into which generation of which target next.
+#[derive(Debug, Default)]
+pub struct DiscoveryTimers(BTreeMap<(RowId, Generation), Timestamp>);
 
 /// What is kept of a found object.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -75,6 +84,7 @@ impl Control {
         let rows = self.reader.rows(&target_stack(&project)).await?;
         let wanted = |row: &&Row| {
             row.current.is_some()
+                && !row.is_reaped()
                 && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
         };
         let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
@@ -88,27 +98,37 @@ impl Control {
         Ok(all)
     }
 
-    /// Looks for what nobody declares at the targets of all projects. Answers how much was found, and what could not be
-    /// looked for.
+    /// Looks into the targets of all projects that are due: each soon after it is new, and then every `interval`
+    /// milliseconds. `None`: none was. A fault at one target is logged, and the others go on.
     ///
     /// # Errors
-    /// Faults of the store.
-    pub async fn discover_everywhere(&self) -> Result<FoundAll, ControlError> {
-        let mut all = FoundAll::default();
+    /// The targets can't be listed.
+    pub async fn discover_due(
+        &self,
+        timers: &mut DiscoveryTimers,
+        interval: u64,
+    ) -> Result<Option<FoundAll>, ControlError> {
+        let (mut all, mut next) = (None, BTreeMap::new());
         for project in self.project_ids().await? {
-            // What is wrong with one project is no reason not to look into the others.
-            match self.discover_found(&acting(DISCOVERER, &project), Some(&project), None).await {
-                Ok(found) => {
-                    all.found.extend(found.found);
-                    all.left_out.extend(found.left_out);
+            let mut targets = self.reader.rows(&target_stack(&project)).await?;
+            targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
+            for target in targets {
+                let (key, now) = ((target.id.clone(), target.generation), self.clock.now());
+                let mut due = timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_LOOK.min(interval)));
+                if due <= now {
+                    let p = acting(DISCOVERER, &project);
+                    if let Err(error) =
+                        self.discover_at(&p, &project, &target, all.get_or_insert_default()).await
+                    {
+                        let error = &error as &dyn std::error::Error;
+                        tracing::warn!(%project, target = %target.label, error, "cannot discover");
+                    }
+                    due = self.clock.now().plus(interval);
                 }
-                Err(error) => tracing::warn!(
-                    %project,
-                    error = &error as &dyn std::error::Error,
-                    "cannot look for what nobody declares in a project"
-                ),
+                next.insert(key, due);
             }
         }
+        timers.0 = next;
         Ok(all)
     }
 
@@ -119,47 +139,82 @@ impl Control {
         target: &Row,
         all: &mut FoundAll,
     ) -> Result<(), ControlError> {
-        let types = self.discovered_at(target);
-        let request = DiscoverRequest {
-            project: project.clone(),
-            actor: p.actor.clone(),
-            trace: p.trace.clone(),
-            target: Some(target.clone()),
-            types: types.clone(),
-            catalog: self.catalog.clone(),
-            managed: BTreeSet::new(),
-        };
-        let discoveries = self.engine.discover(request).await;
-        let left_out: BTreeSet<TypeName> =
-            discoveries.left_out.iter().map(|it| it.type_name.clone()).collect();
+        let discoveries = self.engine.discover(self.search_at(p, project, target).await?).await;
+        // What was listed is of another place if the target was changed meanwhile.
+        let now = self.reader.row(&target.id).await?;
+        if now.is_none_or(|now| now.generation != target.generation) {
+            return Ok(());
+        }
+        self.sample(project, target, discoveries.reachability).await?;
+        let mut complete: BTreeSet<TypeName> = self.discovered_at(target).into_iter().collect();
+        for left_out in discoveries.left_out {
+            complete.remove(&left_out.type_name);
+            all.left_out.push((target.label.to_string(), left_out));
+        }
         let mut docs = Vec::new();
         for found in discoveries.found {
-            if !left_out.contains(&found.type_name)
+            if complete.contains(&found.type_name)
                 && self.owners(&found.type_name, &found.native_id).await?.is_empty()
             {
                 docs.push(FoundDoc::of(target, found));
             }
         }
         all.found.extend(docs.iter().map(FoundDoc::shown));
-        let name = target.label.to_string();
-        all.left_out.extend(discoveries.left_out.into_iter().map(|it| (name.clone(), it)));
-        let looked_for: BTreeSet<TypeName> = types.into_iter().filter(|it| !left_out.contains(it)).collect();
-        let project = project.clone();
+        self.keep_found(project, target, complete, &docs).await
+    }
+
+    /// What to look for at a target, with what is known to be there.
+    async fn search_at(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<DiscoverRequest, ControlError> {
+        let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
+        let found = found.iter().filter_map(FoundDoc::read);
+        let mut labels: BTreeMap<_, _> =
+            found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
+        let mut managed = BTreeSet::new();
+        for row in self.rows_at(project, target).await? {
+            for (type_name, native_id) in row.objects() {
+                let object = (type_name.clone(), native_id.clone());
+                labels.insert(object.clone(), row.label.to_string());
+                managed.insert(object);
+            }
+        }
+        Ok(DiscoverRequest {
+            project: project.clone(),
+            actor: p.actor.clone(),
+            trace: p.trace.clone(),
+            target: Some(target.clone()),
+            types: self.discovered_at(target),
+            catalog: self.catalog.clone(),
+            managed,
+            labels,
+        })
+    }
+
+    /// Makes the records of the types that were listed to their end what was found; only what differs is written.
+    async fn keep_found(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+        complete: BTreeSet<TypeName>,
+        docs: &[FoundDoc],
+    ) -> Result<(), ControlError> {
+        let query = records(project, Some(target.label.as_str()));
+        let found: Vec<NewObject> = docs.iter().map(|doc| doc.record(project)).collect();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let query = ListQuery {
-                type_name: FOUND.to_owned(),
-                projects: vec![project.clone()],
-                linked: Some(at_target(&name)),
-                limit: MOST,
-                offset: 0,
-            };
+            let mut new: BTreeMap<&str, &NewObject> = found.iter().map(|it| (it.id.as_str(), it)).collect();
             for record in tx.list(&query)?.items {
-                if FoundDoc::read(&record).is_none_or(|doc| looked_for.contains(&doc.type_name)) {
+                if new.get(record.id.as_str()).is_some_and(|new| new.doc == record.doc) {
+                    new.remove(record.id.as_str());
+                } else if FoundDoc::read(&record).is_none_or(|doc| complete.contains(&doc.type_name)) {
                     tx.delete(&record.id)?;
                 }
             }
-            for doc in &docs {
-                tx.insert(doc.record(&project))?;
+            for record in new.into_values() {
+                tx.insert(record.clone())?;
             }
             Ok(Json::Null)
         });
@@ -206,17 +261,13 @@ impl Control {
         Ok(!making.imports.is_empty())
     }
 
-    /// All that was found in a project, by target, type and id. What is declared since is among it.
+    /// All that was found at a project's targets that are not reaped, by target, type and id. What is declared since is
+    /// among it.
     pub(super) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<FoundDoc>, ControlError> {
-        let query = ListQuery {
-            type_name: FOUND.to_owned(),
-            projects: vec![project.clone()],
-            linked: None,
-            limit: MOST,
-            offset: 0,
-        };
-        let records = self.reader.objects(&query).await?.items;
+        let reaped = self.reaped(project).await?;
+        let records = self.reader.objects(&records(project, None)).await?.items;
         let mut docs: Vec<FoundDoc> = records.iter().filter_map(FoundDoc::read).collect();
+        docs.retain(|doc| !reaped.contains(&doc.target));
         let key = |doc: &FoundDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
         docs.sort_by_cached_key(key);
         Ok(docs)
@@ -224,13 +275,7 @@ impl Control {
 
     /// Whether anything is known to be found in a project.
     async fn has_found(&self, project: &ProjectId) -> Result<bool, ControlError> {
-        let query = ListQuery {
-            type_name: FOUND.to_owned(),
-            projects: vec![project.clone()],
-            linked: None,
-            limit: 1,
-            offset: 0,
-        };
+        let query = ListQuery { limit: 1, ..records(project, None) };
         Ok(self.reader.objects(&query).await?.total > 0)
     }
 
@@ -304,6 +349,22 @@ pub(crate) fn found_id(
 ) -> String {
     let whose = serde_json::json!([project, target, type_name, native_id]);
     format!("fnd_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
+}
+
+/// Asks for the records of a project, or of one of its targets.
+fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
+    let (type_name, projects) = (FOUND.to_owned(), vec![project.clone()]);
+    ListQuery { type_name, projects, linked: target.map(at_target), limit: MOST, offset: 0 }
+}
+
+/// The writes by which all is forgotten that was found at a target.
+pub(super) async fn forgotten(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    target: &str,
+) -> Result<Vec<ObjectWrite>, StoreError> {
+    let found = reader.objects(&records(project, Some(target))).await?.items;
+    Ok(found.into_iter().map(|record| ObjectWrite::Delete { id: record.id }).collect())
 }
 
 /// By which the records of a target are listed.

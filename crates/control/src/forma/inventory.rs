@@ -1,12 +1,13 @@
 //! What formae have made, as people read it and ask for it.
 
+use super::found::{FoundDoc, found_id};
+use super::health::TargetHealth;
 use super::ready::stack_question;
 use super::stacks::StackRecord;
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, TARGETS, truth};
 use crate::{Control, ControlError, Principal};
-use formwork_model::{
-    Json, NativeId, Path, ProjectId, Row, RowId, RowStatus, Timestamp, TypeName, target_stack,
-};
+use formwork_forma::extract::write::UNMANAGED;
+use formwork_model::{Json, NativeId, Path, ProjectId, Row, TargetName, Timestamp, TypeName, target_stack};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -22,9 +23,9 @@ pub struct InventoryQuery {
 /// A resource, secrets masked.
 #[derive(Clone, Debug)]
 pub struct InventoryResource {
-    /// Its row.
-    pub id: RowId,
-    /// Its stack.
+    /// Its row, or the record of its discovery.
+    pub id: String,
+    /// Its stack; `$unmanaged` for what was discovered.
     pub stack: String,
     /// Its label.
     pub label: String,
@@ -36,10 +37,41 @@ pub struct InventoryResource {
     pub native_id: Option<NativeId>,
     /// The name that groups it with others.
     pub group: Option<String>,
-    /// How far it is.
-    pub status: RowStatus,
-    /// What was last applied.
+    /// Whether a forma declares it.
+    pub managed: bool,
+    /// What was last applied, or discovered.
     pub properties: Json,
+}
+
+impl InventoryResource {
+    fn managed(stack: &str, row: &Row) -> Self {
+        let object = row.current.as_ref();
+        Self {
+            id: row.id.to_string(),
+            stack: stack.to_owned(),
+            label: row.label.to_string(),
+            type_name: row.type_name.clone(),
+            target: row.target().map(ToString::to_string).unwrap_or_default(),
+            native_id: object.map(|object| object.native_id.clone()),
+            group: group_of(row),
+            managed: true,
+            properties: object.map(|object| object.sent.masked()).unwrap_or_default(),
+        }
+    }
+
+    fn found(project: &ProjectId, doc: FoundDoc) -> Self {
+        Self {
+            id: found_id(project, &doc.target, &doc.type_name, &doc.native_id),
+            stack: UNMANAGED.to_owned(),
+            label: doc.label,
+            type_name: doc.type_name,
+            target: doc.target.to_string(),
+            native_id: Some(doc.native_id),
+            group: None,
+            managed: false,
+            properties: doc.properties.masked(),
+        }
+    }
 }
 
 /// A stack.
@@ -72,6 +104,8 @@ pub struct InventoryTarget {
     pub discoverable: bool,
     /// When its resources are given up if it can't be reached; `None`: nothing is said.
     pub reaping: Option<Json>,
+    /// Whether it can be reached.
+    pub health: TargetHealth,
 }
 
 /// A policy.
@@ -100,7 +134,7 @@ impl Searchable for Listed<'_> {
             "stack" => Some(self.stack),
             "type" => Some(self.row.type_name.as_str()),
             "label" => Some(self.row.label.as_str()),
-            "target" => object.map(|object| object.target.name.as_str()),
+            "target" => self.row.target().map(TargetName::as_str),
             "native_id" => object.map(|object| object.native_id.as_str()),
             "managed" => return vec![truth(true)],
             _ => None,
@@ -114,6 +148,7 @@ impl Searchable for InventoryTarget {
         match field {
             "label" => vec![Cow::Borrowed(&*self.label)],
             "namespace" => vec![Cow::Borrowed(&*self.namespace)],
+            "health" => vec![Cow::Borrowed(self.health.state.name())],
             "discoverable" => vec![truth(self.discoverable)],
             _ => Vec::new(),
         }
@@ -162,18 +197,23 @@ impl Control {
     ) -> Result<Vec<InventoryStack>, ControlError> {
         let project = Self::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
+        let reaped = self.reaped(&project).await?;
         let mut stacks = Vec::new();
         for record in self.visible_stacks(p, &project, &query, "label").await? {
             if !query.passes(&record) {
                 continue;
             }
             let rows = self.reader.rows(&record.id).await?;
+            let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
+            if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
+                continue;
+            }
             stacks.push(InventoryStack {
                 id: record.id.to_string(),
                 label: record.doc.label,
                 description: record.doc.description,
                 policies: record.doc.policies,
-                resources: rows.iter().filter(|row| row.is_live()).count(),
+                resources,
                 created_at: record.created_at,
             });
         }
@@ -193,7 +233,8 @@ impl Control {
         Ok(stacks)
     }
 
-    /// The resources of a project's stacks that the principal may see, by stack, label and type.
+    /// The resources of a project's stacks that the principal may see, by stack, label and type; then, for who may
+    /// list all stacks, what was discovered. Nothing at a reaped target is among them.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
@@ -204,30 +245,54 @@ impl Control {
     ) -> Result<Vec<InventoryResource>, ControlError> {
         let project = Self::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
+        let reaped = self.reaped(&project).await?;
         let mut resources = Vec::new();
-        for stack in self.visible_stacks(p, &project, &query, "stack").await? {
-            let stack_label = &stack.doc.label;
-            let mut rows = self.reader.rows(&stack.id).await?;
+        for record in self.visible_stacks(p, &project, &query, "stack").await? {
+            let stack = &record.doc.label;
+            let mut rows = self.reader.rows(&record.id).await?;
+            rows.retain(|row| row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack, row }));
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
-            for row in rows {
-                if !row.is_live() || !query.passes(&Listed { stack: stack_label, row: &row }) {
-                    continue;
-                }
-                let object = row.current.as_ref();
-                resources.push(InventoryResource {
-                    stack: stack_label.clone(),
-                    label: row.label.to_string(),
-                    target: object.map(|object| object.target.name.to_string()).unwrap_or_default(),
-                    native_id: object.map(|object| object.native_id.clone()),
-                    group: group_of(&row),
-                    status: row.status,
-                    properties: object.map(|object| object.sent.masked()).unwrap_or_default(),
-                    id: row.id,
-                    type_name: row.type_name,
-                });
-            }
+            resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
+        }
+        if Self::may(p, &stack_question("stacks:ListStacks", &project, "*")) {
+            let found = self.unmanaged(&project, &query).await?;
+            resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
         }
         Ok(resources)
+    }
+
+    /// One of the [resources](Self::forma_resources), by its id.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `RESOURCE_NOT_FOUND`, also for one that the principal may not see.
+    pub async fn forma_resource(
+        &self,
+        p: &Principal,
+        project_id: Option<ProjectId>,
+        id: &str,
+    ) -> Result<InventoryResource, ControlError> {
+        let all = self.forma_resources(p, &InventoryQuery { project_id, query: None }).await?;
+        all.into_iter()
+            .find(|resource| resource.id == id)
+            .ok_or_else(|| ControlError::not_found("Resource", id))
+    }
+
+    /// What was discovered, passes a query, and is still nobody's.
+    pub(super) async fn unmanaged(
+        &self,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<FoundDoc>, ControlError> {
+        let mut unmanaged = Vec::new();
+        if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
+            return Ok(unmanaged);
+        }
+        for doc in self.found_docs(project).await? {
+            if query.passes(&doc) && self.owners(&doc.type_name, &doc.native_id).await?.is_empty() {
+                unmanaged.push(doc);
+            }
+        }
+        Ok(unmanaged)
     }
 
     /// The targets of a project, by label. Who may list its stacks may see them.
@@ -252,6 +317,7 @@ impl Control {
                 config: at("config"),
                 discoverable: at("discoverable") != Json::Bool(false),
                 reaping: Some(at("reaping")).filter(|reaping| !reaping.is_null()),
+                health: self.health(&row).await?,
             });
         }
         targets.retain(|target| query.passes(target));

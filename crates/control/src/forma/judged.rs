@@ -5,19 +5,24 @@ use crate::{Control, ControlError, Principal};
 use formwork_forma::versions::VERSION_KEYS;
 use formwork_forma::{Forma, Target};
 use formwork_model::{
-    Action, Catalog, ConfigKey, ConfigShape, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, Json,
-    Kind, LookupRule, Plan, ResourceDesired, Step, Suggest, is_target_stack,
+    Action, Catalog, CheckContext, ConfigKey, ConfigShape, Desired, Diagnostic, DiagnosticCode, Diagnostics,
+    Expr, Json, Kind, LookupRule, Path, Plan, ResourceDesired, Row, Step, Suggest, is_target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Control {
-    /// Whether a forma's targets are configured as their plugins' schemas say, and its resources stand for an object
-    /// each.
+    /// Whether a forma's targets are configured as their plugins' schemas say, and its resources keep the rules of
+    /// their types and stand for an object each. `targets` are the rows of the project's.
     ///
     /// # Errors
     /// All that is wrong, each at its place.
-    pub(super) fn demand_sound(&self, forma: &Forma, desired: &Desired) -> Result<(), ControlError> {
+    pub(super) fn demand_sound(
+        &self,
+        forma: &Forma,
+        desired: &Desired,
+        targets: &[Row],
+    ) -> Result<(), ControlError> {
         let mut found = Diagnostics::default();
         for target in &forma.targets {
             let shapes = self.catalog.configs(&target.namespace);
@@ -26,6 +31,8 @@ impl Control {
                 found.push(problem.at(place));
             }
         }
+        let problems = against_rules(desired, &namespaces(forma, targets), &*self.catalog);
+        found.extend(problems.iter().map(|it| it.clone().at(forma.source_map.place(&it.path))));
         found.extend(declared_twice(desired, &*self.catalog));
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
@@ -52,6 +59,72 @@ impl Control {
         let found = self.ask_handlers_of(p, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
+}
+
+/// The namespace of each target that a forma declares or may refer to.
+fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, String> {
+    let stored = targets.iter().filter_map(|row| {
+        let namespace = row.current.as_ref()?.sent.at(&Path::of(["namespace"]))?.into_plain()?;
+        Some((row.label.as_str(), namespace.as_str()?.to_owned()))
+    });
+    stored.chain(forma.targets.iter().map(|it| (it.label.as_str(), it.namespace.to_string()))).collect()
+}
+
+/// What the rules of their types have against resources, as they would in a template.
+fn against_rules(
+    desired: &Desired,
+    namespaces: &BTreeMap<&str, String>,
+    catalog: &dyn Catalog,
+) -> Diagnostics {
+    let (mut found, mut told) = (Diagnostics::default(), BTreeSet::new());
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        let Some(rules) = catalog.get(&resource.type_name) else { continue };
+        if let Some(why) = rules.unavailable() {
+            if told.insert(why.to_owned()) {
+                let message = format!("`{}` cannot be used now: {why}", resource.type_name);
+                found.push(Diagnostic::error(
+                    DiagnosticCode::TypeUnavailable,
+                    resource.path.clone(),
+                    message,
+                ));
+            }
+            continue;
+        }
+        found.extend(misplaced(resource, rules.target_namespace(), namespaces));
+        let base = resource.properties_path.clone();
+        rules.check(&resource.properties, &mut CheckContext { base, found: &mut found });
+    }
+    found
+}
+
+/// Why a resource can't live where it is declared. Its plugin would be handed another plugin's credentials.
+fn misplaced(
+    resource: &ResourceDesired,
+    needs: Option<&str>,
+    namespaces: &BTreeMap<&str, String>,
+) -> Option<Diagnostic> {
+    let ResourceDesired { label, type_name, target, path, .. } = resource;
+    let error = |message| Diagnostic::error(DiagnosticCode::InvalidValue, path.key("Target"), message);
+    let Some(needs) = needs else {
+        let message =
+            || format!("`{label}` has a target, but a resource of type `{type_name}` lives at none");
+        return target.is_some().then(|| error(message()).hint("leave `target` out"));
+    };
+    let but = match target {
+        None => "it has none".to_owned(),
+        Some(target) => {
+            // That there is no such target is for the planner to say.
+            let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;
+            format!("`{target}` is one of `{has}`")
+        }
+    };
+    let hint = match namespaces.iter().find(|(_, has)| has.eq_ignore_ascii_case(needs)) {
+        Some((fitting, _)) => {
+            format!("set its `target` to `{fitting}`: without one it is at the forma's first")
+        }
+        None => format!("declare a target of `{needs}`"),
+    };
+    Some(error(format!("`{label}` needs a target of `{needs}`, but {but}")).hint(hint))
 }
 
 /// What is wrong with a target's configuration: nothing if one of the shapes has it, otherwise what keeps it from the
@@ -149,7 +222,6 @@ fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use formwork_model::Path;
     use serde_json::json;
 
     fn shape(keys: &[(&str, bool, Kind)]) -> ConfigShape {

@@ -334,15 +334,17 @@ pub(super) fn following(row: &Row) -> Option<ResourceDesired> {
     })
 }
 
-/// What was sent, as it may have been declared: references again, secrets as they are kept.
-fn declared(sent: &Stored) -> Expr {
+/// What was sent, as it may have been declared: references again, secrets as they are kept. A secret that nobody
+/// holds any more is a mistake only if it has to be sent.
+pub(super) fn declared(sent: &Stored) -> Expr {
     let declared: Result<_, Infallible> = sent.try_map(&mut |_, leaf| {
         Ok(Some(Expr::Leaf(match leaf {
             StoredLeaf::Resolved { reference, .. } => ExprLeaf::Ref(reference.clone()),
             StoredLeaf::Held { reference, .. } => {
                 ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..reference.clone() })
             }
-            StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => ExprLeaf::KeepPrevious,
+            StoredLeaf::Sealed { .. } => ExprLeaf::KeepPrevious,
+            StoredLeaf::Digest(_) => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
         })))
     });
     let Ok(declared) = declared;

@@ -1,6 +1,8 @@
 //! Planning a forma: from what it declares, over the rows of all its stacks, to one plan.
 
+use super::patch;
 use super::reach::{Beyond, Named, Reach};
+use super::reap::Reaped;
 use super::stacks::Known;
 use super::targets::mark;
 use crate::authorise::Question;
@@ -153,15 +155,20 @@ impl Control {
         let stacks = self.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
+        Reaped::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
         let becoming = self.becoming(&request.forma, &targets)?;
         mark(&mut desired, &becoming);
-        self.demand_sound(&request.forma, &desired)?;
+        self.demand_sound(&request.forma, &desired, &targets)?;
         let mut making = Making::new(desired);
         self.load(p, &mut making).await?;
+        if patch::complete(&mut making, &*self.catalog) {
+            self.load(p, &mut making).await?;
+        }
         let mut planning = self.forma_plan(&making)?;
         self.demand_portable(&request.forma, &becoming, &planning.plan, &making.rows).await?;
         if self.adopt_found(p, &mut making, &planning.plan).await? {
+            patch::complete(&mut making, &*self.catalog);
             planning = self.forma_plan(&making)?;
         }
         if !changes_targets(&planning.plan) {
@@ -232,9 +239,11 @@ impl Control {
             .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))
             .map(|stack| &stack.id)
             .collect();
+        let reaped =
+            Reaped::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
         let to_see = |row: &&Row| {
             let may_change = declares.contains(&row.stack) || making.reach.has(&row.id);
-            may_change && !making.observed.contains_key(&row.id)
+            may_change && !reaped.hides(row) && !making.observed.contains_key(&row.id)
         };
         let to_see: Vec<Row> = rows.iter().filter(to_see).cloned().collect();
         let seen = self.observe(p, &desired.project, &to_see, &rows).await?;
@@ -268,6 +277,12 @@ impl Control {
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
+}
+
+/// Whether a target is among what should exist.
+fn declares_target(desired: &Desired, target: &Row) -> bool {
+    let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
+    stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
 }
 
 /// Whether a plan does anything to a target.

@@ -5,10 +5,12 @@ use super::acting::acting;
 use super::cadence::{Cadence, Candidate, SyncTimers};
 use super::inventory::Listed;
 use super::ready::{PLAN, stack_question};
+use super::reap::Reaped;
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, RESOURCES};
 use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift};
-use formwork_engine::Share;
+use formwork_engine::{Reachability, Share};
+use formwork_forma::is_forma_stack;
 use formwork_model::{
     Catalog as _, Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
 };
@@ -64,6 +66,8 @@ pub struct Synchronized {
     pub unseen: Vec<Unseen>,
     /// Which objects answered and which did not.
     looked: Vec<(RowId, bool)>,
+    /// What that says of the project's targets.
+    reached: BTreeSet<(TargetName, Reachability)>,
 }
 
 /// Objects that were not seen for one reason.
@@ -115,6 +119,7 @@ impl Synchronized {
             self.unseen(place, resources, &reason);
         }
         self.looked.extend(other.looked);
+        self.reached.extend(other.reached);
     }
 
     fn sorted(mut self) -> Self {
@@ -142,8 +147,27 @@ struct Scene<'a> {
     p: &'a Principal,
     project: &'a ProjectId,
     targets: Vec<Row>,
-    /// Where nothing of a namespace answered, and why.
-    silent: Mutex<BTreeMap<(TargetName, String), String>>,
+    reaped: Reaped,
+    /// Where nothing answered, and why.
+    silent: Mutex<BTreeMap<Site, String>>,
+}
+
+/// Objects that are reached the same way: by the stack of their target, its name, and their namespace.
+type Site = (StackId, TargetName, String);
+
+/// A stack's objects of one namespace at one target.
+struct Group<'a> {
+    stack: &'a Looked,
+    /// The targets that the stack can name: a formation's own, or the project's.
+    targets: &'a [Row],
+    site: Site,
+}
+
+impl Group<'_> {
+    fn place(&self) -> Place {
+        let (_, target, namespace) = &self.site;
+        Place::Target(target.to_string(), namespace.clone())
+    }
 }
 
 impl Control {
@@ -218,9 +242,11 @@ impl Control {
         project: &ProjectId,
     ) -> Result<(Vec<Looked>, Vec<Candidate>), ControlError> {
         let stacks = self.looked_at(p, project, &Query::default()).await?;
+        let reaped = self.reaped(project).await?;
         let mut candidates = Vec::new();
         for stack in &stacks {
-            let rows = self.reader.rows(&stack.id).await?;
+            let mut rows = self.reader.rows(&stack.id).await?;
+            rows.retain(|row| !reaped.hides(row));
             candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
         }
         Ok((stacks, candidates))
@@ -239,7 +265,7 @@ impl Control {
     }
 
     /// Whether there is anything to ask. What is not known at all is asked for, so that it is said.
-    fn can_be_read(&self, row: &Row) -> bool {
+    pub(super) fn can_be_read(&self, row: &Row) -> bool {
         self.catalog.get(&row.type_name).is_none_or(|rules| rules.capabilities().read)
     }
 
@@ -281,13 +307,18 @@ impl Control {
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let targets = self.reader.rows(&target_stack(project)).await?;
-        let scene = Scene { p, project, targets, silent: Mutex::default() };
+        let scene = Scene { p, project, reaped: Reaped::among(&targets), targets, silent: Mutex::default() };
         let looks: Vec<_> =
             stacks.iter().map(|stack| self.look_at_stack(&scene, stack, &is_wanted).boxed()).collect();
         let mut looks = stream::iter(looks).buffer_unordered(STACKS);
         let mut all = Synchronized::default();
         while let Some(one) = looks.next().await {
             all.add(one?);
+        }
+        for target in &scene.targets {
+            let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
+            let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
+            self.sample(project, target, seen).await?;
         }
         Ok(all.sorted())
     }
@@ -299,14 +330,19 @@ impl Control {
         is_wanted: &(impl Fn(&str, &Row) -> bool + Sync),
     ) -> Result<Synchronized, ControlError> {
         let mut report = Synchronized::default();
-        let mut rows = self.reader.rows(&stack.id).await?;
-        let is_object = |row: &Row| row.current.is_some() && row.type_name.as_str() != TARGET_TYPE;
-        rows.retain(|row| is_object(row) && is_wanted(&stack.name, row));
-        if rows.is_empty() {
-            return Ok(report);
-        }
-        // What formations reach is their own: their targets are among their rows.
-        let mut groups: BTreeMap<(TargetName, String), Vec<Row>> = BTreeMap::new();
+        let (own_targets, mut rows): (Vec<Row>, Vec<Row>) = self
+            .reader
+            .rows(&stack.id)
+            .await?
+            .into_iter()
+            .partition(|row| row.type_name.as_str() == TARGET_TYPE);
+        rows.retain(|row| !scene.reaped.hides(row) && is_wanted(&stack.name, row));
+        let (owner, targets) = if is_forma_stack(&stack.id) {
+            (target_stack(scene.project), &scene.targets)
+        } else {
+            (stack.id.clone(), &own_targets)
+        };
+        let mut groups: BTreeMap<Site, Vec<Row>> = BTreeMap::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
             if self.registry.plugin(&object.type_name).is_none() {
@@ -315,8 +351,8 @@ impl Control {
                 report.looked.push((row.id.clone(), false));
                 report.unseen(Place::Namespace(namespace), 1, "no plugin serves it");
             } else if self.can_be_read(&row) {
-                let key = (object.target.name.clone(), namespace(object.type_name.as_str()));
-                groups.entry(key).or_default().push(row);
+                let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
+                groups.entry(site).or_default().push(row);
             } else {
                 report.skipped += 1;
                 report.unseen(Place::Type(object.type_name.to_string()), 1, "it can't be read");
@@ -324,7 +360,7 @@ impl Control {
         }
         let looks: Vec<_> = groups
             .into_iter()
-            .map(|(key, rows)| self.look_at_group(scene, stack, key, rows).boxed())
+            .map(|(site, rows)| self.look_at_group(scene, Group { stack, targets, site }, rows).boxed())
             .collect();
         let mut looks = stream::iter(looks).buffer_unordered(TARGETS);
         while let Some(one) = looks.next().await {
@@ -333,34 +369,37 @@ impl Control {
         Ok(report)
     }
 
-    /// Looks at a stack's objects of one namespace at one target.
+    /// Looks at a group: by lists as far as that goes, then by reads, some at a time.
     async fn look_at_group(
         &self,
         scene: &Scene<'_>,
-        stack: &Looked,
-        key: (TargetName, String),
+        group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
-        let mut report = Synchronized::default();
+        let request = self.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
+        let is_worth_it =
+            scene.silence(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+        let confirmed = if is_worth_it { self.engine.confirm(&request).await } else { BTreeMap::new() };
+        let (listed, mut rows): (Vec<Row>, Vec<Row>) =
+            request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
+        let mut report = self.keep_seen(&group, &listed, confirmed).await?;
+        one_of_each_type_first(&mut rows);
         let (mut rest, mut size) = (&rows[..], PROBE);
         while !rest.is_empty() {
-            if let Some(why) = scene.silence(&key) {
+            if let Some(why) = scene.silence(&group.site) {
                 report.failed += rest.len();
                 report.looked.extend(rest.iter().map(|row| (row.id.clone(), false)));
-                report.unseen(Place::Target(key.0.to_string(), key.1.clone()), rest.len(), &why);
+                report.unseen(group.place(), rest.len(), &why);
                 break;
             }
             let (chunk, others) = rest.split_at(size.min(rest.len()));
-            let seen = self.look_at_chunk(scene, stack, &key, chunk).await?;
-            if seen.checked == 0
-                && seen.failed == chunk.len()
+            let seen = self.look_at_chunk(scene, &group, chunk).await?;
+            if seen.failed >= PROBE.max(chunk.len())
+                && report.checked == 0
                 && let Some(first) = seen.unseen.first()
             {
-                scene
-                    .silent
-                    .lock()
-                    .unwrap_or_else(PoisonError::into_inner)
-                    .insert(key.clone(), first.reason.clone());
+                let mut silent = scene.silent.lock().unwrap_or_else(PoisonError::into_inner);
+                silent.insert(group.site.clone(), first.reason.clone());
             }
             report.add(seen);
             (rest, size) = (others, CHUNK);
@@ -368,22 +407,35 @@ impl Control {
         Ok(report)
     }
 
-    /// Looks at some objects, and keeps what is seen of those that nothing changed meanwhile.
+    /// Reads some objects, unless an operation holds their stack.
     async fn look_at_chunk(
         &self,
         scene: &Scene<'_>,
-        stack: &Looked,
-        key: &(TargetName, String),
+        group: &Group<'_>,
         rows: &[Row],
     ) -> Result<Synchronized, ControlError> {
-        let mut report = Synchronized::default();
-        if self.reader.lease(&stack.id).await?.is_some() {
-            report.pass_over(stack, rows.len());
+        if self.reader.lease(&group.stack.id).await?.is_some() {
+            let mut report = Synchronized::default();
+            report.pass_over(group.stack, rows.len());
             return Ok(report);
         }
-        let mut all = scene.targets.clone();
-        all.extend(rows.iter().cloned());
-        let mut observed = self.observe_with(scene.p, scene.project, rows, &all, Share::Spare).await?;
+        let observed = self.observe_with(scene.p, scene.project, rows, group.targets, Share::Spare).await?;
+        self.keep_seen(group, rows, observed).await
+    }
+
+    /// Keeps what was seen of the objects that nothing changed meanwhile.
+    async fn keep_seen(
+        &self,
+        group: &Group<'_>,
+        rows: &[Row],
+        mut observed: BTreeMap<RowId, Observation>,
+    ) -> Result<Synchronized, ControlError> {
+        let (mut report, stack) = (Synchronized::default(), group.stack);
+        let Some(reachability) = observed.values().map(Reachability::from).max() else { return Ok(report) };
+        if is_forma_stack(&stack.id) {
+            let (_, target, _) = &group.site;
+            report.reached.insert((target.clone(), reachability));
+        }
         let is_held = self.reader.lease(&stack.id).await?.is_some();
         let mut writes = Vec::new();
         for row in rows {
@@ -391,7 +443,7 @@ impl Control {
             if let Observation::Failed { message, .. } = &seen {
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
-                report.unseen(Place::Target(key.0.to_string(), key.1.clone()), 1, message);
+                report.unseen(group.place(), 1, message);
                 continue;
             }
             let drift = self.row_drift(row, &seen);
@@ -424,8 +476,8 @@ impl Control {
 }
 
 impl Scene<'_> {
-    fn silence(&self, key: &(TargetName, String)) -> Option<String> {
-        self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+    fn silence(&self, site: &Site) -> Option<String> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
     }
 }
 
@@ -448,8 +500,17 @@ impl Synchronized {
         }
         if self.drifted.len() < LISTED {
             self.drifted.push((stack.name.clone(), drift));
+        } else {
+            self.not_listed += 1;
         }
     }
+}
+
+/// Orders rows so that one service of a provider being down does not look like its target being so.
+fn one_of_each_type_first(rows: &mut [Row]) {
+    let first: BTreeMap<_, _> =
+        rows.iter().rev().map(|row| (row.type_name.clone(), row.id.clone())).collect();
+    rows.sort_by_key(|row| first.get(&row.type_name) != Some(&row.id));
 }
 
 /// The part of a type's name that says whose it is.

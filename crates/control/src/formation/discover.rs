@@ -3,7 +3,7 @@
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discoveries};
 use formwork_model::{Catalog as _, Json, Path, Row, StackId, Stored, TARGET_TYPE, TypeName};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Which objects are of interest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -47,6 +47,7 @@ impl Control {
                 types: self.discovered_at(target),
                 catalog: self.catalog.clone(),
                 managed: managed.clone(),
+                labels: BTreeMap::new(),
             };
             let found = self.engine.discover(request).await;
             all.found.extend(found.found);

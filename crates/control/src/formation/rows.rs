@@ -43,20 +43,36 @@ impl Control {
         let is_outside =
             |row: &Row| row.current.as_ref().is_some_and(|object| self.catalog.is_outside(&object.type_name));
         let goes_outside = live.iter().any(is_outside);
-        let request = ObserveRequest {
-            project: project.clone(),
-            actor: p.actor.clone(),
-            trace: p.trace.clone(),
-            rows: live,
-            targets: all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect(),
-            types: self.catalog.clone(),
-            share,
-        };
+        let request = self.observing(p, project, live, all, share);
         if goes_outside {
-            let visit = self.turns.enter(&p.owner)?;
+            // Slow on purpose, spare looks take turns of their own: the same caller's plans don't queue behind them.
+            let visit = match share {
+                Share::Whole => self.turns.enter(&p.owner)?,
+                Share::Spare => self.turns.enter(&format!("{}/spare", p.owner).into())?,
+            };
             return Ok(visit.look(self.engine.observe(request)).await);
         }
         Ok(self.engine.observe(request).await)
+    }
+
+    /// The request to look at rows whose targets are among `all`.
+    pub(crate) fn observing(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        rows: Vec<Row>,
+        all: &[Row],
+        share: Share,
+    ) -> ObserveRequest {
+        ObserveRequest {
+            project: project.clone(),
+            actor: p.actor.clone(),
+            trace: p.trace.clone(),
+            rows,
+            targets: all.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect(),
+            types: self.catalog.clone(),
+            share,
+        }
     }
 
     /// Adds the plaintexts that rows keep sealed and that the plan sends again.

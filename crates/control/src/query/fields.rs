@@ -76,8 +76,15 @@ pub(crate) const COMMANDS: Vocabulary = Vocabulary {
 };
 
 /// Targets.
-pub(crate) const TARGETS: Vocabulary =
-    Vocabulary { about: "targets", fields: &[text("label"), text("namespace"), of("discoverable", TRUTH)] };
+pub(crate) const TARGETS: Vocabulary = Vocabulary {
+    about: "targets",
+    fields: &[
+        text("label"),
+        text("namespace"),
+        of("discoverable", TRUTH),
+        of("health", Values::OneOf(&["unknown", "reachable", "unreachable", "reap-pending", "reaped"])),
+    ],
+};
 
 /// Stacks.
 pub(crate) const STACKS: Vocabulary =

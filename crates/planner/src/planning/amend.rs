@@ -17,10 +17,20 @@ impl Draft<'_, '_> {
     /// The rows that a declared resource refers to directly, explicit dependencies included: what
     /// must be there before it, and be deleted after it.
     pub(crate) fn references(&self, node: u32) -> Vec<RowRef> {
+        if let Some(row) = self.taken_from(node) {
+            return row.references.iter().cloned().map(RowRef::Existing).collect();
+        }
         let nodes = self.links.nodes.of(node as usize).iter();
         let rows = self.links.rows.of(node as usize).iter();
         let rows = rows.map(|row| RowRef::Existing(self.world.request.rows[*row as usize].id.clone()));
         nodes.map(|on| self.world.node(*on).name.clone()).chain(rows).collect()
+    }
+
+    /// The row that a resource was taken from, if nobody declares it. It knows more of what is depended on than the
+    /// properties tell: a text that was made of references is kept as a text.
+    fn taken_from(&self, node: u32) -> Option<&Row> {
+        let node = self.world.node(node);
+        node.row.filter(|_| node.resource.handling.follows.is_some()).map(|row| &self.world.request.rows[row])
     }
 
     /// What the ledger must take note of, in words; nothing if all is as it was.
@@ -34,7 +44,7 @@ impl Draft<'_, '_> {
         if !same_metadata(row.metadata.as_ref(), resource.metadata.as_ref()) {
             changed.push(format!("the metadata of `{label}` changed"));
         }
-        if !self.same_references(case.index, row) {
+        if self.taken_from(case.index).is_none() && !self.same_references(case.index, row) {
             changed.push(format!("what `{label}` depends on changed"));
         }
         if row.position != case.node.position {

@@ -2,7 +2,7 @@
 
 use super::declare::existing;
 use super::draft::{CleanupDraft, Draft, blank};
-use formwork_model::{Action, Condition, NativeId, OperationKind, Row, Step};
+use formwork_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind, Row, Step};
 
 /// The wave of deletions: after all creations and updates of the stack.
 pub(crate) const DELETES: u32 = 1;
@@ -23,7 +23,8 @@ impl Draft<'_, '_> {
         step.after_steps.extend(self.resolving.get(&draft.row));
         step.when = draft.when;
         step.before = draft.before;
-        step.deletion_policy = draft.policy;
+        let is_given_up = self.world.is_given_up(&step.target.name);
+        step.deletion_policy = if is_given_up { DeletionPolicy::Retain } else { draft.policy };
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };
         step.position = draft.node.map_or(row.position, |node| self.world.node(node).position);
         step.place = draft

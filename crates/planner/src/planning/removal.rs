@@ -17,6 +17,9 @@ impl Draft<'_, '_> {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
             let (Some(intent), Some(_)) = (&row.intent, self.world.row_stacks[at]) else { continue };
+            if self.world.is_given_up(&intent.target.name) {
+                continue;
+            }
             self.pin_name(&intent.type_name);
             let type_name = intent.type_name.clone();
             let target = intent.target.clone();
@@ -95,6 +98,10 @@ impl Draft<'_, '_> {
     pub(crate) fn removal(&mut self, at: usize) -> Option<Step> {
         let row = &self.world.request.rows[at];
         let seen = self.world.seen[at];
+        if let Some(target) = row.target().filter(|target| self.world.is_given_up(target)) {
+            let why = format!("is at the reaped target `{target}`: if it is still there, it stays");
+            return Some(self.forget(row, &row.type_name, DeletionPolicy::Retain, &why));
+        }
         let Some(object) = &row.current else {
             return row.intent.as_ref().and_then(|intent| self.unfinished(row, intent));
         };

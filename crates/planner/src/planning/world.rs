@@ -376,6 +376,13 @@ impl<'a> World<'a> {
             && node.row.is_some_and(|row| self.request.rows[row].current.is_some())
     }
 
+    /// Whether a target of the project is reaped and not declared again: nothing there is called.
+    pub(crate) fn is_given_up(&self, target: &TargetName) -> bool {
+        let Some(targets) = self.stack_index.get(&self.targets) else { return false };
+        let mut rows = self.row_labels.of(*targets, target.as_str());
+        rows.any(|at| self.row_nodes[at].is_none() && self.request.rows[at].is_reaped())
+    }
+
     /// What a reference that stands in `stack` refers to.
     pub(crate) fn find(&self, stack: usize, target: &RefTarget) -> Found {
         let (other, type_name, label) = match target {
@@ -450,10 +457,7 @@ fn matches(matching: Matching, row: &Row, resource: &ResourceDesired) -> bool {
 /// Whether a row lives where a resource is declared. A tombstone lives nowhere, so it fits any.
 fn matches_target(row: &Row, resource: &ResourceDesired) -> bool {
     let declared = resource.target.as_ref().map_or("", TargetName::as_str);
-    let current = row.current.as_ref().map(|object| &object.target);
-    let pending = row.intent.as_ref().map(|intent| &intent.target);
-    let target = current.or(pending).or_else(|| row.deposed.first().map(|object| &object.target));
-    target.is_none_or(|target| target.name.as_str() == declared)
+    row.target().is_none_or(|target| target.as_str() == declared)
 }
 
 /// What was seen of each row. An observation of another object than the row's is of no use.

@@ -113,7 +113,9 @@ impl Written {
             let native_id = row.current.as_ref()?.native_id.clone();
             let seen = match self.observed.get(row.label.as_str())? {
                 Json::String(text) if text == "gone" => Observation::Gone { row: row.id.clone(), native_id },
-                Json::String(text) => Observation::Failed { row: row.id.clone(), message: text.clone() },
+                Json::String(text) => {
+                    Observation::Failed { row: row.id.clone(), message: text.clone(), unreachable: false }
+                }
                 properties => Observation::Present {
                     row: row.id.clone(),
                     native_id,

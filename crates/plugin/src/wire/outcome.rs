@@ -1,6 +1,6 @@
 //! How calls go: results, and the unexpected.
 
-use super::value::{WireError, may_say, optional, present, said, text};
+use super::value::{WireError, may_say, optional, present, said, text, value};
 use super::{pb, request};
 use crate::{
     DeleteBlocker, ListResult, Operation, OperationStatus, PluginError, ProgressResult, PropertyProblem,
@@ -103,7 +103,9 @@ impl TryFrom<pb::ReadResult> for ReadResult {
 
 impl From<ListResult> for pb::ListResult {
     fn from(result: ListResult) -> Self {
+        let properties = result.resource_properties.iter();
         Self {
+            resource_properties: properties.map(|(id, json)| (id.to_string(), text(json))).collect(),
             native_ids: result.native_ids.iter().map(ToString::to_string).collect(),
             next_page_token: result.next_page_token,
             error_code: result.error_code.map(|code| pb::OperationErrorCode::from(code).into()),
@@ -117,7 +119,10 @@ impl TryFrom<pb::ListResult> for ListResult {
 
     fn try_from(message: pb::ListResult) -> Result<Self, WireError> {
         let ids = message.native_ids.into_iter().map(|id| said("native_ids", id));
+        let properties = (message.resource_properties.into_iter())
+            .map(|(id, json)| Ok((id.into(), value("resource_properties", &json)?)));
         Ok(Self {
+            resource_properties: properties.collect::<Result<_, WireError>>()?,
             native_ids: ids.collect::<Result<_, _>>()?,
             next_page_token: may_say(message.next_page_token),
             error_code: message.error_code.map(pb::OperationErrorCode::read).transpose()?,

@@ -178,7 +178,8 @@ fn results_come_back_as_they_were_given() {
     assert_eq!(pb::ReadResponse::from(Ok(refused.clone())).into_outcome("NS", 1), Ok(refused));
 
     let busy = ListResult::failure(OperationErrorCode::Throttling, "too fast");
-    for page in [ListResult::page(vec!["1".into()], Some("p".to_owned())), busy] {
+    let detailed = ListResult::detailed_page(vec![("1".into(), tricky())], None);
+    for page in [ListResult::page(vec!["1".into()], Some("p".to_owned())), detailed, busy] {
         assert_eq!(pb::ListResponse::from(Ok(page.clone())).into_outcome("NS", 1), Ok(page));
     }
 

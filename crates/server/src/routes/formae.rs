@@ -1,10 +1,10 @@
-//! `/commands`, `/stacks`, `/targets`, `/resources`: formae (`forma-behaviour.md` §8.4).
+//! `/commands`, `/extract`, `/admin/discover`: formae (`forma-behaviour.md` §8.4).
 
 use super::{Answer, Reading, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
-use crate::openapi::{list_of, reference};
+use crate::openapi::reference;
 use crate::query::Query;
 use crate::router::App;
 use crate::{routes, views};
@@ -26,7 +26,7 @@ pub(super) const PROJECT: Parameter = Parameter {
     doc: "Those of this project; of the default one if not given.",
 };
 
-const QUERY: Parameter = Parameter {
+pub(super) const QUERY: Parameter = Parameter {
     name: "query",
     kind: "string",
     doc: "Those that it finds: `stack:site -type:AWS::*`. All if not given.",
@@ -45,14 +45,6 @@ const NEW_STACK: Parameter = Parameter {
 };
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
-        Endpoint::new(Method::GET, path, id, summary, handler)
-            .tag("formae")
-            .permission("stacks:ListStacks")
-            .query([PROJECT, QUERY])
-            .answers(200, list_of(schema))
-            .refuses(&[400, 401, 403])
-    };
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
@@ -89,22 +81,6 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .answers(200, reference("Graph"))
             .refuses(&[400, 401, 403, 413])
             .patient(),
-        inventory("/stacks", "listStacks", "List stacks", "FormaStack", get(stacks)),
-        inventory("/targets", "listTargets", "List targets", "FormaTarget", get(targets)),
-        inventory(
-            "/stacks/policies",
-            "listStackPolicies",
-            "List the policies of stacks",
-            "FormaPolicy",
-            get(policies),
-        ),
-        inventory(
-            "/resources",
-            "listStackResources",
-            "List the resources of all stacks",
-            "FormaResource",
-            get(resources),
-        ),
     ]
 }
 
@@ -299,60 +275,9 @@ fn answer(command_id: Option<String>, planned: control::PlannedForma, plan_file:
     json(status, &answer)
 }
 
-fn asked(query: &Query) -> control::InventoryQuery {
+pub(super) fn asked(query: &Query) -> control::InventoryQuery {
     control::InventoryQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
         query: query.text(QUERY.name).map(str::to_owned),
     }
-}
-
-async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_stacks(&principal, &asked(&query)).await?;
-    let view = |stack: control::InventoryStack| wire::FormaStack {
-        id: stack.id,
-        label: stack.label,
-        description: stack.description,
-        policies: stack.policies,
-        resources: stack.resources as u64,
-        created_at: stack.created_at.into(),
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
-}
-
-async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_targets(&principal, &asked(&query)).await?;
-    let view = |target: control::InventoryTarget| wire::FormaTarget {
-        label: target.label,
-        namespace: target.namespace,
-        config: target.config,
-        discoverable: target.discoverable,
-        reaping: target.reaping,
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
-}
-
-async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_policies(&principal, &asked(&query)).await?;
-    let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
-        label: policy.label,
-        type_name: policy.type_name,
-        config: policy.config,
-        attached_stacks: policy.stacks,
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
-}
-
-async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_resources(&principal, &asked(&query)).await?;
-    let view = |resource: control::InventoryResource| wire::FormaResource {
-        id: resource.id.to_string(),
-        label: resource.label,
-        type_name: resource.type_name.to_string(),
-        stack: resource.stack,
-        target: resource.target,
-        group: resource.group,
-        native_id: resource.native_id.map(|id| id.to_string()),
-        properties: resource.properties,
-    };
-    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }

@@ -6,6 +6,7 @@ pub(crate) mod drift;
 pub(crate) mod files;
 pub(crate) mod formae;
 pub(crate) mod formations;
+pub(crate) mod inventory;
 mod marks;
 pub(crate) mod operations;
 pub(crate) mod orchestrations;

@@ -1,4 +1,4 @@
-//! `/admin/synchronize`, `/admin/check-ttl` and `/stacks/{stack}/reconcile`: now what an agent does by itself.
+//! `/admin/{synchronize,check-ttl,reap}` and `/stacks/{stack}/reconcile`: now what an agent does by itself.
 
 use super::formae::PROJECT;
 use super::{Answer, Id, Reading, detached, drift, json};
@@ -56,6 +56,19 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .answers(200, reference("StackReconciled"))
         .answers(202, reference("StackReconciled"))
         .refuses(&[400, 401, 403, 404, 409])
+        .patient(),
+        Endpoint::new(
+            Method::POST,
+            "/admin/reap",
+            "reapTargets",
+            "Give up the targets that were out of reach for too long",
+            post(reap),
+        )
+        .tag("formae")
+        .permission("stacks:DestroyStack")
+        .query([PROJECT])
+        .answers(200, reference("TargetsReaped"))
+        .refuses(&[400, 401, 403, 409])
         .patient(),
     ]
 }
@@ -118,4 +131,15 @@ async fn reconcile(State(app): State<App>, Caller(principal): Caller, Id(stack):
         detached(async move { control.reconcile_stack(&principal, project.as_ref(), &stack).await }).await?;
     let status = if begun.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
+}
+
+async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let control = app.control.clone();
+    let reaping = detached(async move { control.reap(&principal, project.as_ref()).await }).await?;
+    let view = |it: control::Reaping| wire::TargetsReaped {
+        targets: it.targets,
+        command_id: Some(it.operation.to_string()),
+    };
+    json(StatusCode::OK, &reaping.map(view).unwrap_or_default())
 }

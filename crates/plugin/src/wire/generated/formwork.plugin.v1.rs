@@ -525,7 +525,7 @@ pub struct ReadResult {
     pub status_message: ::core::option::Option<::prost::alloc::string::String>,
 }
 /// The answer to `List`.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListResponse {
     /// How it went.
     #[prost(oneof = "list_response::Outcome", tags = "1, 2")]
@@ -534,7 +534,7 @@ pub struct ListResponse {
 /// Nested message and enum types in `ListResponse`.
 pub mod list_response {
     /// How it went.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
         /// A page.
         #[prost(message, tag = "1")]
@@ -545,7 +545,7 @@ pub mod list_response {
     }
 }
 /// One page of a type's native ids.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListResult {
     /// The native ids.
     #[prost(string, repeated, tag = "1")]
@@ -559,6 +559,12 @@ pub struct ListResult {
     /// What went wrong, in words.
     #[prost(string, optional, tag = "4")]
     pub status_message: ::core::option::Option<::prost::alloc::string::String>,
+    /// What a read with `redact_sensitive` would answer, as JSON by native id, where the provider's list tells it.
+    #[prost(map = "string, bytes", tag = "5")]
+    pub resource_properties: ::std::collections::HashMap<
+        ::prost::alloc::string::String,
+        ::prost::alloc::vec::Vec<u8>,
+    >,
 }
 /// The answer to `DeleteBlockers`.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -1,0 +1,45 @@
+//! What an instance and a project have, in short.
+
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use utoipa::ToSchema;
+
+/// How much a project has.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub struct Stats {
+    /// Stacks of formae that have resources.
+    pub stacks: u64,
+    /// Their resources, by type.
+    pub managed_resources: BTreeMap<String, u64>,
+    /// What was discovered, by type.
+    pub unmanaged_resources: BTreeMap<String, u64>,
+    /// Resources at reaped targets, which count nowhere else.
+    pub reaped_resources: u64,
+    /// Targets, by their health.
+    pub targets: BTreeMap<String, u64>,
+}
+
+/// A plugin that is installed.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+pub struct InstalledPlugin {
+    /// Its name.
+    pub name: String,
+    /// The version that is used.
+    pub version: String,
+    /// The first segment of its types.
+    pub namespace: String,
+    /// Those of its types that can be used: none, if it is broken or turned off.
+    pub resource_types: Vec<String>,
+}
+
+/// The targets that are reaped now.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct TargetsReaped {
+    /// Their labels.
+    pub targets: Vec<String>,
+    /// The command that does it; absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub command_id: Option<String>,
+}

@@ -1,0 +1,206 @@
+//! Sync, discovery and reaping in paused time: how long they take is what the provider's rate allows, on any machine.
+
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
+
+mod world;
+
+use formwork_control::{
+    Cadence, Clock, DestroyForma, DiscoveryTimers, Doomed, HealthState, InventoryQuery, PolicyTimers,
+    SyncTimers,
+};
+use formwork_model::{Json, OperationErrorCode, Timestamp, WireCode};
+use formwork_store::{MemOptions, MemStore};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+use world::{Cloud, World, forma};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+struct Paused(Instant);
+
+impl Clock for Paused {
+    fn now(&self) -> Timestamp {
+        Timestamp(1_800_000_000_000).plus(self.0.elapsed().as_millis().try_into().unwrap())
+    }
+}
+
+impl World {
+    async fn with(cloud: Cloud, forma: Json) -> Self {
+        let clock = Arc::new(Paused(Instant::now()));
+        let store = MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() });
+        let world = Self::over(Arc::new(store), clock, cloud).await;
+        world.apply(forma).await.unwrap();
+        world.cloud().calls = 0;
+        world
+    }
+
+    /// What a query finds, as `label=id`.
+    async fn listed(&self, query: &str) -> Vec<String> {
+        let asked = InventoryQuery { project_id: None, query: Some(query.to_owned()) };
+        let found = self.control.forma_resources(&self.admin, &asked).await.unwrap();
+        found.into_iter().map(|it| format!("{}={}", it.label, it.native_id.unwrap())).collect()
+    }
+
+    async fn discover(&self) {
+        self.control.discover_found(&self.admin, None, None).await.unwrap();
+    }
+
+    async fn destroy(&self, what: Doomed) {
+        let request =
+            DestroyForma { project_id: None, what, cascade: false, simulate: false, plan_hash: None };
+        self.succeeds(&self.control.destroy_forma(&self.admin, &request).await.unwrap().operation.unwrap())
+            .await;
+    }
+
+    /// How the target is after the provider refused so for some hours, while an agent watched.
+    async fn refusing(&self, code: OperationErrorCode, hours: u32) -> HealthState {
+        self.cloud().refusal = Some(code);
+        self.sync().await;
+        for _ in 0..hours * 3 {
+            sleep(20 * MINUTE).await;
+            for reaping in self.control.reap_everywhere().await.unwrap() {
+                assert_eq!(self.succeeds(&reaping.operation).await, "policy:reap");
+            }
+        }
+        self.cloud().refusal = None;
+        self.health().await
+    }
+
+    async fn health(&self) -> HealthState {
+        self.control.forma_targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0].health.state
+    }
+}
+
+const DOWN: OperationErrorCode = OperationErrorCode::ServiceUnavailable;
+
+#[tokio::test(start_paused = true)]
+async fn ten_thousand_at_a_hundred_calls_a_second_are_seen_within_two_minutes_and_slow_no_deploy() {
+    let world = World::with(Cloud { rate: 100, ..Cloud::default() }, forma("a", 10_000)).await;
+    let began = Instant::now();
+    assert_eq!(world.sync().await.as_left, 10_000);
+    let took = began.elapsed();
+    assert!(took < 2 * MINUTE, "{took:?}");
+
+    let deploy = async |stack| {
+        sleep(Duration::from_secs(5)).await;
+        let began = Instant::now();
+        world.apply(forma(stack, 250)).await.unwrap();
+        world.apply(forma(stack, 500)).await.unwrap();
+        began.elapsed()
+    };
+    let alone = deploy("b").await;
+    let beside = tokio::select! {
+        took = deploy("c") => took,
+        _ = world.sync() => panic!("the sync outlasts the deploy"),
+    };
+    println!("seen in {took:?}; a deploy alone {alone:?}, beside a sync {beside:?}");
+    assert!(beside < alone.mul_f64(1.1), "{alone:?} alone, {beside:?} beside a sync");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_list_with_properties_spares_the_reads_of_all_that_is_as_it_was_left() {
+    let world = World::with(Cloud { lists_properties: true, ..Cloud::default() }, forma("a", 250)).await;
+    world.put("a7", "by hand");
+    world.put("stray", "stray");
+    world.cloud().objects.retain(|id, _| id.as_str() != "a8");
+    let seen = world.sync().await;
+    assert_eq!((seen.as_left, seen.changed, seen.gone), (248, 1, 1));
+    assert_eq!(std::mem::take(&mut world.cloud().calls), 3 + 2, "three pages, two reads");
+    world.discover().await;
+    assert_eq!(world.listed("managed:false").await, ["stray=stray"]);
+    assert_eq!(world.cloud().calls, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_found_keeps_its_label_and_takes_none_that_a_resource_has() {
+    let world = World::with(Cloud::default(), forma("a", 3)).await;
+    world.put("y", "web");
+    world.discover().await;
+    assert_eq!(world.cloud().calls, 2, "what is managed is not read");
+    world.put("x", "web");
+    world.put("z", "a1");
+    world.discover().await;
+    assert_eq!(world.listed("managed:false").await, ["web-2=x", "web=y", "a1-2=z"]);
+    world.cloud().refusal = Some(DOWN);
+    world.discover().await;
+    assert_eq!(world.listed("stack:$unmanaged").await.len(), 3, "a list that fails evicts nothing");
+    assert_eq!(world.health().await, HealthState::Unreachable);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_target_is_looked_into_soon_and_what_was_found_goes_with_it() {
+    let world = World::with(Cloud::default(), forma("a", 0)).await;
+    world.put("x", "web");
+    let (mut timers, mut looks) = (DiscoveryTimers::default(), Vec::new());
+    for minute in 0..25 {
+        looks.extend(world.control.discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute));
+        sleep(MINUTE).await;
+    }
+    assert_eq!(looks, [1, 11, 21]);
+    assert_eq!(world.listed("managed:false").await, ["web=x"]);
+    world.destroy(Doomed::Declared(world.request(forma("a", 0)).forma)).await;
+    assert!(world.listed("managed:false").await.is_empty());
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
+    let mut declared = forma("a", 2);
+    declared["Stacks"][0]["Policies"] = json!([{ "Type": "auto-reconcile", "IntervalSeconds": 1 }]);
+    let world = World::with(Cloud::default(), declared.clone()).await;
+    world.put("x", "web");
+    world.discover().await;
+    let before = world.listed("target:here").await;
+    assert_eq!(world.refusing(DOWN, 23).await, HealthState::Unreachable);
+    assert_eq!(world.refusing(DOWN, 2).await, HealthState::Reaped);
+
+    world.cloud().calls = 0;
+    world.sync().await;
+    world.discover().await;
+    let cadence = Cadence { others: Some(0), by_type: Vec::new() };
+    assert!(world.control.synchronize_due(&mut SyncTimers::default(), &cadence).await.unwrap().is_none());
+    assert!(world.control.act_on_policies(&mut PolicyTimers::default()).await.unwrap().is_empty());
+    assert!(world.listed("target:here").await.is_empty());
+    assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 2);
+    let mut referring = declared.clone();
+    referring["Targets"] = json!([]);
+    assert_eq!(world.apply(referring).await.unwrap_err().code, WireCode::TargetReaped);
+    assert_eq!(world.cloud().calls, 0);
+
+    world.apply(declared).await.unwrap();
+    assert_eq!(world.cloud().calls, 2, "each is read, and nothing made anew");
+    assert_eq!((world.listed("target:here").await, world.health().await), (before, HealthState::Unknown));
+}
+
+#[tokio::test(start_paused = true)]
+async fn what_is_at_a_reaped_target_is_destroyed_without_a_call() {
+    let world = World::with(Cloud::default(), forma("a", 2)).await;
+    assert_eq!(world.refusing(DOWN, 25).await, HealthState::Reaped);
+    world.cloud().calls = 0;
+    world.destroy(Doomed::Found("target:here".to_owned())).await;
+    assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 0);
+    assert_eq!(world.cloud().calls, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_target_is_not_reaped_that_refuses_or_was_written_to_or_says_never() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    assert_eq!(world.refusing(OperationErrorCode::AccessDenied, 25).await, HealthState::Unknown);
+    assert_eq!(world.refusing(DOWN, 23).await, HealthState::Unreachable);
+    world.apply(forma("a", 2)).await.unwrap();
+    assert_eq!(world.refusing(DOWN, 23).await, HealthState::Unreachable);
+    let mut never = forma("a", 2);
+    never["Targets"][0]["Reaping"] = json!({ "Kind": "never" });
+    world.apply(never).await.unwrap();
+    assert_eq!(world.refusing(DOWN, 25).await, HealthState::Unreachable);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_project_is_not_deleted_from_under_its_stacks() {
+    let world = World::with(Cloud::default(), forma("a", 1)).await;
+    let refused = world.control.delete_project(&world.admin, &world.project).await.unwrap_err();
+    assert_eq!(refused.code, WireCode::ProjectHasDependents);
+    world.destroy(Doomed::Stack("a".to_owned())).await;
+    world.control.delete_project(&world.admin, &world.project).await.unwrap();
+}

@@ -1,0 +1,89 @@
+//! Observing many objects with few calls, where a plugin lists them with their properties.
+//!
+//! A list is believed only where it shows an object as it was left. Lists lag and leave out more than reads do, so
+//! drift is never concluded from one: whatever it does not confirm is left to a read.
+
+use crate::ObserveRequest;
+use crate::answer::Shown;
+use crate::ask::PAGE;
+use crate::censor::Censor;
+use crate::observe::{Observer, is_as_left};
+use crate::targets::Config;
+use formwork_model::{NativeId, Object, Observation, Row, RowId, TypeRules};
+use formwork_plugin::{CallContext, ListRequest};
+use std::collections::BTreeMap;
+
+/// A page is asked for per so many objects at most, so a list that confirms nothing adds little to the reads.
+const OBJECTS_PER_PAGE: usize = 8;
+
+/// Objects of one type at one target.
+type Batch<'r> = BTreeMap<&'r NativeId, (&'r Row, &'r Object)>;
+
+impl Observer {
+    /// The observations of those objects that lists show as they were left.
+    pub(crate) async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
+        let mut batches: BTreeMap<_, Batch<'_>> = BTreeMap::new();
+        for row in &request.rows {
+            let Some(object) = &row.current else { continue };
+            let batch = batches.entry((&row.stack, &object.target, &object.type_name)).or_default();
+            batch.insert(&object.native_id, (row, object));
+        }
+        batches.retain(|_, batch| batch.len() >= OBJECTS_PER_PAGE);
+        let mut confirmed = BTreeMap::new();
+        if batches.is_empty() {
+            return confirmed;
+        }
+        let providers = self.providers(&request.project, &request.actor);
+        let configs = self.configs(&providers, &request.rows, &request.targets).await;
+        for ((stack, target, type_name), batch) in batches {
+            let Some(Ok(config)) = configs.get(&(stack.clone(), target.clone())) else { continue };
+            let Some(rules) = request.types.get(type_name) else { continue };
+            // Children are listed parent by parent, which saves little.
+            if rules.capabilities().list && rules.parent().is_none() {
+                let seen = self.confirm_batch(request, &*rules, config, batch).await;
+                confirmed.extend(seen.into_iter().map(|seen| (seen.row().clone(), seen)));
+            }
+        }
+        confirmed
+    }
+
+    async fn confirm_batch(
+        &self,
+        request: &ObserveRequest,
+        rules: &dyn TypeRules,
+        config: &Config,
+        mut batch: Batch<'_>,
+    ) -> Vec<Observation> {
+        let mut confirmed = Vec::new();
+        let resource_type = rules.schema().type_name.clone();
+        let Some(plugin) = self.registry.plugin(&resource_type) else { return confirmed };
+        let context = CallContext {
+            trace: request.trace.clone(),
+            ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
+        };
+        let asking = self.asking(&*plugin, context, rules.capabilities().timeout_millis, request.share);
+        let censor = Censor::new(&config.secrets);
+        let mut list = ListRequest {
+            resource_type,
+            target_config: config.told(&*plugin),
+            page_token: None,
+            page_size: PAGE,
+            list_parameters: BTreeMap::new(),
+        };
+        for _ in 0..batch.len() / OBJECTS_PER_PAGE {
+            // The reads that follow tell what is wrong.
+            let Ok(page) = asking.page(&list).await else { break };
+            let has_more = page.next_page_token.is_some() && !page.resource_properties.is_empty();
+            for (native_id, properties) in page.resource_properties {
+                let Some((row, object)) = batch.remove(&native_id) else { continue };
+                let seen = self.present(row, object, Shown { properties, digests: Vec::new() }, &censor);
+                confirmed.extend(Some(seen).filter(|seen| is_as_left(seen, object)));
+            }
+            if !has_more || batch.is_empty() {
+                break;
+            }
+            list.page_token = page.next_page_token;
+        }
+        confirmed
+    }
+}

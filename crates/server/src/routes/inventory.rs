@@ -1,0 +1,176 @@
+//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: what there is (`forma-behaviour.md` §8.4).
+
+use super::formae::{PROJECT, QUERY, asked};
+use super::{Answer, Id, json};
+use crate::endpoint::Endpoint;
+use crate::guard::Caller;
+use crate::openapi::{list_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use axum::extract::State;
+use axum::http::{Method, StatusCode};
+use axum::routing::get;
+use formwork_api as wire;
+use formwork_control as control;
+use std::collections::BTreeMap;
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    let route = |path, id: &str, summary: &str, handler| {
+        Endpoint::new(Method::GET, path, id, summary, handler).tag("formae")
+    };
+    let inventory = |path, id: &str, summary: &str, schema: &str, handler| {
+        route(path, id, summary, handler)
+            .permission("stacks:ListStacks")
+            .query([PROJECT, QUERY])
+            .answers(200, list_of(schema))
+            .refuses(&[400, 401, 403])
+    };
+    vec![
+        inventory("/stacks", "listStacks", "List stacks", "FormaStack", get(stacks)),
+        inventory("/targets", "listTargets", "List targets", "FormaTarget", get(targets)),
+        inventory(
+            "/stacks/policies",
+            "listStackPolicies",
+            "List the policies of stacks",
+            "FormaPolicy",
+            get(policies),
+        ),
+        inventory(
+            "/resources",
+            "listStackResources",
+            "List the resources of all stacks",
+            "FormaResource",
+            get(resources),
+        ),
+        inventory(
+            "/resources/summary",
+            "summarizeStackResources",
+            "List resources without their properties",
+            "FormaResource",
+            get(summary),
+        ),
+        route(
+            "/resources/by-ksuid/{resource_id}",
+            "getStackResource",
+            "Get a resource by its id",
+            get(resource),
+        )
+        .permission("stacks:ListStacks")
+        .query([PROJECT])
+        .answers(200, reference("FormaResource"))
+        .refuses(&[400, 401, 403, 404]),
+        route("/stats", "getStats", "Count stacks, resources and targets", get(stats))
+            .permission("stacks:ListStacks")
+            .query([PROJECT])
+            .answers(200, reference("Stats"))
+            .refuses(&[400, 401, 403]),
+        route("/plugins", "listPlugins", "List the installed plugins", get(plugins))
+            .answers(200, list_of("InstalledPlugin"))
+            .refuses(&[400, 401]),
+        route("/plugins/{name}", "getPlugin", "Get an installed plugin", get(plugin))
+            .answers(200, reference("InstalledPlugin"))
+            .refuses(&[400, 401, 404]),
+    ]
+}
+
+async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let found = app.control.forma_stacks(&principal, &asked(&query)).await?;
+    let view = |stack: control::InventoryStack| wire::FormaStack {
+        id: stack.id,
+        label: stack.label,
+        description: stack.description,
+        policies: stack.policies,
+        resources: stack.resources as u64,
+        created_at: stack.created_at.into(),
+    };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let found = app.control.forma_targets(&principal, &asked(&query)).await?;
+    let view = |target: control::InventoryTarget| wire::FormaTarget {
+        label: target.label,
+        namespace: target.namespace,
+        config: target.config,
+        discoverable: target.discoverable,
+        reaping: target.reaping,
+        health: target.health.state.name().to_owned(),
+        last_seen_at: target.health.last_seen_at.map(Into::into),
+        first_unreachable_at: target.health.unreachable_since.map(Into::into),
+    };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let found = app.control.forma_policies(&principal, &asked(&query)).await?;
+    let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
+        label: policy.label,
+        type_name: policy.type_name,
+        config: policy.config,
+        attached_stacks: policy.stacks,
+    };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let found = app.control.forma_resources(&principal, &asked(&query)).await?;
+    json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
+}
+
+async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let found = app.control.forma_resources(&principal, &asked(&query)).await?;
+    let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn resource(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
+    let found = app.control.forma_resource(&principal, asked(&query).project_id, &id).await?;
+    json(StatusCode::OK, &resource_view(found))
+}
+
+fn resource_view(resource: control::InventoryResource) -> wire::FormaResource {
+    wire::FormaResource {
+        id: resource.id,
+        label: resource.label,
+        type_name: resource.type_name.to_string(),
+        stack: resource.stack,
+        target: resource.target,
+        group: resource.group,
+        native_id: resource.native_id.map(|id| id.to_string()),
+        managed: resource.managed,
+        properties: Some(resource.properties).filter(|properties| !properties.is_null()),
+    }
+}
+
+async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let stats = app.control.stats(&principal, asked(&query).project_id).await?;
+    let view = wire::Stats {
+        stacks: stats.stacks,
+        managed_resources: by_name(&stats.managed),
+        unmanaged_resources: by_name(&stats.unmanaged),
+        reaped_resources: stats.reaped,
+        targets: by_name(&stats.targets),
+    };
+    json(StatusCode::OK, &view)
+}
+
+fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
+    counts.iter().map(|(name, count)| (name.to_string(), *count)).collect()
+}
+
+async fn plugins(State(app): State<App>, Caller(_): Caller) -> Answer {
+    json(StatusCode::OK, &app.control.plugins().iter().map(plugin_view).collect::<Vec<_>>())
+}
+
+async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Answer {
+    json(StatusCode::OK, &plugin_view(app.control.plugin(&name)?))
+}
+
+fn plugin_view(plugin: &control::InstalledPlugin) -> wire::InstalledPlugin {
+    wire::InstalledPlugin {
+        name: plugin.name.clone(),
+        version: plugin.version.clone(),
+        namespace: plugin.namespace.clone(),
+        resource_types: plugin.types.iter().map(ToString::to_string).collect(),
+    }
+}
