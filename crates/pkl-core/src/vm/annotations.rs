@@ -20,27 +20,24 @@ impl<'ir> Vm<'ir> {
         annotations: ast::List<ast::Annotation>,
     ) -> Result<Vec<Value>> {
         let ir = self.module(module).ir;
-        let first = ir.ast[annotations].first().map(|annotation| annotation.span);
-        let Some(first) = first else { return Ok(Vec::new()) };
-        let key = (module, first.start);
-        if let Some(known) = self.checks.annotations.get(&key) {
-            return Ok(known.clone());
-        }
         let mut objects = Vec::with_capacity(annotations.len());
         for annotation in &ir.ast[annotations] {
-            let text = &ir.source[annotation.span.start as usize..annotation.span.end as usize];
-            if let Some(&known) = self.checks.equal_annotations.get(&(module, text)) {
+            let (text, place) = ((module, annotation.span.text(&ir.source)), (module, annotation.span.start));
+            if let Some(&known) =
+                self.checks.equal_annotations.get(&text).or_else(|| self.checks.annotations.get(&place))
+            {
                 objects.push(known);
                 continue;
             }
             let code = self.store.annotation_code(ir, annotation, scope);
             let object = self.annotation_object(module, code, annotation)?;
             if is_constant(&ir.ast, annotation) {
-                self.checks.equal_annotations.insert((module, text), object);
+                self.checks.equal_annotations.insert(text, object);
+            } else {
+                self.checks.annotations.insert(place, object);
             }
             objects.push(object);
         }
-        self.checks.annotations.insert(key, objects.clone());
         Ok(objects)
     }
 

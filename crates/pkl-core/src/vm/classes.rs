@@ -365,11 +365,18 @@ impl<'ir> Vm<'ir> {
 
     fn find_import(&mut self, module: ModuleId, name: Symbol) -> Result<Option<ModuleId>> {
         let ir = self.module(module).ir;
-        let Some(import) = ir.imports.iter().find(|import| import.name == name && !import.glob) else {
+        let Some(at) = ir.imports.iter().position(|import| import.name == name && !import.glob) else {
             return Ok(None);
         };
+        if let Some(known) = self.module(module).imports[at] {
+            return Ok(Some(known));
+        }
+        let import = &ir.imports[at];
         let uri = self.resolve_uri(ir, &import.uri)?;
-        self.load_module(&uri).map(Some).map_err(|error| error.locate(ir.id, import.span))
+        let imported = self.load_module(&uri).map_err(|error| error.locate(ir.id, import.span))?;
+        // One that is still being loaded may yet fail.
+        self.modules[module.index()].imports[at] = self.module(imported).object.map(|_| imported);
+        Ok(Some(imported))
     }
 
     /// What the name of a type in a piece of code stands for.

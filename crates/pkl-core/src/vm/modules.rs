@@ -23,6 +23,8 @@ pub(crate) struct ModuleState<'ir> {
     pub(crate) object: Option<ObjectId>,
     /// The object whose members the module's own declarations are.
     pub(crate) definer: Option<ObjectId>,
+    /// The imports that names of types have led to.
+    pub(crate) imports: Vec<Option<ModuleId>>,
     pub(crate) classes: Vec<Option<ClassId>>,
     pub(crate) aliases: Vec<Option<TypeAliasId>>,
 }
@@ -107,6 +109,7 @@ impl<'ir> Vm<'ir> {
             base: None,
             object: None,
             definer: None,
+            imports: vec![None; ir.imports.len()],
             classes: vec![None; ir.classes.len()],
             aliases: vec![None; ir.aliases.len()],
         });

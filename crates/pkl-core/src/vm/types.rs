@@ -47,8 +47,8 @@ pub(crate) struct Checks<'ir> {
     pub(super) warned: FxHashSet<(crate::ir::IrId, u32, usize)>,
     /// Modules whose declarations have been verified.
     pub(super) verified: FxHashSet<ModuleId>,
-    /// The objects of annotations, by module and place.
-    pub(super) annotations: FxHashMap<(ModuleId, u32), Vec<Value>>,
+    /// The objects of annotations that compute something, by module and place.
+    pub(super) annotations: FxHashMap<(ModuleId, u32), Value>,
     /// The objects of annotations that hold nothing but constants, by module and text.
     pub(super) equal_annotations: FxHashMap<(ModuleId, &'ir str), Value>,
     /// Bodies whose properties objects of a class can have.

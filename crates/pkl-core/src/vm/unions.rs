@@ -23,8 +23,12 @@ impl<'ir> Vm<'ir> {
             && matches!(mode, Mode::Lazy { .. })
             && self.is_ambiguous(code, members)?;
         let tried = if decided_by_members { Mode::Eager } else { mode };
-        let mut reasons = Vec::new();
+        let (class, mut reasons) = (self.class_of(value)?, Vec::new());
         for &member in if mutant!(UnionFirstOnly) { &members[..1] } else { members } {
+            // The error that a check would word, with the value in it, is of use to nobody.
+            if matches!(code.types[member as usize], Ty::Named { .. }) && self.is_plain(code, member, class) {
+                continue;
+            }
             let (depth, top) = (self.depth, self.stack.len());
             match self.check_in(value, code, member, frame, tried) {
                 Ok(_) if decided_by_members => return self.check_in(value, code, member, frame, mode),
@@ -32,15 +36,14 @@ impl<'ir> Vm<'ir> {
                 Err(error) if is_negative(&error) => {
                     self.depth = depth;
                     self.stack.truncate(top);
-                    reasons.push(error);
+                    reasons.push((member, error));
                 }
                 Err(error) => return Err(error),
             }
         }
-        let class = self.class_of(value)?;
-        if reasons.len() == members.len() && members.iter().any(|&member| !self.is_plain(code, member, class))
-        {
-            return self.union_reasons(value, code, ty, members, &reasons);
+        reasons.retain(|(member, _)| !self.is_plain(code, *member, class));
+        if !reasons.is_empty() {
+            return self.union_reasons(value, code, ty, &reasons);
         }
         Err(self.union_mismatch(value, code, ty)?)
     }
@@ -69,8 +72,7 @@ impl<'ir> Vm<'ir> {
         value: Value,
         code: &'ir Code,
         ty: TyIx,
-        members: &[TyIx],
-        reasons: &[Failure],
+        reasons: &[(TyIx, Failure)],
     ) -> Result<Value> {
         let source = &self.store.module(code.module).source;
         let text = code.type_spans[ty as usize].text(source);
@@ -78,12 +80,10 @@ impl<'ir> Vm<'ir> {
         let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
         let message =
             format!("Expected value of type `{text}`, but got a different `{name}`.\nValue: {shown}");
-        let told: Vec<String> = members
+        let told: Vec<String> = reasons
             .iter()
-            .zip(reasons)
-            .filter(|(member, _)| !self.is_plain(code, **member, class))
-            .map(|(&member, error)| {
-                let text = code.type_spans[member as usize].text(source);
+            .map(|(member, error)| {
+                let text = code.type_spans[*member as usize].text(source);
                 let reason = error.message.replace('\n', "\n  ");
                 format!("* Value is not of type `{text}` because:\n  {reason}")
             })

@@ -162,6 +162,13 @@ impl<'a> Writer<'a> {
 /// line ends.
 pub(super) fn push_string(out: &mut String, text: &str) {
     out.push('"');
+    // Most strings need no escapes, which is seen many bytes at a time.
+    if text.bytes().fold(true, |is_plain, byte| {
+        is_plain & matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\')
+    }) {
+        out.extend([text, "\""]);
+        return;
+    }
     let mut written = 0;
     for (at, character) in text.char_indices() {
         let short = match character {

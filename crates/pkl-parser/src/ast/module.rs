@@ -1,5 +1,7 @@
 //! Modules, imports, classes and type aliases.
 
+use std::borrow::Cow;
+
 use super::{Annotation, Id, List, MethodId, Modifier, Name, PropertyId, StringId, TypeId};
 use crate::Span;
 
@@ -185,9 +187,13 @@ pub struct DocComment {
 
 impl DocComment {
     /// The text without `///`, without one space after it, lines joined by `\n`.
-    pub fn text(self, source: &str) -> String {
+    pub fn text(self, source: &str) -> Cow<'_, str> {
         let lines = self.span.text(source).lines().filter_map(|line| line.trim_start().strip_prefix("///"));
-        let lines: Vec<&str> = lines.map(|line| line.strip_prefix(' ').unwrap_or(line)).collect();
-        lines.join("\n")
+        let mut lines = lines.map(|line| line.strip_prefix(' ').unwrap_or(line));
+        let mut text = Cow::Borrowed(lines.next().unwrap_or_default());
+        for line in lines {
+            text.to_mut().extend(["\n", line]);
+        }
+        text
     }
 }
