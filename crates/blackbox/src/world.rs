@@ -190,8 +190,7 @@ impl<'s> World<'s> {
     /// SIGKILL of whoever carries a command out; where there is an agent, another takes its place.
     pub(crate) fn kill_server(&mut self, started: &mut Started) -> Result<(), Violation> {
         self.trace.push("! SIGKILL of the server".to_owned());
-        let last = self.look()?.1.iter().rev().find_map(|line| line.event.operation().map(str::to_owned));
-        self.killed.extend(last);
+        self.note_kill()?;
         match self.agent.take() {
             Some(mut agent) => {
                 agent.kill().and_then(|()| agent.wait()).map_err(Violation::stuck)?;
@@ -210,6 +209,13 @@ impl<'s> World<'s> {
         if let Some(pid) = last {
             self.kill(pid);
         }
+        self.note_kill()
+    }
+
+    /// An answer is in the log before it is sent, so one of the last operation's may never have arrived.
+    fn note_kill(&mut self) -> Result<(), Violation> {
+        let last = self.look()?.1.iter().rev().find_map(|line| line.event.operation().map(str::to_owned));
+        self.killed.extend(last);
         Ok(())
     }
 
