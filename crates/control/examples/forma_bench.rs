@@ -27,11 +27,16 @@ async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
 async fn main() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
     let store = SqliteStore::open(&directory.path().join("ledger"), &SqliteOptions::default())?;
-    let world = World::over(Arc::new(store), Arc::new(SystemClock), Cloud::default()).await;
+    let store = Arc::new(store);
+    let world = World::over(store.clone(), Arc::new(SystemClock), Cloud::default()).await;
     let plan = async |forma| world.control.plan_forma(&world.admin, &world.request(forma)).await;
     let mut declared = forma("many", RESOURCES);
     timed("plan, nothing there", plan(declared.clone())).await?;
     timed("plan and apply", world.apply(declared.clone())).await?;
+    let blind =
+        World::over(store, Arc::new(SystemClock), Cloud { is_write_only: true, ..Cloud::default() }).await;
+    let unobserved = async |forma| blind.control.plan_forma(&world.admin, &world.request(forma)).await;
+    timed("read rows and plan, no observation: nothing changed", unobserved(declared.clone())).await?;
     timed("read rows and objects, and plan: nothing changed", plan(declared.clone())).await?;
     declared["Resources"][1]["Properties"]["value"] = "changed".into();
     timed("the same, one changed", plan(declared)).await?;

@@ -73,15 +73,11 @@ pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrec
 }
 
 /// What a read found. `observing` is what an observation for a plan would take for a secret.
-pub(crate) fn read(
-    raw: Raw<ReadResult>,
-    secrecy: &Secrecy<'_>,
-    observing: impl FnOnce() -> Censor,
-) -> ReadAnswer {
+pub(crate) fn read(raw: Raw<ReadResult>, secrecy: &Secrecy<'_>, observing: &Censor) -> ReadAnswer {
     match found(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(shown)) => {
-            let mark = fingerprint(&shown.clone().concealed(Secrecy { censor: &observing(), ..*secrecy }));
+            let mark = fingerprint(&shown.clone().concealed(Secrecy { censor: observing, ..*secrecy }));
             ReadAnswer::Present { properties: shown.concealed(*secrecy), mark }
         }
         Err(unanswered) => {

@@ -226,7 +226,7 @@ impl Calls {
         let raw = self.read_raw(&*plugin, &context, request).await;
         let censor = self.secrets.of_step(Some(read.step));
         let secrecy = Secrecy { places: &places, censor: &censor, key: &self.key };
-        answer::read(raw, &secrecy, || Censor::new(&config.secrets))
+        answer::read(raw, &secrecy, &config.censor)
     }
 
     pub(crate) async fn read_raw(

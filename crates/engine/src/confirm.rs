@@ -6,7 +6,6 @@
 use crate::ObserveRequest;
 use crate::answer::Shown;
 use crate::ask::PAGE;
-use crate::censor::Censor;
 use crate::observe::{Observer, is_as_left};
 use crate::targets::Config;
 use formwork_model::{NativeId, Object, Observation, Row, RowId, TypeRules};
@@ -62,7 +61,6 @@ impl Observer {
             ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
         };
         let asking = self.asking(&*plugin, context, rules.capabilities().timeout_millis, request.share);
-        let censor = Censor::new(&config.secrets);
         let mut list = ListRequest {
             resource_type,
             target_config: config.told(&*plugin),
@@ -76,7 +74,8 @@ impl Observer {
             let has_more = page.next_page_token.is_some() && !page.resource_properties.is_empty();
             for (native_id, properties) in page.resource_properties {
                 let Some((row, object)) = batch.remove(&native_id) else { continue };
-                let seen = self.present(row, object, Shown { properties, digests: Vec::new() }, &censor);
+                let seen =
+                    self.present(row, object, Shown { properties, digests: Vec::new() }, &config.censor);
                 confirmed.extend(Some(seen).filter(|seen| is_as_left(seen, object)));
             }
             if !has_more || batch.is_empty() {

@@ -5,7 +5,6 @@
 
 use crate::ask::{Asking, Listing, PAGE, PARALLEL};
 use crate::calls::missing_plugin;
-use crate::censor::Censor;
 use crate::conceal::{Secrecy, SecretPlaces, conceal};
 use crate::discovered::{Labels, Queries, passes_over_all};
 use crate::fill::without_secrets;
@@ -147,7 +146,6 @@ impl Observer {
         };
         let mut search = Search {
             observer: self,
-            censor: Censor::new(&config.secrets),
             request: &request,
             config,
             labels: Labels::new(&request.labels),
@@ -205,7 +203,6 @@ impl Above {
 /// One discovery under way.
 struct Search<'a> {
     observer: &'a Observer,
-    censor: Censor,
     request: &'a DiscoverRequest,
     config: Config,
     labels: Labels<'a>,
@@ -255,7 +252,7 @@ impl Search<'_> {
             if self.request.managed.contains(&object) || queries.passes_over(type_name, &one.properties) {
                 continue;
             }
-            let secrecy = Secrecy { places: &places, censor: &self.censor, key: &self.observer.key };
+            let secrecy = Secrecy { places: &places, censor: &self.config.censor, key: &self.observer.key };
             let properties = conceal(one.properties.clone(), &[], secrecy);
             // A label is shown to everybody, whatever its query points at.
             let label = self
@@ -362,7 +359,7 @@ impl Asked<'_> {
             Err(unanswered) if unanswered.is_unreachable() => Reachability::Unreachable,
             Err(_) => Reachability::Unknown,
         });
-        listed.map_err(|unanswered| unanswered.failure(&self.search.censor))
+        listed.map_err(|unanswered| unanswered.failure(&self.search.config.censor))
     }
 
     /// Reads what was listed. What is gone by now is left out; the first failure is told.
@@ -400,7 +397,7 @@ impl Asked<'_> {
             prior_properties: None,
         };
         let shown = self.asking().read(&request).await;
-        let shown = shown.map_err(|unanswered| unanswered.failure(&self.search.censor))?;
+        let shown = shown.map_err(|unanswered| unanswered.failure(&self.search.config.censor))?;
         Ok(shown.map(|shown| shown.properties))
     }
 

@@ -152,7 +152,7 @@ impl Observer {
             ..context
         };
         match self.asking(&*plugin, context, timeout_millis, share).read(&request).await {
-            Ok(Some(shown)) => self.present(row, object, shown, &Censor::new(&config.secrets)),
+            Ok(Some(shown)) => self.present(row, object, shown, &config.censor),
             Ok(None) => Observation::Gone { row: row.id.clone(), native_id: object.native_id.clone() },
             Err(unanswered) => Observation::Failed {
                 row: row.id.clone(),
@@ -202,8 +202,7 @@ impl Observer {
             Err(unanswered) => return Err(self.failure(row, config.secrets, &unanswered).await),
         };
         let places = step.inputs.as_ref().map(secret_inputs).unwrap_or_default();
-        let censor = Censor::new(&config.secrets);
-        Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &censor))))
+        Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.censor))))
     }
 
     /// Questions to a plugin, each of which may take so long.

@@ -1,6 +1,7 @@
 //! What a plugin is told of where an object lives: the configuration of its target, from the row
 //! that declares the target, with the secrets in it opened.
 
+use crate::censor::Censor;
 use crate::fill::fill;
 use crate::providers::Providers;
 use crate::slots::open_row_slots;
@@ -11,7 +12,7 @@ use formwork_model::{
 };
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// Where an object lives.
 #[derive(Clone, Debug)]
@@ -120,9 +121,15 @@ pub(crate) struct Config {
     value: Secret<Json>,
     /// The secrets in it.
     pub(crate) secrets: SecretSlots,
+    /// What finds them in a text; one for all objects at the target.
+    pub(crate) censor: Arc<Censor>,
 }
 
 impl Config {
+    fn new(value: Json, secrets: SecretSlots) -> Self {
+        Self { value: Secret::new(value), censor: Arc::new(Censor::new(&secrets)), secrets }
+    }
+
     /// What a plugin is told of it. Of the secrets in it the plugin's host is told that they are some.
     pub(crate) fn told(&self, plugin: &dyn ResourcePlugin) -> Secret<Json> {
         for secret in self.secrets.values() {
@@ -135,7 +142,7 @@ impl Config {
 impl Default for Config {
     /// That of a type's only place: nothing.
     fn default() -> Self {
-        Self { value: Secret::new(Json::Object(serde_json::Map::new())), secrets: SecretSlots::new() }
+        Self::new(Json::Object(serde_json::Map::new()), SecretSlots::new())
     }
 }
 
@@ -202,7 +209,7 @@ impl Declared {
         let properties = fill(&self.sent, &fills, &|slot| secrets.get(slot))
             .map_err(|empty| self.unavailable(&empty.to_string()))?;
         let value = properties.into_exposed().get_mut("config").map(Json::take).unwrap_or_default();
-        Ok(Config { value: Secret::new(value), secrets })
+        Ok(Config::new(value, secrets))
     }
 
     /// Where in the properties which slot stands.

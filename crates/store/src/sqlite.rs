@@ -159,6 +159,8 @@ impl SqliteConnection {
                     connection.pragma_update(None, "journal_mode", "wal")?;
                     connection.pragma_update(None, "synchronous", "full")?;
                     connection.pragma_update(None, "foreign_keys", true)?;
+                    // In KiB. With the usual 2 MB the beginning of a large operation writes its pages several times.
+                    connection.pragma_update(None, "cache_size", -16_384)?;
                 }
                 Role::Reader => connection.pragma_update(None, "query_only", true)?,
             }

@@ -10,6 +10,7 @@ use crate::formation::Ready;
 use crate::{
     ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift,
 };
+use formwork_engine::Share;
 use formwork_forma::{DesireRequest, Forma, desired, stack_id};
 use formwork_iam::Srn;
 use formwork_model::{
@@ -160,6 +161,9 @@ impl Control {
         let becoming = self.becoming(&request.forma, &targets)?;
         mark(&mut desired, &becoming);
         self.demand_sound(&request.forma, &desired, &targets)?;
+        if self.leaves_targets_alone(&desired, targets) {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
         let mut making = Making::new(desired);
         self.load(p, &mut making).await?;
         if patch::complete(&mut making, &*self.catalog) {
@@ -171,7 +175,9 @@ impl Control {
             patch::complete(&mut making, &*self.catalog);
             planning = self.forma_plan(&making)?;
         }
-        if !changes_targets(&planning.plan) {
+        if making.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
+            && !changes_targets(&planning.plan)
+        {
             making.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
             self.load(p, &mut making).await?;
             planning = self.forma_plan(&making)?;
@@ -187,6 +193,15 @@ impl Control {
         let warnings = warnings.iter().cloned().chain(super::reach::warning(&beyond)).collect();
         let ready = Ready { plan, hash, secrets, rows, observed, warnings };
         Ok(ReadyForma { ready, stacks, drift, beyond })
+    }
+
+    /// Whether the targets, planned by themselves, stay as they are: that spares planning all resources twice. Of one that
+    /// refers to a resource only the whole plan can tell.
+    fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
+        let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
+        let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
+        let planned = self.forma_plan(&Making { rows, ..Making::new(targets) });
+        planned.is_ok_and(|planning| !changes_targets(&planning.plan))
     }
 
     /// A plan with all that follows or goes along.
@@ -243,10 +258,13 @@ impl Control {
             Reaped::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
         let to_see = |row: &&Row| {
             let may_change = declares.contains(&row.stack) || making.reach.has(&row.id);
-            may_change && !reaped.hides(row) && !making.observed.contains_key(&row.id)
+            may_change
+                && self.can_be_read(row)
+                && !reaped.hides(row)
+                && !making.observed.contains_key(&row.id)
         };
-        let to_see: Vec<Row> = rows.iter().filter(to_see).cloned().collect();
-        let seen = self.observe(p, &desired.project, &to_see, &rows).await?;
+        let to_see = rows.iter().filter(to_see).cloned().collect();
+        let seen = self.observe_with(p, &desired.project, to_see, &rows, Share::Whole).await?;
         making.observed.extend(seen);
         (making.rows, making.known) = (rows, known);
         Ok(())

@@ -133,7 +133,7 @@ impl Control {
         let readable = rows.iter().filter(|row| row.current.is_some() && self.can_be_read(row));
         let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
         let probes: Vec<Row> = by_type.into_values().take(PROBES).cloned().collect();
-        let seen = self.observe_with(p, project, &probes, std::slice::from_ref(target), Share::Spare).await?;
+        let seen = self.observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare).await?;
         self.sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default()).await?;
         let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
         for stack in stacks {

@@ -419,7 +419,8 @@ impl Control {
             report.pass_over(group.stack, rows.len());
             return Ok(report);
         }
-        let observed = self.observe_with(scene.p, scene.project, rows, group.targets, Share::Spare).await?;
+        let observed =
+            self.observe_with(scene.p, scene.project, rows.to_vec(), group.targets, Share::Spare).await?;
         self.keep_seen(group, rows, observed).await
     }
 

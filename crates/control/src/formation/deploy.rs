@@ -233,7 +233,10 @@ impl Control {
             RowRef::New(number) => Some(number + 1),
             RowRef::Existing(_) => None,
         });
-        let minted = (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
+        let mut minted: Vec<_> =
+            (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
+        // Rows that are written together are then neighbours in each index, and a commit touches few pages.
+        minted.sort_unstable();
         let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": ready.hash });
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);

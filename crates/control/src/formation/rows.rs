@@ -21,7 +21,7 @@ impl Control {
         rows: &[Row],
         all: &[Row],
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        self.observe_with(p, project, rows, all, Share::Whole).await
+        self.observe_with(p, project, rows.to_vec(), all, Share::Whole).await
     }
 
     /// The same, with so much of the providers' pace.
@@ -32,11 +32,11 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        rows: &[Row],
+        mut live: Vec<Row>,
         all: &[Row],
         share: Share,
     ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
-        let live: Vec<_> = rows.iter().filter(|row| row.current.is_some()).cloned().collect();
+        live.retain(|row| row.current.is_some());
         if live.is_empty() {
             return Ok(BTreeMap::new());
         }

@@ -32,6 +32,8 @@ pub(crate) struct Cloud {
     pub(crate) objects: BTreeMap<NativeId, Json>,
     /// Calls per second; 0 is no limit.
     pub(crate) rate: u32,
+    /// Whether its type can't be read, so that plans observe nothing.
+    pub(crate) is_write_only: bool,
     pub(crate) lists_properties: bool,
     /// What reads and lists are refused with.
     pub(crate) refusal: Option<OperationErrorCode>,
@@ -134,11 +136,12 @@ impl TypeRules for Thing {
 struct Types(Arc<dyn TypeRules>);
 
 impl Types {
-    fn new() -> Self {
+    fn new(read: bool) -> Self {
+        let capabilities = TypeCapabilities { read, ..TypeCapabilities::of_plugin() };
         let properties =
             ["name", "value", "uses"].map(|name| (name.into(), PropertySchema::new(Kind::Any, "")));
         let schema = Schema { type_name: THING.into(), doc: "".into(), properties: properties.into() };
-        Self(Arc::new(Thing(Arc::new(schema), TypeCapabilities::of_plugin(), Discovery::default())))
+        Self(Arc::new(Thing(Arc::new(schema), capabilities, Discovery::default())))
     }
 }
 
@@ -184,7 +187,7 @@ impl World {
     pub(crate) async fn over(store: Arc<dyn Store>, clock: Arc<dyn Clock>, cloud: Cloud) -> Self {
         let provider = Arc::new(Provider(Mutex::new(cloud)));
         let plugins = PluginTypes {
-            catalog: Some(Arc::new(Types::new())),
+            catalog: Some(Arc::new(Types::new(!provider.cloud().is_write_only))),
             served: vec![(provider.clone(), vec![THING.into()])],
             ..PluginTypes::default()
         };
