@@ -361,7 +361,7 @@ fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Lac
         }
     }
     match number.as_f64() {
-        Some(_) if number.is_u64() => Err(Lack::new("the number is too large")),
+        Some(_) if number.is_u64() && !number.is_i64() => Err(Lack::new("the number is too large")),
         Some(float) if takes(shape, &[Kind::Float, Kind::Number, Kind::Other]) => Ok(Code::Float(float)),
         _ => Err(Lack::new("its type does not take this number")),
     }
