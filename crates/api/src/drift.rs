@@ -1,5 +1,6 @@
 //! What was changed out of band, as a route answers it.
 
+use crate::{SourcePlace, Time};
 use formwork_model::Json;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -22,12 +23,27 @@ pub struct FormationDrift {
 pub struct StackDrift {
     /// The stack, by name.
     pub stack: String,
+    /// Its id, if it is a formation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub formation_id: Option<String>,
     /// Whether anything is known to differ.
     pub drifted: bool,
     /// How many objects were looked at.
     pub checked: u64,
     /// Those that differ or could not be looked at, by type and label.
     pub resources: Vec<ResourceDrift>,
+}
+
+/// What differs in a project.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct ProjectDrift {
+    /// Whether anything is known to differ.
+    pub drifted: bool,
+    /// The stacks and formations that the caller may plan, by name.
+    pub stacks: Vec<StackDrift>,
+    /// The names of those that were not looked at, since an operation changes them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub busy: Vec<String>,
 }
 
 /// A request to look at objects.
@@ -128,6 +144,15 @@ pub struct ResourceDrift {
     /// Why it could not be looked at.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The last time that it is known to have been as applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_after: Option<Time>,
+    /// When a synchronisation first saw it changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_seen_at: Option<Time>,
+    /// Where it was declared when it was last applied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<SourcePlace>,
 }
 
 /// What was found of an object.

@@ -34,8 +34,8 @@ pub use client::{
 };
 pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
 pub use drift::{
-    DriftChange, DriftStatus, FormationDrift, PolicyActed, ResourceDrift, StackDrift, StackReconciled,
-    StackResourceDrift, Synchronize, Synchronized, Unseen,
+    DriftChange, DriftStatus, FormationDrift, PolicyActed, ProjectDrift, ResourceDrift, StackDrift,
+    StackReconciled, StackResourceDrift, Synchronize, Synchronized, Unseen,
 };
 pub use error::{ErrorBody, ErrorDetail};
 pub use event::{EventPage, OperationEnd, OperationEvent, WaitingFor};

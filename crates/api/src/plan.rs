@@ -1,7 +1,7 @@
 //! Plans and graphs, as routes answer them.
 
 use crate::{Detail, SourcePlace};
-use formwork_model::Json;
+use formwork_model::{Json, Unabsorbed};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -41,6 +41,12 @@ pub struct PlanChange {
     /// The properties compared; absent on a delete.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub diff: Option<PlanDiff>,
+    /// What was changed out of band and would be written over. Its `status` is `gone`, or `changed` with `properties`:
+    /// each has a `name`, whether the declaration changed too (`conflict`), and the `amendments` (`op`, `path`, `value`)
+    /// that make `diff.desired` say what is there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub drift: Option<Unabsorbed>,
     /// Why, from the effect to the change that started it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub cause: Vec<CauseLink>,

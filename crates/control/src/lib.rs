@@ -16,6 +16,7 @@ mod becoming;
 mod commands;
 mod control;
 mod decided;
+mod drift;
 mod error;
 mod files;
 mod finish;
@@ -47,6 +48,7 @@ pub use commands::{
     Canceling, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 pub use control::{Control, ControlOptions};
+pub use drift::ProjectDrift;
 pub use error::ControlError;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,

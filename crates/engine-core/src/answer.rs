@@ -305,6 +305,7 @@ pub(crate) fn object_of(
         sent: intent.sent.clone(),
         echo: properties.unwrap_or_else(|| intent.sent.clone()),
         observed: None,
+        drifted_since: None,
         certainty,
     }
 }

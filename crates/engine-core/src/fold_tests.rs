@@ -54,6 +54,7 @@ fn object(native_id: &str) -> Object {
         sent: Stored::empty_object(),
         echo: Stored::empty_object(),
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     }
 }

@@ -29,6 +29,7 @@ fn row(echo: Stored) -> Row {
         sent: Stored::empty_object(),
         echo,
         observed: Some((json!({"late": "seen"}).into(), formwork_model::Timestamp(1))),
+        drifted_since: None,
         certainty: Certainty::Certain,
     });
     row

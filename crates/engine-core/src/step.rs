@@ -409,6 +409,7 @@ fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Box<Object>> 
     let seen = prepared.observed.clone().or_else(|| object.observed.as_ref().map(|(seen, _)| seen.clone()));
     if let Some(seen) = seen {
         object.echo = seen;
+        object.drifted_since = None;
         if object.certainty == Certainty::Uncertain {
             object.certainty = Certainty::Certain;
         }
@@ -426,6 +427,7 @@ pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> 
         sent: properties.clone(),
         echo: properties,
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     }
 }

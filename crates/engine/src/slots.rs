@@ -225,6 +225,7 @@ mod tests {
             sent: Stored::object(leaves.collect()),
             echo: Stored::default(),
             observed: None,
+            drifted_since: None,
             certainty: Certainty::Certain,
         });
         row

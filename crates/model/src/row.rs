@@ -80,6 +80,9 @@ pub struct Object {
     /// What an observation last saw, and when.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed: Option<(Stored, Timestamp)>,
+    /// When an observation first saw it drifted, if all since have.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub drifted_since: Option<Timestamp>,
     /// How sure we are.
     pub certainty: Certainty,
 }

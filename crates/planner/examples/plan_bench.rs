@@ -172,6 +172,7 @@ fn row(at: usize) -> Row {
         echo: sent.clone(),
         sent,
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     });
     row

@@ -70,6 +70,7 @@ impl Import {
             sent: properties.clone(),
             echo: properties.clone(),
             observed: Some((properties, at)),
+            drifted_since: None,
             certainty: Certainty::Certain,
         };
         let row = row.cloned().unwrap_or_else(new);

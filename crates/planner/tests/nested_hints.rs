@@ -5,8 +5,8 @@ mod common;
 
 use common::catalog::TestCatalog;
 use common::table::{Row, check_table, row};
-use formwork_model::{Json, Ownership};
-use formwork_planner::drift;
+use formwork_model::{Amendment, Json, Ownership, amend};
+use formwork_planner::{drift, unabsorbed};
 use proptest::prelude::*;
 use serde_json::json;
 
@@ -374,5 +374,46 @@ proptest! {
     fn one_element_more_always_makes_a_change(spec in value()) {
         let with = |more: Json| json!({"spec": {"tags": [spec, more], "bag": [{"tags": [more]}]}});
         check_table(&[deep("one more", with(json!(["new"])), with(json!([])), "update spec")]);
+    }
+}
+
+/// What makes a declaration, which was applied as it is, say what is seen.
+fn amendments(declared: &Json, seen: &Json) -> Vec<Amendment> {
+    let rules = TestCatalog::new().rules("deep");
+    let object = deep("", declared.clone(), declared.clone(), "").object();
+    let (seen, declared) = (common::notation::stored(seen), common::notation::planned(declared));
+    let open = unabsorbed(rules.schema(), rules.capabilities(), &object, &seen, &declared);
+    open.into_iter().flat_map(|property| property.amendments).collect()
+}
+
+#[test]
+fn absorbing_changes_no_more_than_it_must() {
+    let declared =
+        json!({"rows": [{"id": 1, "token": "t", "list": [1, 2, 3]}, {"id": 2, "text": "[1]"}, {"id": 3}]});
+    let seen = json!({"rows": [{"id": 4, "token": "u"}, {"id": 2, "text": "[ 1 ]"}, {"id": 1, "mode": 0, "list": [0, 1, 3]}]});
+    let expected = json!([
+        {"path": ["rows", 0, "list", 0], "op": "add", "value": 0},
+        {"path": ["rows", 0, "list", 1], "op": "remove"},
+        {"path": ["rows", 2], "op": "remove"},
+        {"path": ["rows", 3], "op": "add", "value": {"id": 4}},
+    ]);
+    assert_eq!(json!(amendments(&declared, &seen)), expected);
+}
+
+#[test]
+fn what_is_undeclared_and_seen_as_null_is_already_gone() {
+    check_table(&[deep("null", json!({}), json!({"name": 1}), "record").seen(json!({"name": null}))]);
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn what_is_absorbed_is_already_there(sent in value(), seen in value()) {
+        let [sent, seen] = [sent, seen].map(|it| json!({"spec": it, "rows": it, "bags": {"list": it}}));
+        let mut declared = sent.clone();
+        amend(&mut declared, &amendments(&sent, &seen));
+        let verdict = deep("", declared, sent, "").seen(seen).judged();
+        prop_assert!(verdict == "record" || verdict == "no-op", "{verdict}");
     }
 }

@@ -175,6 +175,7 @@ fn schemas() -> Map<String, Json> {
     add::<wire::CreateFormation>(&mut all);
     add::<wire::UpdateFormation>(&mut all);
     add::<wire::Formation>(&mut all);
+    add::<wire::ProjectDrift>(&mut all);
     add::<wire::FormationDrift>(&mut all);
     add::<wire::StackDrift>(&mut all);
     add::<wire::Synchronize>(&mut all);

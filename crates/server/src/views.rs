@@ -198,6 +198,7 @@ fn plan_change(change: control::PlanChange, stack: Option<String>) -> wire::Plan
         action: change.action.to_owned(),
         physical_resource_id: change.physical_resource_id.map(|id| id.to_string()),
         diff: change.diff.map(|diff| wire::PlanDiff { desired: diff.desired, current: diff.current }),
+        drift: change.drift,
         cause: change.cause.as_ref().map(cause).unwrap_or_default(),
         place: change.place.as_ref().map(Into::into),
     }

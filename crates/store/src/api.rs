@@ -272,6 +272,8 @@ pub struct ObservationWrite {
     pub native_id: NativeId,
     /// What was seen.
     pub properties: Stored,
+    /// Whether that is drift.
+    pub drifted: bool,
     /// When.
     pub at: Timestamp,
 }

@@ -5,7 +5,7 @@ use crate::{Control, ControlError, DriftChange, DriftFound, Principal, ResourceD
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, ProjectId, Row, RowId,
-    RowRef, StackId, Step, WireCode, as_text, same, target_stack,
+    RowRef, StackId, Step, Unabsorbed, WireCode, as_text,
 };
 use std::collections::BTreeMap;
 
@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 pub struct StackDrift {
     /// The stack, by name.
     pub stack: String,
+    /// Its id, if it is a formation.
+    pub formation: Option<StackId>,
     /// How many objects were compared.
     pub checked: usize,
     /// Those that differ or could not be compared, by type and label.
@@ -45,27 +47,7 @@ impl Control {
         if stack.record.is_none() {
             return Err(ControlError::not_found("Stack", label));
         }
-        self.demand_idle_stack(&stack.id).await?;
-        let mut rows = self.reader.rows(&stack.id).await?;
-        let mut all = rows.clone();
-        all.extend(self.reader.rows(&target_stack(&project)).await?);
-        let observed = self.observe(p, &project, &rows, &all).await?;
-        // Our own changes are no drift.
-        self.demand_idle_stack(&stack.id).await?;
-        if self.reader.rows(&stack.id).await? != rows {
-            let message = format!("The stack '{label}' was changed while it was looked at. Look again.");
-            return Err(ControlError::new(WireCode::OperationInProgress, message));
-        }
-        rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
-        let resources = rows.iter().filter_map(|row| self.row_drift(row, observed.get(&row.id)?));
-        Ok(StackDrift { stack: stack.label, checked: observed.len(), resources: resources.collect() })
-    }
-
-    async fn demand_idle_stack(&self, stack: &StackId) -> Result<(), ControlError> {
-        match self.reader.lease(stack).await? {
-            Some(holder) => Err(ControlError::held(&holder)),
-            None => Ok(()),
-        }
+        self.drift_of(p, &project, &stack.id, label).await
     }
 
     /// What was changed behind our back of the objects that a plan changes: where it leaves one as it is, or a property of
@@ -81,34 +63,32 @@ impl Control {
             effects.entry(row).or_default().push(step);
         }
         let touched = rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
-        let drifted = touched.filter_map(|(row, steps)| {
-            let drift = self.row_drift(row, observed.get(&row.id)?)?;
-            overwritten(drift, steps)
-        });
+        let drifted = touched.filter_map(|(row, steps)| self.overwritten(row, observed.get(&row.id)?, steps));
         drifted.collect()
     }
-}
 
-/// What of a drift these steps write over; `None`: nothing.
-fn overwritten(mut drift: ResourceDrift, steps: &[&Step]) -> Option<ResourceDrift> {
-    if let DriftFound::Changed(changes) = &mut drift.found
-        && steps.iter().all(|step| step.action == Action::Update)
-    {
-        changes.retain(|change| steps.iter().any(|step| !says(step, change)));
-        if changes.is_empty() {
-            return None;
+    /// What of an object's drift these steps write over; `None`: nothing.
+    fn overwritten(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<ResourceDrift> {
+        let mut drift = self.row_drift(row, seen)?;
+        if let DriftFound::Changed(changes) = &mut drift.found
+            && steps.iter().all(|step| step.action == Action::Update)
+        {
+            changes.retain(|change| steps.iter().any(|step| !self.says(step, row, seen, change)));
+            if changes.is_empty() {
+                return None;
+            }
         }
+        Some(drift)
     }
-    Some(drift)
-}
 
-/// Whether a step leaves a property as it was found. What can't be told, such as of a secret, it does not.
-fn says(step: &Step, change: &DriftChange) -> bool {
-    let Some(after) = &step.after else { return false };
-    match (after.at(&change.path), &change.is) {
-        (None, None) => true,
-        (Some(after), Some(is)) => after.comparable().is_some_and(|after| same(&after, is)),
-        _ => false,
+    /// Whether a step leaves a property as it was found. What can't be told, such as of a secret, it does not.
+    fn says(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
+        let Some(after) = &step.after else { return false };
+        if after.at(&change.path).is_none() {
+            return change.is.as_ref().is_none_or(Json::is_null);
+        }
+        let Some(Unabsorbed::Changed(open)) = self.unabsorbed(step, row, seen) else { return true };
+        open.iter().all(|property| Path::of([&property.name]) != change.path)
     }
 }
 
@@ -135,7 +115,7 @@ pub(super) fn demand_no_drift(forma: &Forma, ready: &ReadyForma) -> Result<(), C
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
-            found.push(error.hint("take it into the forma, or overwrite it with `--force`"));
+            found.push(error.hint("`drift --absorb` takes it into the forma, `--force` overwrites it"));
         }
     }
     Err(ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned()))

@@ -25,7 +25,7 @@ const PROBES: usize = 16;
 
 /// The targets that are reaped.
 #[derive(Debug, Default)]
-pub(super) struct Reaped(BTreeSet<TargetName>);
+pub(crate) struct Reaped(BTreeSet<TargetName>);
 
 impl Reaped {
     /// Those among some rows.
@@ -38,7 +38,7 @@ impl Reaped {
     }
 
     /// Whether a row lives at one of them. A formation's targets are its own, whatever they are called.
-    pub(super) fn hides(&self, row: &Row) -> bool {
+    pub(crate) fn hides(&self, row: &Row) -> bool {
         is_forma_stack(&row.stack) && row.target().is_some_and(|target| self.contains(target))
     }
 
@@ -70,7 +70,7 @@ pub struct Reaping {
 
 impl Control {
     /// The reaped targets of a project.
-    pub(super) async fn reaped(&self, project: &ProjectId) -> Result<Reaped, ControlError> {
+    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<Reaped, ControlError> {
         Ok(Reaped::among(&self.reader.rows(&target_stack(project)).await?))
     }
 

@@ -137,9 +137,9 @@ fn unlooked(project: &ProjectId, error: &ControlError) {
 }
 
 /// A stack to look at: of a forma, or a formation.
-struct Looked {
-    id: StackId,
-    name: String,
+pub(crate) struct Looked {
+    pub(crate) id: StackId,
+    pub(crate) name: String,
 }
 
 /// What is the same for all objects of a look.
@@ -270,7 +270,7 @@ impl Control {
     }
 
     /// The stacks of a project, of formae and of formations, that the principal may look at.
-    async fn looked_at(
+    pub(crate) async fn looked_at(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -452,6 +452,7 @@ impl Control {
                 report.pass_over(stack, 1);
                 continue;
             }
+            let drifted = drift.is_some();
             report.count(stack, row, drift);
             if let Observation::Present { row: id, native_id, properties, at } = seen {
                 writes.push(ObservationWrite {
@@ -459,6 +460,7 @@ impl Control {
                     generation: row.generation,
                     native_id,
                     properties,
+                    drifted,
                     at,
                 });
             }

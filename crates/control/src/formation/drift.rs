@@ -2,9 +2,10 @@
 
 use crate::{Control, ControlError, Principal};
 use formwork_model::{
-    Catalog as _, Json, NativeId, Object, Observation, Path, Row, StackId, Stored, TypeName, WireCode,
+    Catalog as _, Json, NativeId, Object, Observation, Path, Place, Row, StackId, Step, Stored, Timestamp,
+    TypeName, Unabsorbed,
 };
-use formwork_planner::drift;
+use formwork_planner::{drift, unabsorbed};
 
 /// What the objects of a formation differ in from what the last deploy left.
 #[derive(Clone, Debug)]
@@ -28,6 +29,12 @@ pub struct ResourceDrift {
     pub physical_resource_id: NativeId,
     /// What was found.
     pub found: DriftFound,
+    /// The last time that it is known to have been as applied.
+    pub changed_after: Option<Timestamp>,
+    /// When a synchronisation first saw it changed.
+    pub first_seen: Option<Timestamp>,
+    /// Where it was declared when it was last applied.
+    pub place: Option<Place>,
 }
 
 /// What was found of an object.
@@ -70,18 +77,23 @@ impl Control {
         let record = self.formation_record(p, id).await?;
         Self::demand(p, &record.question("formations:PlanFormation"))?;
         self.demand_idle(&record).await?;
-        let rows = self.reader.rows(id).await?;
-        let observed = self.observe(p, &record.project, &rows, &rows).await?;
-        // Our own changes are no drift.
-        self.demand_idle(&record).await?;
-        if self.reader.rows(id).await? != rows {
-            return Err(ControlError::new(
-                WireCode::OperationInProgress,
-                "The formation was deployed while it was looked at. Look again.",
-            ));
+        let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
+        Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
+    }
+
+    /// The drift of a step's object that its declaration does not say; `None`: there is none.
+    pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, seen: &Observation) -> Option<Unabsorbed> {
+        let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
+        match seen {
+            _ if !step.action.has_effect() || object.type_name != step.type_name => None,
+            Observation::Failed { .. } => None,
+            Observation::Gone { .. } => Some(Unabsorbed::Gone),
+            Observation::Present { properties, .. } => {
+                let rules = self.catalog.get(&object.type_name)?;
+                let open = unabsorbed(rules.schema(), rules.capabilities(), object, properties, declared);
+                (!open.is_empty()).then_some(Unabsorbed::Changed(open))
+            }
         }
-        let resources = rows.iter().filter_map(|row| self.row_drift(row, observed.get(&row.id)?));
-        Ok(FormationDrift { formation: id.clone(), checked: observed.len(), resources: resources.collect() })
     }
 
     /// What an object differs in from what was left; `None`: nothing.
@@ -92,10 +104,14 @@ impl Control {
             Observation::Gone { .. } => DriftFound::Gone,
             Observation::Failed { message, .. } => DriftFound::Unreadable(message.clone()),
         };
+        let as_applied = object.observed.as_ref().filter(|(seen, _)| self.changed(object, seen).is_none());
         Some(ResourceDrift {
             logical_id: row.label.to_string(),
             resource_type: object.type_name.clone(),
             physical_resource_id: object.native_id.clone(),
+            changed_after: as_applied.map(|(_, at)| *at),
+            first_seen: object.drifted_since.filter(|_| matches!(found, DriftFound::Changed(_))),
+            place: None,
             found,
         })
     }

@@ -121,6 +121,7 @@ fn to_be(id: &RowId, wanted: &Wanted<'_>) -> Row {
         sent: Stored::empty_object(),
         echo: Stored::empty_object(),
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     };
     let row = Row::new(id.clone(), stack.clone(), resource.label.clone(), resource.type_name.clone(), 0);

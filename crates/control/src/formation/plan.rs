@@ -11,7 +11,7 @@ use formwork_iam::Srn;
 use formwork_model::{
     Action, Catalog as _, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Json, NativeId,
     Observation, OnFailure, OperationKind, Place, Plan, PlanHash, ProjectId, Row, RowId, RowRef, SecretSlots,
-    StackId, StackKey, Step, StepId, Stored, TARGET_TYPE, TypeName, WriteOnlyRule,
+    StackId, StackKey, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
 };
 use formwork_planner::{PlanRequest, Planning, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -83,6 +83,8 @@ pub struct PlanChange {
     pub physical_resource_id: Option<NativeId>,
     /// The properties compared; none for a delete.
     pub diff: Option<PlanDiff>,
+    /// What was changed out of band that the declaration does not say.
+    pub drift: Option<Unabsorbed>,
     /// Why.
     pub cause: Option<Cause>,
     /// Where it is declared.
@@ -352,6 +354,7 @@ impl Control {
                 .or(object.filter(|_| action != "create").map(|object| &object.native_id))
                 .cloned(),
             diff,
+            drift: row.zip(observed).and_then(|(row, seen)| self.unabsorbed(step, row, seen)),
             cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
             place: step.place.clone(),
         }

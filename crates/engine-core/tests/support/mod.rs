@@ -55,6 +55,7 @@ pub fn object(native_id: &str, type_name: &str, properties: Json) -> Object {
         sent: properties.clone().into(),
         echo: properties.into(),
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     }
 }

@@ -1,6 +1,7 @@
 //! The one change rule: what to do about an object, given what is declared, what was sent, what was
 //! answered and what is seen. Planning, the engine at run time and drift all ask here.
 
+mod absorb;
 mod bag;
 mod compare;
 mod drift;
@@ -10,6 +11,7 @@ mod guided;
 mod rule;
 mod view;
 
+pub use absorb::unabsorbed;
 pub use drift::drift;
 pub use guided::is_same;
 

@@ -12,8 +12,8 @@ use super::guided::{Declared, Guide, Lens, Look, compare_guided, declared_keys};
 use super::view::View;
 use super::{Comparison, Verdict};
 use formwork_model::{
-    Certainty, FieldHint, ImmutableRule, Object, Ownership, PatchOp, Path, Planned, PlannedLeaf, Ref, Schema,
-    Stored, StoredLeaf, TypeCapabilities, UpdateMethod, WriteOnlyRule,
+    Certainty, FieldHint, ImmutableRule, Json, Object, Ownership, PatchOp, Path, Planned, PlannedLeaf, Ref,
+    Schema, Stored, StoredLeaf, TypeCapabilities, UpdateMethod, WriteOnlyRule,
 };
 use rustc_hash::FxHashSet;
 use std::borrow::Cow;
@@ -224,7 +224,9 @@ impl Findings {
                 continue;
             }
             let seen = subject.observed.filter(|_| !is_private(hint));
-            if seen.is_some_and(|seen| View::of(seen).member(name).is_none()) {
+            if seen.is_some_and(|seen| {
+                matches!(View::of(seen).member(name), None | Some(View::Json(Json::Null)))
+            }) {
                 self.recorded = true;
             } else {
                 self.definitely(operation(subject, name, None, false));

@@ -149,6 +149,7 @@ impl Model<'_> {
             echo: sent.clone(),
             sent,
             observed: None,
+            drifted_since: None,
             certainty: Certainty::Certain,
         };
         self.change(id, |row| {

@@ -235,6 +235,7 @@ impl WrittenRow {
             echo: self.echo.as_ref().map_or_else(|| sent.clone(), stored),
             sent,
             observed: None,
+            drifted_since: None,
             certainty: self.certainty,
         }
     }

@@ -64,6 +64,7 @@ impl Row {
             echo: self.echo.as_ref().map_or_else(|| sent.clone(), stored),
             sent,
             observed: None,
+            drifted_since: None,
             certainty: self.certainty,
         }
     }

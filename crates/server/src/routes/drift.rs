@@ -1,4 +1,4 @@
-//! `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: what was changed out of band.
+//! `/drift`, `/formations/{formation_id}/drift` and `/stacks/{stack}/drift`: what was changed out of band.
 
 use super::formae::PROJECT;
 use super::{Answer, Id, json};
@@ -29,20 +29,37 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         .refuses(&[401, 403, 404, 409])
         // Objects are looked at while the caller waits.
         .patient(),
+        of_stack("/stacks/{stack}/drift", "getStackDrift", "Show what of a stack was changed out of band"),
+        // `forma-behaviour.md` §8.4 has one answer under two paths.
+        of_stack(
+            "/stacks/{stack}/changes-since-last-reconcile",
+            "getStackChanges",
+            "Show a stack's drift, by its other name",
+        ),
         Endpoint::new(
             Method::GET,
-            "/stacks/{stack}/drift",
-            "getStackDrift",
-            "Show what of a stack was changed out of band",
-            get(show_stack),
+            "/drift",
+            "getProjectDrift",
+            "Show what of a project was changed out of band",
+            get(show_project),
         )
+        .tag("formae")
+        .permission("stacks:PlanStack")
+        .query([PROJECT])
+        .answers(200, reference("ProjectDrift"))
+        .refuses(&[400, 401, 403, 404])
+        .patient(),
+    ]
+}
+
+fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endpoint {
+    Endpoint::new(Method::GET, path, id, summary, get(show_stack))
         .tag("formae")
         .permission("stacks:PlanStack")
         .query([PROJECT])
         .answers(200, reference("StackDrift"))
         .refuses(&[400, 401, 403, 404, 409])
-        .patient(),
-    ]
+        .patient()
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
@@ -58,13 +75,28 @@ async fn show_stack(
 ) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let drift = app.control.stack_drift(&principal, project.as_ref(), &stack).await?;
-    let view = wire::StackDrift {
+    json(StatusCode::OK, &stack_view(drift))
+}
+
+async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let drift = app.control.project_drift(&principal, project.as_ref()).await?;
+    let view = wire::ProjectDrift {
+        drifted: drift.stacks.iter().any(control::StackDrift::has_drifted),
+        stacks: drift.stacks.into_iter().map(stack_view).collect(),
+        busy: drift.busy,
+    };
+    json(StatusCode::OK, &view)
+}
+
+fn stack_view(drift: control::StackDrift) -> wire::StackDrift {
+    wire::StackDrift {
         drifted: drift.has_drifted(),
         checked: drift.checked as u64,
         resources: drift.resources.into_iter().map(resource).collect(),
         stack: drift.stack,
-    };
-    json(StatusCode::OK, &view)
+        formation_id: drift.formation.map(|id| id.to_string()),
+    }
 }
 
 fn view(drift: control::FormationDrift) -> wire::FormationDrift {
@@ -89,6 +121,9 @@ pub(super) fn resource(resource: control::ResourceDrift) -> wire::ResourceDrift 
         status,
         changes: changes.into_iter().map(change).collect(),
         reason,
+        changed_after: resource.changed_after.map(Into::into),
+        first_seen_at: resource.first_seen.map(Into::into),
+        place: resource.place.as_ref().map(Into::into),
     }
 }
 

@@ -25,10 +25,17 @@ fn physical(resources: &Value, label: &str) -> String {
     row["physical_resource_id"].as_str().expect("an id").to_owned()
 }
 
+/// A report without the time and the place that each of its resources must have.
 async fn drift(world: &World, formation: &str) -> Value {
     let reply = world.get(&format!("/formations/{formation}/drift")).await;
     assert_eq!(reply.status, 200, "{}", reply.text);
-    reply.body
+    let mut found = reply.body;
+    for resource in
+        found["resources"].as_array_mut().expect("a list").iter_mut().filter_map(Value::as_object_mut)
+    {
+        assert!(resource.remove("changed_after").and(resource.remove("place")).is_some(), "{}", reply.text);
+    }
+    found
 }
 
 async fn change(world: &World, method: &str, path: &str, body: Value) {
@@ -119,6 +126,8 @@ async fn while_a_deploy_runs_nothing_is_said_of_drift() {
     let (world, formation) = World::interrupted(ServerOptions::default()).await;
     let reply = world.get(&format!("/formations/{formation}/drift")).await;
     assert_eq!(reply.outcome(), (409, "OPERATION_IN_PROGRESS"), "{}", reply.text);
+    let all = world.get("/drift").await.body;
+    assert_eq!((&all["stacks"], all["busy"].as_array().map(Vec::len)), (&json!([]), Some(1)), "{all}");
 }
 
 #[tokio::test]
@@ -132,4 +141,18 @@ async fn who_may_plan_may_look_and_nobody_else() {
     assert_eq!(ada.world.get(&path).await.status, 200);
     let missing = world.get("/formations/form_0000000000000000/drift").await;
     assert_eq!(missing.outcome(), (404, "RESOURCE_NOT_FOUND"));
+}
+
+#[tokio::test]
+async fn the_drift_of_a_project_is_that_of_what_the_caller_may_plan() {
+    let world = World::new().await;
+    let formation = world.made("/formations", json!({ "name": "s", "template": memories(1) })).await;
+    let project = world.get(&format!("/formations/{formation}")).await.body["project_id"].clone();
+    let path = format!("/drift?project_id={}", project.as_str().expect("an id"));
+    let ada = world.person("ada", &[allow(&["formations:GetFormation"], &["*"])]).await;
+    assert_eq!(ada.world.get(&path).await.outcome(), (403, "FORBIDDEN"));
+    ada.may(&[allow(&["stacks:PlanStack"], &["*"])]).await;
+    assert_eq!(ada.world.get(&path).await.body["stacks"], json!([]));
+    ada.may(&[allow(&["formations:PlanFormation"], &["*"])]).await;
+    assert_eq!(ada.world.get(&path).await.body["stacks"][0]["formation_id"], formation);
 }

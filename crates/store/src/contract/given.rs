@@ -126,6 +126,7 @@ pub fn live(id: &str, stack: &str, references: &[&str]) -> Row {
         sent: Stored::empty_object(),
         echo: Stored::empty_object(),
         observed: None,
+        drifted_since: None,
         certainty: Certainty::Certain,
     });
     Row { status: RowStatus::Created, current, references, ..row(id, stack) }
@@ -179,6 +180,7 @@ pub fn seen(row: &str, generation: u64, native_id: &str) -> ObservationWrite {
         generation: Generation(generation),
         native_id: native_id.into(),
         properties: Json::from("seen").into(),
+        drifted: false,
         at: NOON,
     }
 }

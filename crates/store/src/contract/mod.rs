@@ -84,6 +84,7 @@ macro_rules! contract_suite {
             rows::references_are_those_of_the_last_write,
             rows::an_observation_needs_the_same_generation_and_object,
             rows::an_observation_does_not_raise_the_revision,
+            rows::drift_keeps_the_time_when_it_was_first_observed,
             rows::an_observation_passes_over_leased_rows,
             rows::rows_come_by_position_and_id,
             rows::a_row_is_found_by_what_it_has_had_and_makes,

@@ -106,6 +106,20 @@ pub async fn an_observation_does_not_raise_the_revision(world: &dyn World) {
     assert_eq!(row.current.unwrap().observed, Some((Json::from("seen").into(), NOON)));
 }
 
+/// Until an observation finds none.
+pub async fn drift_keeps_the_time_when_it_was_first_observed(world: &dyn World) {
+    let store = world.store();
+    settle(&*store, "make", "a", vec![live("r", "a", &[])]).await;
+    for (at, drifted, since) in [(1, true, Some(1)), (2, true, Some(1)), (3, false, None), (4, true, Some(4))]
+    {
+        let mut seen = seen("r", 0, "native-r");
+        (seen.at.0, seen.drifted) = (at, drifted);
+        store.observe(vec![seen]).await.unwrap();
+        let row = store.reader().row(&"r".into()).await.unwrap().unwrap();
+        assert_eq!(row.current.unwrap().drifted_since.map(|since| since.0), since);
+    }
+}
+
 /// Whoever runs knows better; a lease that ran out no longer counts.
 pub async fn an_observation_passes_over_leased_rows(world: &dyn World) {
     let store = world.store();

@@ -123,6 +123,7 @@ pub(crate) fn observe(tables: &mut dyn Tables, observations: Vec<ObservationWrit
         if leased || row.generation != seen.generation {
             continue;
         }
+        object.drifted_since = seen.drifted.then(|| object.drifted_since.unwrap_or(seen.at));
         object.observed = Some((seen.properties, seen.at));
         tables.update_row(&row, Standing::Kept)?;
         written += 1;

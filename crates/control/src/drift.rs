@@ -1,0 +1,118 @@
+//! The drift of a stack or a formation, with what its history says of it; and that of all of a project.
+
+use crate::query::Query;
+use crate::{Control, ControlError, Principal, ResourceDrift, StackDrift};
+use formwork_forma::is_forma_stack;
+use formwork_model::{Action, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
+use std::collections::BTreeMap;
+
+/// How many operations back it is looked for when and from where an object was last applied.
+const HISTORY: usize = 32;
+
+/// What differs in a project.
+#[derive(Clone, Debug, Default)]
+pub struct ProjectDrift {
+    /// Its stacks and formations, by name.
+    pub stacks: Vec<StackDrift>,
+    /// The names of those that were not looked at, since an operation changes them.
+    pub busy: Vec<String>,
+}
+
+impl Control {
+    /// Looks at all stacks and formations of a project that the principal may plan.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
+    pub async fn project_drift(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<ProjectDrift, ControlError> {
+        let project = Self::project_of(p, project)?;
+        let mut stacks = self.looked_at(p, &project, &Query::default()).await?;
+        if stacks.is_empty() {
+            // Somebody who may see nothing is not told that all is well.
+            Self::demand(p, &Self::planning_formae(&project))?;
+            self.demand_project(&project).await?;
+        }
+        stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
+        let mut all = ProjectDrift::default();
+        for stack in stacks {
+            match self.drift_of(p, &project, &stack.id, &stack.name).await {
+                Ok(drift) => all.stacks.push(drift),
+                Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(all)
+    }
+
+    /// Looks at the objects of a stack or a formation, for somebody who may.
+    pub(crate) async fn drift_of(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        id: &StackId,
+        name: &str,
+    ) -> Result<StackDrift, ControlError> {
+        let mut rows = self.idle_rows(id).await?;
+        let revision = |row: &Row| (row.id.clone(), row.revision);
+        let revisions: Vec<_> = rows.iter().map(revision).collect();
+        let reaped = self.reaped(project).await?;
+        rows.retain(|row| !reaped.hides(row));
+        let mut all = rows.clone();
+        if is_forma_stack(id) {
+            all.extend(self.reader.rows(&target_stack(project)).await?);
+        }
+        let observed = self.observe(p, project, &rows, &all).await?;
+        // Our own changes are no drift. What was only observed meanwhile raises no revision.
+        if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
+            let message = format!("'{name}' was changed while it was looked at. Look again.");
+            return Err(ControlError::new(WireCode::OperationInProgress, message));
+        }
+        if is_forma_stack(id) {
+            rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
+        }
+        let mut resources: Vec<_> =
+            rows.iter().filter_map(|row| self.row_drift(row, observed.get(&row.id)?)).collect();
+        self.add_history(id, &mut resources).await?;
+        let formation = (!is_forma_stack(id)).then(|| id.clone());
+        Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })
+    }
+
+    async fn idle_rows(&self, stack: &StackId) -> Result<Vec<Row>, ControlError> {
+        match self.reader.lease(stack).await? {
+            Some(holder) => Err(ControlError::held(&holder)),
+            None => Ok(self.reader.rows(stack).await?),
+        }
+    }
+
+    /// Adds when each resource was last applied, and where it was declared then.
+    async fn add_history(
+        &self,
+        stack: &StackId,
+        resources: &mut [ResourceDrift],
+    ) -> Result<(), ControlError> {
+        let mut open: BTreeMap<_, _> =
+            resources.iter_mut().map(|it| ((it.resource_type.clone(), it.logical_id.clone()), it)).collect();
+        let total = self.reader.operations(stack, 1, 0).await?.total;
+        let latest = self.reader.operations(stack, HISTORY, total.saturating_sub(HISTORY)).await?.items;
+        for operation in latest.iter().rev().filter(|it| it.status == OperationStatus::Succeeded) {
+            if open.is_empty() {
+                break;
+            }
+            let Some(plan) = self.reader.plan(&operation.id).await? else { continue };
+            for step in plan.steps.iter().filter(|step| step.stack == *stack && step.action != Action::NoOp) {
+                let key = (step.type_name.clone(), step.label.to_string());
+                let Some(resource) = open.get_mut(&key) else { continue };
+                resource.changed_after = resource.changed_after.max(Some(operation.started_at));
+                // What a policy applied has no source.
+                if step.place.is_some() {
+                    resource.place.clone_from(&step.place);
+                    open.remove(&key);
+                }
+            }
+        }
+        Ok(())
+    }
+}
