@@ -6,7 +6,9 @@
 //! - [`extract`]: what a plugin's schema package declares, and what exists as a forma.
 //! - [`versions`]: packages with a tree of modules for each version of an API.
 //! - [`evaluate`]: what a module declares, as a [`Forma`]; [`wire`]: the same from JSON.
+//! - [`absorb()`]: drift, written into the modules of a forma.
 
+mod absorb;
 mod conceal;
 mod desire;
 pub mod extract;
@@ -20,6 +22,7 @@ pub mod tfvars;
 pub mod versions;
 pub mod wire;
 
+pub use absorb::{Drafts, Editable, absorb};
 pub use desire::{DesireRequest, desired, is_forma_stack, stack_id};
 pub use forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};

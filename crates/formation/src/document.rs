@@ -109,7 +109,7 @@ fn one(diagnostic: Diagnostic) -> Diagnostics {
     found
 }
 
-fn looks_like_json(text: &str) -> bool {
+pub(crate) fn looks_like_json(text: &str) -> bool {
     let text = text.trim_start();
     if text.starts_with('[') {
         return true;

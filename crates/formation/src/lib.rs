@@ -11,6 +11,7 @@
 //! **Architecture invariant:** nothing here applies anything, calls out or does I/O. Dependency
 //! cycles are the planner's to report; [`Template::graph`] is what it needs for that.
 
+mod absorb;
 mod builder;
 mod check;
 mod constraint;
@@ -31,6 +32,7 @@ mod template;
 mod walk;
 mod yaml;
 
+pub use absorb::absorb;
 pub use check::{Checked, check};
 pub use constraint::{Constraints, Pattern};
 pub use document::{Document, document_from_json, parse, text_only};

@@ -81,7 +81,7 @@ fn changed(chance: &mut Chance, first: &Declaration) -> Declaration {
     second
 }
 
-fn is_anchor(key: Key) -> bool {
+pub(crate) fn is_anchor(key: Key) -> bool {
     key.slot >= 100
 }
 

@@ -14,6 +14,7 @@
 
 mod clock;
 mod declared;
+mod drift;
 mod effects;
 mod generate;
 mod laws;
@@ -25,6 +26,7 @@ mod view;
 mod world;
 
 pub use declared::{Declaration, Declared, Key, Pair, Rule, Service, Settings, Sort, Text, Value};
+pub use drift::{Tally, drift_sequence};
 pub use generate::{declared, pair};
 pub use pkl::{Shuffle, Site, text};
 pub use run::{Broken, run, shrink};

@@ -62,7 +62,7 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
     text + "forma {\n  " + &listed.join("\n  ") + "\n}\n"
 }
 
-fn mix<T>(chance: &mut Chance, items: &mut [T]) {
+pub(crate) fn mix<T>(chance: &mut Chance, items: &mut [T]) {
     for last in (1..items.len()).rev() {
         items.swap(last, chance.index(last + 1));
     }

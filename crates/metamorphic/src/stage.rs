@@ -2,7 +2,7 @@
 
 use formwork_forma::extract::{self, ExtractError, PackageDescriptor, SchemaPackage};
 use formwork_forma::package::PackageReader;
-use formwork_forma::{Forma, FormaError, FormaRequest, evaluate, wire};
+use formwork_forma::{Drafts, Forma, FormaError, FormaRequest, evaluate, wire};
 use formwork_model::{Catalog, Json, ProjectId, TypeName, TypeRules};
 use formwork_plugin_fake_cloud::{NAMESPACE, kinds};
 use formwork_plugin_host::PluginTypeRules;
@@ -38,7 +38,8 @@ impl std::error::Error for StageError {}
 
 /// What all runs share.
 pub struct Stage {
-    evaluator: Evaluator,
+    pub(crate) evaluator: Evaluator,
+    pub(crate) drafts: Drafts,
     pub(crate) catalog: Arc<dyn Catalog>,
     pub(crate) lives: Lives,
 }
@@ -52,14 +53,15 @@ impl Stage {
         let schema = schema_directory();
         let directory = format!("{}/", file_uri(&schema).map_err(StageError::File)?.trim_end_matches('/'));
         let dependencies = Packages { schema: directory.clone() };
+        let drafts = Drafts::default();
         let builder = Evaluator::builder()
-            .files(FileReader::below(&schema))
+            .module_reader(drafts.over(FileReader::new()))
             .module_reader(PackageReader)
             .dependencies(dependencies);
         let evaluator = formwork_forma::library::add_to(builder).build();
         let package = SchemaPackage { directory, formae: "formae:/".to_owned() };
         let described = extract::describe(&evaluator, &package).map_err(StageError::Schema)?;
-        Ok(Self { evaluator, catalog: Arc::new(FakeTypes::of(described)), lives })
+        Ok(Self { evaluator, drafts, catalog: Arc::new(FakeTypes::of(described)), lives })
     }
 
     /// A forma as `control` is given it: evaluated, and sent as JSON.

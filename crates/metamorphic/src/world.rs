@@ -57,18 +57,18 @@ impl fmt::Display for Violation {
 }
 
 /// One life of the program.
-struct Life {
-    runtime: Runtime,
-    control: Arc<Control>,
-    principal: Principal,
+pub(crate) struct Life {
+    pub(crate) runtime: Runtime,
+    pub(crate) control: Arc<Control>,
+    pub(crate) principal: Principal,
 }
 
 pub(crate) struct World<'s> {
     stage: &'s Stage,
-    directory: TempDir,
+    pub(crate) directory: TempDir,
     clock: Arc<RunClock>,
     store: MemStore,
-    cloud: Cloud,
+    pub(crate) cloud: Cloud,
     life: Option<Life>,
     pub(crate) project: ProjectId,
 }
@@ -129,7 +129,7 @@ impl<'s> World<'s> {
         Ok(())
     }
 
-    fn alive(&self) -> Result<&Life, Violation> {
+    pub(crate) fn alive(&self) -> Result<&Life, Violation> {
         self.life.as_ref().ok_or_else(|| Violation::stuck("the program is dead"))
     }
 
@@ -164,7 +164,7 @@ impl<'s> World<'s> {
         })
     }
 
-    async fn ended(&self, operation: &OperationId) -> Result<Ended, Violation> {
+    pub(crate) async fn ended(&self, operation: &OperationId) -> Result<Ended, Violation> {
         let Life { control, principal, .. } = self.alive()?;
         control.wait(operation).await.map_err(|error| Violation::stuck(told(&error)))?;
         let record = control.operation_record(principal, operation).await;
@@ -249,7 +249,7 @@ impl<'s> World<'s> {
     }
 }
 
-fn request(forma: &Arc<Forma>) -> ApplyForma {
+pub(crate) fn request(forma: &Arc<Forma>) -> ApplyForma {
     ApplyForma {
         project_id: None,
         forma: Arc::clone(forma),
@@ -261,7 +261,7 @@ fn request(forma: &Arc<Forma>) -> ApplyForma {
     }
 }
 
-fn told(error: &ControlError) -> String {
+pub(crate) fn told(error: &ControlError) -> String {
     let details: Vec<String> =
         error.diagnostics.iter().map(|one| format!("{}: {}", one.path, one.message)).collect();
     format!("{} {error} {}", error.code, details.join("; "))

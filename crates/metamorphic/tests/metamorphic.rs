@@ -4,6 +4,8 @@
 //! law is made smaller, which takes a while; `FORMWORK_RAW=1` shows it as it is.
 //! `cargo xtask metamorphic` does the same with a release build.
 
+mod drift;
+
 use formwork_metamorphic::{Broken, Stage, pair, run, shrink};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};

@@ -116,10 +116,22 @@ impl Cloud {
     /// # Errors
     /// [`CloudError`] if the files can't be used.
     pub fn edit(&mut self, native_id: &NativeId, changes: &Map<String, Json>) -> Result<bool, CloudError> {
+        self.rewrite(native_id, |properties| properties.extend(changes.clone()))
+    }
+
+    /// The same in any way, so that properties can go as well.
+    ///
+    /// # Errors
+    /// [`CloudError`] if the files can't be used.
+    pub fn rewrite(
+        &mut self,
+        native_id: &NativeId,
+        change: impl FnOnce(&mut Map<String, Json>),
+    ) -> Result<bool, CloudError> {
         self.alone(|state, _, events| {
             let Some(object) = state.objects.get(native_id) else { return Ok(false) };
             let mut properties = object.properties.clone();
-            properties.extend(changes.clone());
+            change(&mut properties);
             let (type_name, native_id) = (object.type_name.clone(), native_id.clone());
             let caller = Caller::default();
             events.push((0, Event::Updated { type_name, native_id, properties, caller }));

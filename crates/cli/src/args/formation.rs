@@ -201,32 +201,6 @@ pub(crate) struct DeleteFormation {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct Drift {
-    /// The formation's id (`form_…`)
-    #[arg(value_name = "FORMATION_ID", required_unless_present_any = ["formation_id", "stack"])]
-    id: Option<String>,
-    /// The formation's id (`form_…`)
-    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
-    formation_id: Option<String>,
-    /// A stack of formae, by name, instead of a formation
-    #[arg(long, value_name = "NAME", conflicts_with_all = ["id", "formation_id"])]
-    pub(crate) stack: Option<String>,
-    /// The stack's project
-    #[arg(long, value_name = "ID", requires = "stack")]
-    pub(crate) project_id: Option<String>,
-    /// Exit with 10 if anything differs
-    #[arg(long)]
-    pub(crate) detailed_exitcode: bool,
-}
-
-impl Drift {
-    /// The formation, if it is one.
-    pub(crate) fn formation(&self) -> &str {
-        self.id.as_deref().or(self.formation_id.as_deref()).unwrap_or_default()
-    }
-}
-
-#[derive(Debug, Args)]
 pub(crate) struct FormationRevision {
     #[command(flatten)]
     pub(crate) formation: FormationId,

@@ -1,6 +1,7 @@
 //! What can be typed: clap types only, and the spelling of flags.
 
 mod command;
+mod drift;
 mod family;
 mod files;
 mod forma;
@@ -18,6 +19,7 @@ mod user;
 use family::{Family, NOT_SOAT, family};
 
 pub(crate) use command::{Cancel, CommandList, CommandStatus, Commands};
+pub(crate) use drift::Drift;
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
@@ -25,7 +27,7 @@ pub(crate) use forma::{
     Inventory, Machine, Parameter, SplitBy,
 };
 pub(crate) use formation::{
-    ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, Drift, FormationId,
+    ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,
     FormationRevision, ListFormations, ParameterArgs, PlanFormation, PlanHash, TemplateArgs, UpdateFormation,
     ValidateFormation,
 };
@@ -168,7 +170,7 @@ pub(crate) enum Static {
     DeleteFormation(DeleteFormation),
     /// List a formation's operations with their events
     ListFormationEvents(FormationEvents),
-    /// Show what was changed out of band since the last deploy
+    /// Show what was changed out of band, or write it into the source
     Drift(Drift),
     /// List what a formation's deploys applied, newest first
     ListFormationRevisions(FormationEvents),

@@ -34,9 +34,9 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
         let file = File::open(path).map_err(|source| CommandError::Read { path: path.clone(), source })?;
         (path.display().to_string(), read(file, path, MAX_TEMPLATE)?)
     };
-    let text = String::from_utf8(bytes).map_err(|error| not_carried(&name, error.as_bytes()))?;
+    let text = String::from_utf8(bytes).map_err(|error| unreadable(&name, error.as_bytes()))?;
     if text.contains('\0') {
-        return Err(not_carried(&name, text.as_bytes()));
+        return Err(unreadable(&name, text.as_bytes()));
     }
     if text.trim().is_empty() {
         return Err(CommandError::Empty { path: path.clone() });
@@ -70,9 +70,9 @@ pub(super) fn read(source: impl io::Read, path: &Path, limit: u64) -> Result<Vec
     Ok(bytes)
 }
 
-/// Why a file that a JSON request can't carry (it is not UTF-8, or holds U+0000) is no template: the same
+/// Why a file is no template, also one that a request can't carry (not UTF-8, or with U+0000): the same
 /// diagnostic, with its place, that the server would give if it could be shown the bytes.
-fn not_carried(name: &str, bytes: &[u8]) -> CommandError {
+pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
     let parsed = formwork_formation::parse(name, bytes, &formwork_formation::Limits::default());
     // A credential may stand in the line that is drawn.
     let text = String::from_utf8_lossy(bytes);

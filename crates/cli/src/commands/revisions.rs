@@ -6,14 +6,11 @@ use super::formation::path;
 use crate::args::{DiffFormationRevisions, FormationEvents, FormationId, FormationRevision};
 use crate::exit::Exit;
 use crate::session::Session;
+use crate::ui::diff::PATIENCE;
 use crate::ui::json;
 use formwork_api::HttpMethod;
 use serde_json::Value;
 use similar::TextDiff;
-use std::time::Duration;
-
-/// How long the shortest difference is looked for; after that any will do.
-const PATIENCE: Duration = Duration::from_secs(2);
 
 pub(crate) async fn list(session: &Session, arguments: &FormationEvents) -> Result<Exit, CommandError> {
     let path = format!("{}/revisions", path(&arguments.formation));

@@ -1,5 +1,6 @@
 //! Drift, as text on stderr.
 
+use super::diff::hunks;
 use super::plan::shown;
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
@@ -8,9 +9,18 @@ use owo_colors::OwoColorize as _;
 use serde_json::Value;
 use std::fmt::Write as _;
 
+/// How changed values are shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Values {
+    /// On one line, cut if they are long.
+    Short,
+    /// In full, as the lines that differ.
+    Diff,
+}
+
 /// Prints what was found. Answers whether anything is known to differ.
-pub(crate) fn print(found: &Value) -> bool {
-    let text = render(found, Styles::new());
+pub(crate) fn print(found: &Value, values: Values) -> bool {
+    let text = render(found, values, Styles::new());
     super::write(format_args!("{text}"));
     found["drifted"] == Value::Bool(true)
 }
@@ -19,18 +29,47 @@ fn resources(found: &Value) -> impl Iterator<Item = &Value> {
     found["resources"].as_array().into_iter().flatten()
 }
 
-fn render(found: &Value, style: Styles) -> String {
-    let mut text = String::new();
-    let _ = writeln!(text, "{}   {}", "Drift".style(style.strong), summary(found));
-    if resources(found).next().is_some() {
+/// A report on a project, or on one stack or formation.
+fn render(found: &Value, values: Values, style: Styles) -> String {
+    let all = found["stacks"].as_array();
+    let stacks = all.map_or(std::slice::from_ref(found), Vec::as_slice);
+    let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
+    for stack in stacks.iter().filter(|stack| resources(stack).next().is_some()) {
         text.push('\n');
+        if all.is_some() {
+            let names: Vec<_> =
+                ["stack", "formation_id"].iter().filter_map(|key| stack[key].as_str()).collect();
+            let _ = writeln!(text, "{}", clean(&names.join("   ")).style(style.strong));
+        }
+        text.push_str(&listed(stack, values, style));
     }
-    text.push_str(&listed(found, style));
+    for name in found["busy"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let warning = "warning".style(style.warning);
+        let _ = writeln!(text, "{warning}: `{}` was not looked at: an operation changes it", clean(name));
+    }
     text
 }
 
+/// Where something is declared, as the end of its line.
+fn place(of: &Value) -> String {
+    match (of["place"]["file"].as_str(), of["place"]["line"].as_u64()) {
+        (Some(file), Some(line)) => format!("   {}:{line}", clean(file)),
+        (None, Some(line)) => format!("   line {line}"),
+        (_, None) => String::new(),
+    }
+}
+
+/// Between which times an object changed, as far as that is known.
+fn since(resource: &Value) -> Option<String> {
+    match ["changed_after", "first_seen_at"].map(|key| resource[key].as_str().map(clean)) {
+        [Some(after), Some(seen)] => Some(format!("between {after} and {seen}")),
+        [Some(after), None] => Some(format!("after {after}")),
+        [None, seen] => seen.map(|seen| format!("before {seen}")),
+    }
+}
+
 /// The objects that differ, each with what is known of it.
-pub(super) fn listed(found: &Value, style: Styles) -> String {
+pub(super) fn listed(found: &Value, values: Values, style: Styles) -> String {
     let mut text = String::new();
     let widest = |key: &str| {
         let texts = resources(found).filter_map(|resource| resource[key].as_str());
@@ -45,18 +84,22 @@ pub(super) fn listed(found: &Value, style: Styles) -> String {
             _ => ("?", style.quiet),
         };
         let (kind, label, id) = (field("resource_type"), field("logical_id"), field("physical_resource_id"));
-        let symbol = symbol.style(tone);
+        let (symbol, id) = (symbol.style(tone), id + &place(resource));
         let _ = writeln!(text, "  {symbol} {kind:<types$}  {label:<labels$}   {}", id.style(style.quiet));
         if resource["reason"].is_string() {
             let _ = writeln!(text, "      not known: {}", field("reason"));
+        } else if let Some(since) = since(resource) {
+            let _ = writeln!(text, "      {}", format!("{} {since}", field("status")).style(style.quiet));
         }
-        changes(&mut text, resource);
+        changes(&mut text, resource, values, style);
     }
     text
 }
 
-fn summary(found: &Value) -> String {
-    let count = |status: &str| resources(found).filter(|resource| resource["status"] == status).count();
+fn summary(stacks: &[Value]) -> String {
+    let count = |status: &str| {
+        stacks.iter().flat_map(resources).filter(|resource| resource["status"] == status).count()
+    };
     let parts = [("changed", "changed"), ("gone", "gone"), ("unreadable", "not known")];
     let mut parts: Vec<_> = parts
         .into_iter()
@@ -67,10 +110,11 @@ fn summary(found: &Value) -> String {
     if parts.is_empty() {
         parts.push("none".to_owned());
     }
-    format!("{} (of {} looked at)", parts.join(" · "), found["checked"])
+    let checked: u64 = stacks.iter().filter_map(|stack| stack["checked"].as_u64()).sum();
+    format!("{} (of {checked} looked at)", parts.join(" · "))
 }
 
-fn changes(text: &mut String, resource: &Value) {
+fn changes(text: &mut String, resource: &Value, values: Values, style: Styles) {
     let changes: Vec<_> = resource["changes"].as_array().into_iter().flatten().collect();
     let name = |change: &Value| {
         let path = change["path"].as_str().unwrap_or_default();
@@ -78,8 +122,28 @@ fn changes(text: &mut String, resource: &Value) {
     };
     let width = changes.iter().map(|change| columns(&name(change))).max().unwrap_or(0);
     for change in changes {
-        let value = |key: &str| change.get(key).map_or_else(|| "(not set)".to_owned(), shown);
-        let _ = writeln!(text, "      {:<width$}  {} → {}", name(change), value("was"), value("is"));
+        let (name, place) = (name(change), place(change));
+        let place = place.style(style.quiet);
+        let both = [change.get("was"), change.get("is")];
+        if values == Values::Diff {
+            let [was, is] = both.map(in_full);
+            let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
+        } else {
+            let [was, is] = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
+            let _ = writeln!(text, "      {name:<width$}  {was} → {is}{place}");
+        }
+    }
+}
+
+/// A value as lines to compare: those of a text that has several, otherwise JSON with its keys in order.
+fn in_full(value: Option<&Value>) -> String {
+    match value.cloned() {
+        None => String::new(),
+        Some(Value::String(text)) if text.contains('\n') => text + "\n",
+        Some(mut value) => {
+            value.sort_all_objects();
+            super::json::pretty(&value) + "\n"
+        }
     }
 }
 
@@ -89,7 +153,7 @@ mod tests {
     use serde_json::json;
 
     fn plain(found: &Value) -> String {
-        anstream::adapter::strip_str(&render(found, Styles::new())).to_string()
+        anstream::adapter::strip_str(&render(found, Values::Short, Styles::new())).to_string()
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! What a person sees. Everything here goes to stderr; stdout is for the one document a command
 //! answers with.
 
+pub(crate) mod absorb;
 pub(crate) mod command;
+pub(crate) mod diff;
 pub(crate) mod drift;
 pub(crate) mod error;
 pub(crate) mod graph;

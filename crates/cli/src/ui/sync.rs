@@ -36,7 +36,12 @@ fn render(seen: &Value, style: Styles) -> String {
     for stack in stacks {
         let own = items(seen, "resources").filter(|it| it["stack"] == stack).map(|it| &it["drift"]);
         let own = json!({ "resources": own.collect::<Vec<_>>() });
-        let _ = write!(text, "\n{}\n{}", clean(stack).style(style.strong), drift::listed(&own, style));
+        let _ = write!(
+            text,
+            "\n{}\n{}",
+            clean(stack).style(style.strong),
+            drift::listed(&own, drift::Values::Short, style)
+        );
     }
     match count("resources_not_listed") {
         0 => {}

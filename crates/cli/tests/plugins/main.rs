@@ -8,6 +8,7 @@ mod author;
 mod becoming;
 mod commands;
 mod deployed;
+mod drift;
 mod extract;
 mod formae;
 mod library;

@@ -95,8 +95,22 @@ pub fn shapes(
     package: &SchemaPackage,
     narrowing: &Narrowing,
 ) -> Result<Vec<ClassShape>, ExtractError> {
-    let program = writer_program(evaluator, package, narrowing)?;
-    let read = evaluator.session(&program, |session| member(session, "Classes"));
+    classes(evaluator, &writer_program(evaluator, package, narrowing)?)
+}
+
+/// The same of some modules, by the URIs that a module in the package's directory imports them by.
+pub(crate) fn shapes_of(
+    evaluator: &Evaluator,
+    package: &SchemaPackage,
+    modules: &[&str],
+) -> Result<Vec<ClassShape>, ExtractError> {
+    let listed: Vec<String> = modules.iter().map(|uri| format!("[\"{uri}\"] = import(\"{uri}\")")).collect();
+    let program = looking_with(package, "writer", "", &format!("modules {{ {} }}", listed.join("; ")));
+    classes(evaluator, &instantiated(evaluator, package, &program)?)
+}
+
+fn classes(evaluator: &Evaluator, program: &ModuleSource) -> Result<Vec<ClassShape>, ExtractError> {
+    let read = evaluator.session(program, |session| member(session, "Classes"));
     shaped("Classes", read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
 }
 
@@ -109,8 +123,16 @@ pub fn writer_program(
     package: &SchemaPackage,
     narrowing: &Narrowing,
 ) -> Result<ModuleSource, ExtractError> {
-    let program = looking_at(package, "writer", narrowing);
-    let declared = evaluator.session(&program, |session| member(session, "Declared"));
+    instantiated(evaluator, package, &looking_at(package, "writer", narrowing))
+}
+
+/// A writer's program with an object of each class that it finds.
+fn instantiated(
+    evaluator: &Evaluator,
+    package: &SchemaPackage,
+    program: &ModuleSource,
+) -> Result<ModuleSource, ExtractError> {
+    let declared = evaluator.session(program, |session| member(session, "Declared"));
     let declared = declared.map_err(|error| ExtractError::Evaluate(Box::new(error)))?;
     Ok(with_objects(package, &shaped::<Vec<DeclaredClass>>("Declared", declared)?))
 }

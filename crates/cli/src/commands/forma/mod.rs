@@ -7,7 +7,7 @@ mod work;
 
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
-pub(super) use work::ended;
+pub(super) use work::{answers_yes, ended, is_attended};
 
 use super::CommandError;
 use super::pkl::forma::FormaHost;
@@ -32,8 +32,8 @@ use std::sync::Arc;
 use work::Work;
 
 /// A forma, evaluated, with its files as they may be drawn.
-struct Evaluated {
-    forma: Forma,
+pub(super) struct Evaluated {
+    pub(super) forma: Forma,
     drawn: Arc<SourceMap>,
 }
 
@@ -45,23 +45,30 @@ fn evaluated(
 ) -> Result<Evaluated, CommandError> {
     let host = FormaHost::new(file, property, command, mode)?;
     demand_values(file, property)?;
+    evaluated_by(&host, property)
+}
+
+pub(super) fn evaluated_by(host: &FormaHost, property: &[Assignment]) -> Result<Evaluated, CommandError> {
     // Who may see which project is the server's to say: references are within the one it takes.
-    match host.evaluate(&ProjectId::from("")) {
-        Ok((forma, warnings)) => {
-            for given in property {
-                demand_known(&host, &forma, given)?;
-            }
-            let drawn = Arc::new(forma.drawable());
-            error::print_diagnostics(&warnings, &drawn);
-            Ok(Evaluated { forma, drawn })
-        }
-        Err(FormaError::Evaluate(error)) => {
+    let (forma, warnings) = host.evaluate(&ProjectId::from("")).map_err(|error| failed(host, error))?;
+    for given in property {
+        demand_known(host, &forma, given)?;
+    }
+    let drawn = Arc::new(forma.drawable());
+    error::print_diagnostics(&warnings, &drawn);
+    Ok(Evaluated { forma, drawn })
+}
+
+/// How a command fails whose forma can't be had.
+pub(super) fn failed(host: &FormaHost, error: FormaError) -> CommandError {
+    match error {
+        FormaError::Evaluate(error) => {
             let text = |uri: &str| std::fs::read_to_string(file_path(uri)?).ok();
             let stopped = Invalid::stopped(&error, FormaHost::base().as_deref(), text);
-            Err(stopped.map_or_else(|| host.linked(*error).into(), refused))
+            stopped.map_or_else(|| host.linked(*error).into(), refused)
         }
-        Err(FormaError::Invalid(invalid)) => Err(refused(*invalid)),
-        Err(error) => Err(CommandError::Argument(with_cause(&error))),
+        FormaError::Invalid(invalid) => refused(*invalid),
+        error => CommandError::Argument(with_cause(&error)),
     }
 }
 
@@ -75,7 +82,7 @@ fn flag_of((name, property): (&Arc<str>, &Value)) -> String {
 }
 
 /// Refuses a property that is only named, which says that it is true, where that can't be.
-fn demand_values(file: &Path, given: &[Assignment]) -> Result<(), CommandError> {
+pub(super) fn demand_values(file: &Path, given: &[Assignment]) -> Result<(), CommandError> {
     let bare: Vec<&str> =
         given.iter().filter(|given| given.value.is_none()).map(|given| given.name.as_str()).collect();
     if bare.is_empty() {
@@ -157,6 +164,21 @@ fn request(command: FormaCommandKind, project_id: Option<&String>) -> FormaComma
         on_failure: None,
         plan_hash: None,
     }
+}
+
+/// The plan of reconciling a forma.
+pub(super) async fn planned(
+    session: &Session,
+    Evaluated { forma, drawn }: &Evaluated,
+    project_id: Option<&String>,
+) -> Result<Value, CommandError> {
+    let request = FormaCommand {
+        forma: Some(wire::write(forma)),
+        places: Some(Places::of(&forma.source_map).to_json()),
+        mode: Some(formwork_api::FormaMode::Reconcile),
+        ..request(FormaCommandKind::Apply, project_id)
+    };
+    Ok(work::submit(session, &request, drawn).await?.get_mut("plan").map(Value::take).unwrap_or_default())
 }
 
 pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
@@ -282,7 +304,7 @@ fn word(file: &Path) -> String {
     super::deploy::shell_word(&file.display().to_string())
 }
 
-fn in_project(project: Option<&String>) -> String {
+pub(super) fn in_project(project: Option<&String>) -> String {
     project.map_or_else(String::new, |id| format!(" --project-id {}", super::deploy::shell_word(id)))
 }
 

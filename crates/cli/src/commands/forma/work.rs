@@ -105,7 +105,7 @@ impl Work<'_> {
         if self.yes {
             return Ok(true);
         }
-        if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
+        if !is_attended() {
             return Err(CommandError::Argument(format!(
                 "`{}` asks before it does anything, and here is nobody to ask: `--yes` agrees beforehand, `--simulate` only shows the plan",
                 self.verb
@@ -118,8 +118,13 @@ impl Work<'_> {
     }
 }
 
+/// Whether there is a person to ask.
+pub(in crate::commands) fn is_attended() -> bool {
+    std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
+}
+
 /// Whether the person at the terminal says yes.
-fn answers_yes(question: &str) -> Result<bool, CommandError> {
+pub(in crate::commands) fn answers_yes(question: &str) -> Result<bool, CommandError> {
     let mut stderr = std::io::stderr();
     write!(stderr, "\n{question} [y/N] ")?;
     stderr.flush()?;
@@ -139,7 +144,7 @@ pub(in crate::commands) fn ended(session: &Session, succeeded: bool, failure: Op
 }
 
 /// Sends a forma. What is wrong with it is drawn in its files.
-async fn submit(
+pub(super) async fn submit(
     session: &Session,
     request: &FormaCommand,
     drawn: &Arc<SourceMap>,

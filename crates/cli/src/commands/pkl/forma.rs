@@ -3,7 +3,8 @@
 use super::PklError;
 use super::host::{Host, nearest_project, working_directory};
 use crate::args::{Assignment, PklHost, PklProject};
-use formwork_forma::{Forma, FormaError, FormaRequest, evaluate};
+use formwork_absorb::{Absorbed, Drifted};
+use formwork_forma::{Editable, Forma, FormaError, FormaRequest, evaluate};
 use formwork_model::{Diagnostics, Json, ProjectId};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
@@ -56,6 +57,22 @@ impl FormaHost {
         let evaluated = evaluate(&self.host.evaluator, &request);
         self.host.keep_trees();
         evaluated
+    }
+
+    /// Edits the forma's modules to say what drifted. From then on it evaluates as edited, though no file is written.
+    ///
+    /// # Errors
+    /// It can't be evaluated again.
+    pub(crate) fn absorb<'d>(
+        &self,
+        forma: &Forma,
+        drifted: &'d [Drifted],
+    ) -> Result<Absorbed<'d>, FormaError> {
+        let (base, project) = (Self::base(), ProjectId::from(""));
+        let request =
+            FormaRequest { module: &self.module, base: base.as_deref(), project: &project, drawn: None };
+        let Host { evaluator, drafts, .. } = &self.host;
+        formwork_forma::absorb(Editable { forma, request, evaluator, drafts }, drifted)
     }
 
     /// The values that can be given on the command line, by name.

@@ -6,6 +6,7 @@ use super::settings::Effective;
 use super::trees::Kept;
 use super::{PklError, allowed, environment, packages, readers};
 use crate::args::{PklHost, PklProject};
+use formwork_forma::Drafts;
 use formwork_forma::library::{self, Drawn};
 use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;
@@ -27,6 +28,8 @@ pub(super) struct Host {
     pub(super) drawn: Drawn,
     /// Which external properties they asked for.
     pub(super) asked: Asked,
+    /// What is read in place of files.
+    pub(super) drafts: Drafts,
     person: Person,
     trees: Option<Kept>,
     dependencies: Arc<ProjectDependencies>,
@@ -88,10 +91,11 @@ impl Host {
         let files = settings.root.as_ref().map_or_else(FileReader::new, FileReader::below);
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
-        let asked = Asked::default();
+        let (asked, drafts) = (Asked::default(), Drafts::default());
         let resources = settings.allowed_resources.as_deref();
         let builder = readers::add_to(Evaluator::builder(), settings)
-            .files(files.clone())
+            .module_reader(drafts.over(files.clone()))
+            .resource_reader(files.clone())
             .module_reader(module_path.clone())
             .resource_reader(module_path)
             .resource_reader(NotingReader::new(properties, asked.clone()))
@@ -115,7 +119,18 @@ impl Host {
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
         builder = builder.resource_reader(TfvarsReader::new(root));
         let evaluator = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files).build();
-        Ok(Self { evaluator, directory, packages, project, drawn, asked, person, trees, dependencies })
+        Ok(Self {
+            evaluator,
+            directory,
+            packages,
+            project,
+            drawn,
+            asked,
+            drafts,
+            person,
+            trees,
+            dependencies,
+        })
     }
 
     /// Keeps what was parsed for later commands.

@@ -27,6 +27,7 @@ mod timings;
 mod trees;
 
 pub(crate) use error::PklError;
+pub(crate) use output::replace;
 pub(crate) use project::lock;
 
 use super::CommandError;

@@ -170,7 +170,7 @@ pub(super) fn write_file(path: &Path, bytes: &[u8]) -> Result<(), PklError> {
 }
 
 /// Puts new contents in a file's place at once; a file that was there keeps its permissions, a link to it stays one.
-pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let place = match path.canonicalize() {
         Err(error) if error.kind() == io::ErrorKind::NotFound => path.to_owned(),
         place => place?,
@@ -178,8 +178,12 @@ pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let name = place.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let fresh = place.with_file_name(format!(".{name}.{}.tmp", std::process::id()));
     let permissions = place.metadata().map(|found| found.permissions()).ok();
-    let written = fs::write(&fresh, bytes)
-        .and_then(|()| permissions.map_or(Ok(()), |permissions| fs::set_permissions(&fresh, permissions)))
+    // The permissions come first: the contents may not be for everybody.
+    let written = File::create(&fresh)
+        .and_then(|mut file| {
+            permissions.map_or(Ok(()), |permissions| file.set_permissions(permissions))?;
+            file.write_all(bytes)
+        })
         .and_then(|()| fs::rename(&fresh, &place));
     if written.is_err() {
         // The first error says more than that of cleaning up.

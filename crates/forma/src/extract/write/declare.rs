@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// How many classes may be tried in vain for the objects of one thing.
-const TRIES: usize = 10_000;
+pub(super) const TRIES: usize = 10_000;
 
 /// Something that is declared.
 pub(super) struct Declaration {

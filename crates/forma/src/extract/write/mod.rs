@@ -8,6 +8,7 @@ mod aliases;
 mod config;
 mod declare;
 mod files;
+pub(crate) mod fragment;
 mod index;
 mod names;
 mod objects;

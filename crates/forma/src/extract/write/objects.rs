@@ -136,7 +136,7 @@ impl Values<'_, '_> {
     }
 
     /// A property that has a value.
-    fn member(&mut self, member: &MemberShape, value: &Observed, at: At) -> Result<Member, Lack> {
+    pub(super) fn member(&mut self, member: &MemberShape, value: &Observed, at: At) -> Result<Member, Lack> {
         let mut within = At {
             infers: member.amendable && member.takes.alternatives.len() == 1,
             secret: at.secret || member.opaque,

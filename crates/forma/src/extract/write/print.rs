@@ -128,7 +128,7 @@ impl Printer<'_> {
         self.out.push('}');
     }
 
-    fn member(&mut self, member: &Member) {
+    pub(super) fn member(&mut self, member: &Member) {
         for note in &member.notes {
             self.note(note);
         }

@@ -1,0 +1,150 @@
+//! What is to be absorbed.
+
+use crate::Obstacle;
+use formwork_model::{Amend, Amendment, DriftedProperty, Json, Path, Segment, Unabsorbed, amend, mask, same};
+
+/// A resource whose drift the source does not say, as a plan of that source tells it.
+#[derive(Clone, Debug)]
+pub struct Drifted {
+    /// Its stack, in a forma.
+    pub stack: Option<String>,
+    /// Its label, or logical id.
+    pub label: String,
+    /// Its type.
+    pub type_name: String,
+    /// Its properties as they are declared, secrets masked.
+    pub declared: Json,
+    /// What became of its object.
+    pub drift: Unabsorbed,
+}
+
+impl Drifted {
+    pub(crate) fn changes(&self) -> Vec<Change<'_>> {
+        match &self.drift {
+            Unabsorbed::Gone => vec![Change { resource: self, property: None }],
+            Unabsorbed::Changed(properties) => {
+                properties.iter().map(|it| Change { resource: self, property: Some(it) }).collect()
+            }
+        }
+    }
+}
+
+/// What is absorbed wholly or not at all: a property, or that a resource is gone.
+#[derive(Clone, Copy, Debug)]
+pub struct Change<'d> {
+    /// The resource.
+    pub resource: &'d Drifted,
+    /// The property; `None`: the resource is gone.
+    pub property: Option<&'d DriftedProperty>,
+}
+
+impl<'d> Change<'d> {
+    /// What it changes of the resource's properties.
+    pub fn amendments(self) -> &'d [Amendment] {
+        self.property.map_or(&[], |property| &property.amendments)
+    }
+
+    /// What the value that is declared at a path is to become, secrets masked; `None`: nothing.
+    pub fn wanted(self, path: &Path) -> Option<Json> {
+        let mut value = path.get(&self.resource.declared)?.clone();
+        let mut below = Vec::new();
+        for amendment in self.amendments() {
+            match (amendment.path.segments().strip_prefix(path.segments()), &amendment.op) {
+                (None, _) | (Some([]), Amend::Add(_)) => {}
+                (Some([]), Amend::Remove) => return None,
+                (Some([]), Amend::Replace(new)) => return Some(new.clone()),
+                (Some(rest), op) => {
+                    below.push(Amendment { path: rest.iter().cloned().collect(), op: op.clone() });
+                }
+            }
+        }
+        amend(&mut value, &below);
+        Some(value)
+    }
+
+    /// Whether it changes the value at a path, something in it, or something that holds it.
+    pub fn touches(self, path: &Path) -> bool {
+        self.amendments().iter().any(|it| match it.op {
+            Amend::Add(_) => path.contains(&it.path) && *path != it.path,
+            Amend::Replace(_) | Amend::Remove => path.contains(&it.path) || it.path.contains(path),
+        })
+    }
+
+    /// What is in the way in any language.
+    pub(crate) fn obstacle(self) -> Option<Obstacle> {
+        let property = self.property?;
+        let was_secret = |path: &Path| path.get(&self.resource.declared).is_some_and(has_mask);
+        let is_secret = |it: &Amendment| match &it.op {
+            Amend::Add(new) => has_mask(new),
+            Amend::Replace(new) => has_mask(new) || was_secret(&it.path),
+            Amend::Remove => was_secret(&it.path),
+        };
+        if property.amendments.iter().any(is_secret) {
+            return Some(Obstacle::Secret);
+        }
+        if property.amendments.is_empty() {
+            // All that differs is what a plan can't see, or can't know yet.
+            let is_secret = was_secret(&Path::of([&property.name]));
+            return Some(if is_secret { Obstacle::Secret } else { Obstacle::Reference });
+        }
+        property.conflict.then_some(Obstacle::Conflict)
+    }
+}
+
+/// Whether a secret is masked anywhere in a value.
+pub fn has_mask(value: &Json) -> bool {
+    match value {
+        Json::Array(items) => items.iter().any(has_mask),
+        Json::Object(members) => *value == mask() || members.values().any(has_mask),
+        _ => false,
+    }
+}
+
+/// What a change does to one member or element of a collection.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum Step<'d> {
+    /// It is new.
+    Add(&'d Json),
+    /// It has another value.
+    Replace(&'d Json),
+    /// It goes.
+    Remove,
+    /// Something in it changes.
+    Enter,
+}
+
+/// What a change does directly within the collection at a path.
+pub fn steps<'d>(change: Change<'d>, path: &Path) -> Vec<(&'d Segment, Step<'d>)> {
+    let step = |it: &'d Amendment| match (it.path.segments().strip_prefix(path.segments())?, &it.op) {
+        ([], _) => None,
+        ([last], Amend::Add(new)) => Some((last, Step::Add(new))),
+        ([last], Amend::Replace(new)) => Some((last, Step::Replace(new))),
+        ([last], Amend::Remove) => Some((last, Step::Remove)),
+        ([next, ..], _) => Some((next, Step::Enter)),
+    };
+    let mut steps: Vec<_> = change.amendments().iter().filter_map(step).collect();
+    steps.dedup_by(|one, other| one.1 == Step::Enter && one == other);
+    steps
+}
+
+/// The first place where a document is not as expected; a member that is null is as one that is absent.
+///
+/// What is expected is given twice, from two evaluations: where those differ the source draws a value by chance, and any
+/// will do.
+pub fn difference([expected, again]: [&Json; 2], found: &Json) -> Option<Path> {
+    match (expected, found) {
+        _ if same(expected, found) => None,
+        (Json::Object(members), Json::Object(others)) => {
+            let more = others.keys().filter(|key| !members.contains_key(*key));
+            members.keys().chain(more).find_map(|key| {
+                Some(Path::of([key]).join(&difference([&expected[key], &again[key]], &found[key])?))
+            })
+        }
+        (Json::Array(items), Json::Array(others)) if items.len() == others.len() => (0..items.len())
+            .find_map(|at| {
+                Some(Path::root().index(at).join(&difference([&items[at], &again[at]], &others[at])?))
+            }),
+        (Json::Array(_) | Json::Object(_), _) => Some(Path::root()),
+        _ => same(expected, again).then(Path::root),
+    }
+}

@@ -1,0 +1,188 @@
+//! Finding the changes whose edits hold: all at once if they do, otherwise by halves.
+
+use crate::edit::edited;
+use crate::{Change, Drifted, Edit, Obstacle};
+use formwork_model::{Place, SourceFile};
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+
+/// How often edited source is evaluated at most.
+const MOST_TRIALS: usize = 256;
+
+/// Source in some language.
+pub trait Source {
+    /// Its files, by their numbers.
+    fn files(&self) -> &[SourceFile];
+
+    /// The same with secrets blanked, each byte in its place.
+    fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile>;
+
+    /// Where what a change concerns is declared.
+    fn place(&self, change: Change<'_>) -> Option<Place>;
+
+    /// The edits that should make a change.
+    ///
+    /// # Errors
+    /// What can be seen to be in the way without trying.
+    fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle>;
+
+    /// Checks that with these files in place of the originals, these changes are made and nothing else is.
+    ///
+    /// # Errors
+    /// What is otherwise.
+    fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle>;
+
+    /// The property as a person would write it; `None` if it goes.
+    fn fragment(&self, change: Change<'_>) -> Option<String>;
+}
+
+/// What comes of absorbing. It has no `Debug`: source may hold secrets.
+pub struct Absorbed<'d> {
+    /// The files that change.
+    pub files: Vec<EditedFile>,
+    /// What became of each change, in the order in which they were given.
+    pub outcomes: Vec<Outcome<'d>>,
+}
+
+/// A file with its edits.
+pub struct EditedFile {
+    /// What places call it.
+    pub name: Arc<str>,
+    /// Its text before.
+    pub before: String,
+    /// Its text after.
+    pub after: String,
+    /// Both with secrets blanked, of which the lines that differ may be shown.
+    pub shown: [String; 2],
+}
+
+/// What became of a change.
+#[derive(Clone, Debug)]
+pub struct Outcome<'d> {
+    /// The change.
+    pub change: Change<'d>,
+    /// Where it is declared, before any edit.
+    pub place: Option<Place>,
+    /// Why it is not absorbed; `None`: it is.
+    pub refusal: Option<Refusal>,
+}
+
+/// A change that is left to a person.
+#[derive(Clone, Debug)]
+pub struct Refusal {
+    /// Why.
+    pub obstacle: Obstacle,
+    /// What the source should say; `None` for what goes, and for secrets.
+    pub fragment: Option<String>,
+}
+
+/// Edits a source so that it says what was changed out of band, as far as that is safe.
+pub fn absorb<'d>(source: &impl Source, drifted: &'d [Drifted]) -> Absorbed<'d> {
+    let changes: Vec<Change<'d>> = drifted.iter().flat_map(Drifted::changes).collect();
+    let (candidates, obstacles) = candidates(source, &changes);
+    let mut search = Search { source, changes: &changes, accepted: Vec::new(), obstacles, trials: 0 };
+    search.run(candidates.iter().collect());
+    let outcome = |(index, &change): (usize, &Change<'d>)| {
+        let refusal = search.obstacles.get(&index).map(|obstacle| Refusal {
+            fragment: source.fragment(change).filter(|_| *obstacle != Obstacle::Secret),
+            obstacle: obstacle.clone(),
+        });
+        Outcome { change, place: source.place(change), refusal }
+    };
+    let outcomes = changes.iter().enumerate().map(outcome).collect();
+    let concealed = source.concealed(drifted);
+    let file = |(number, edits): (usize, Vec<&Edit>)| {
+        let (file, concealed) = (&source.files()[number], &concealed[number].text);
+        Some(EditedFile {
+            name: file.name.clone(),
+            before: file.text.to_string(),
+            after: edited(&file.text, &edits)?,
+            shown: [concealed.to_string(), edited(concealed, &edits)?],
+        })
+    };
+    Absorbed { files: by_file(&search.accepted).into_iter().filter_map(file).collect(), outcomes }
+}
+
+/// Edits, and the changes that ask for just these: shared code may be edited if all that share it changed alike.
+struct Candidate {
+    edits: Vec<Edit>,
+    changes: Vec<usize>,
+}
+
+fn candidates(source: &impl Source, changes: &[Change<'_>]) -> (Vec<Candidate>, BTreeMap<usize, Obstacle>) {
+    let mut alike: HashMap<Vec<Edit>, Vec<usize>> = HashMap::new();
+    let mut obstacles = BTreeMap::new();
+    for (index, change) in changes.iter().enumerate() {
+        match change.obstacle().map_or_else(|| source.edits(*change), Err) {
+            Ok(edits) => alike.entry(edits).or_default().push(index),
+            Err(obstacle) => _ = obstacles.insert(index, obstacle),
+        }
+    }
+    let mut all: Vec<_> = alike.into_iter().map(|(edits, changes)| Candidate { edits, changes }).collect();
+    all.sort_by_key(|candidate| candidate.changes[0]);
+    (all, obstacles)
+}
+
+fn by_file<'c>(candidates: &[&'c Candidate]) -> BTreeMap<usize, Vec<&'c Edit>> {
+    let mut files: BTreeMap<usize, Vec<&Edit>> = BTreeMap::new();
+    for edit in candidates.iter().flat_map(|candidate| &candidate.edits) {
+        files.entry(edit.file().into()).or_default().push(edit);
+    }
+    files
+}
+
+struct Search<'c, S> {
+    source: &'c S,
+    changes: &'c [Change<'c>],
+    /// These were verified together.
+    accepted: Vec<&'c Candidate>,
+    obstacles: BTreeMap<usize, Obstacle>,
+    trials: usize,
+}
+
+impl<'c, S: Source> Search<'c, S> {
+    fn run(&mut self, mut open: Vec<&'c Candidate>) {
+        loop {
+            let before = self.accepted.len();
+            self.bisect(&open);
+            // What referred to a resource may have gone since.
+            open.retain(|it| matches!(self.obstacles.get(&it.changes[0]), Some(Obstacle::Referenced(_))));
+            if self.accepted.len() == before {
+                return;
+            }
+        }
+    }
+
+    fn bisect(&mut self, group: &[&'c Candidate]) {
+        if group.is_empty() {
+            return;
+        }
+        let changes = group.iter().flat_map(|candidate| &candidate.changes);
+        match self.trial(group) {
+            Ok(()) => {
+                changes.for_each(|index| _ = self.obstacles.remove(index));
+                self.accepted.extend(group);
+            }
+            Err(obstacle) if group.len() == 1 => {
+                self.obstacles.extend(changes.map(|index| (*index, obstacle.clone())));
+            }
+            Err(_) => group.chunks(group.len().div_ceil(2)).for_each(|half| self.bisect(half)),
+        }
+    }
+
+    fn trial(&mut self, group: &[&'c Candidate]) -> Result<(), Obstacle> {
+        if self.trials == MOST_TRIALS {
+            return Err(Obstacle::Unverified);
+        }
+        let all = [&self.accepted[..], group].concat();
+        let file = |(number, edits): (usize, Vec<&Edit>)| {
+            let file = self.source.files().get(number)?;
+            Some(SourceFile::new(file.name.clone(), edited(&file.text, &edits)?))
+        };
+        let files: Option<Vec<_>> = by_file(&all).into_iter().map(file).collect();
+        let files = files.ok_or(Obstacle::Contested)?;
+        let changes: Vec<_> = all.iter().flat_map(|it| &it.changes).map(|at| self.changes[*at]).collect();
+        self.trials += 1;
+        self.source.verify(&files, &changes)
+    }
+}

@@ -1,0 +1,58 @@
+//! Arguments of `drift`.
+
+use super::pkl::assignment;
+use super::{Assignment, ParameterArgs};
+use clap::Args;
+use std::path::PathBuf;
+
+/// What the ids of formations begin with.
+const FORMATION: &str = "form_";
+
+#[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
+pub(crate) struct Drift {
+    /// A stack's name or a formation's id (`form_…`); all of the project if none is given
+    #[arg(value_name = "STACK")]
+    name: Option<String>,
+    /// The formation's id (`form_…`)
+    #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with_all = ["name", "project_id"])]
+    formation_id: Option<String>,
+    /// The stack's name, whatever it looks like
+    #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
+    stack: Option<String>,
+    /// The project
+    #[arg(long, value_name = "ID")]
+    pub(crate) project_id: Option<String>,
+    /// Show changed values in full, line by line
+    #[arg(long, conflicts_with = "absorb")]
+    pub(crate) diff: bool,
+    /// The forma, or the formation's template: each change is shown with its line there
+    #[arg(long, short, alias = "template-file", value_name = "FILE")]
+    pub(crate) file: Option<PathBuf>,
+    /// Write the changes into the source: `--file`, or else `main.pkl`
+    #[arg(long)]
+    pub(crate) absorb: bool,
+    /// Don't ask before writing
+    #[arg(long, short, requires = "absorb")]
+    pub(crate) yes: bool,
+    /// A property of the forma (repeatable)
+    #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    pub(crate) property: Vec<Assignment>,
+    #[command(flatten)]
+    pub(crate) parameters: ParameterArgs,
+    /// Exit with 10 if anything differs
+    #[arg(long)]
+    pub(crate) detailed_exitcode: bool,
+}
+
+impl Drift {
+    /// The formation, if one is named.
+    pub(crate) fn formation(&self) -> Option<&str> {
+        self.formation_id.as_deref().or(self.name.as_deref().filter(|name| name.starts_with(FORMATION)))
+    }
+
+    /// The stack, if one is named.
+    pub(crate) fn stack(&self) -> Option<&str> {
+        self.stack.as_deref().or(self.name.as_deref().filter(|name| !name.starts_with(FORMATION)))
+    }
+}

@@ -1,0 +1,120 @@
+//! `drift --absorb`: plan, edit, plan the edited source, ask, write.
+
+use super::source::Source;
+use crate::args::Drift;
+use crate::commands::CommandError;
+use crate::commands::forma::{answers_yes, is_attended};
+use crate::commands::pkl::replace;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::{absorb as shown, error, plan, say};
+use formwork_absorb::{Drifted, EditedFile};
+use formwork_api::{PlanChange, PlanResult, TransportError};
+use serde::Deserialize as _;
+use serde_json::Value;
+use std::path::PathBuf;
+use std::{fs, io};
+
+pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
+    let mut planned = source.plan(session, arguments, None).await?;
+    error::print_details(&planned["warnings"], "warning", source.template());
+    let found = drifted(&planned, arguments, source)?;
+    let absorbed = source.absorb(&found)?;
+    shown::print(&absorbed);
+    let is_edited = !absorbed.files.is_empty();
+    if is_edited {
+        // Source that can't be planned is not written.
+        planned = source.plan(session, arguments, Some(&absorbed)).await?;
+        if !agreed(arguments)? {
+            say(format_args!("drift: nothing was written"));
+            return Ok(Exit::Failed);
+        }
+        write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
+        say(format_args!(""));
+        plan::print(&planned, source.template());
+    }
+    let remains = !drifted(&planned, arguments, source)?.is_empty();
+    match (is_edited, remains) {
+        (true, false) => say(format_args!("\ndrift: written; `{}` records it", source.applying(arguments))),
+        (true, true) => say(format_args!("\ndrift: written in part; see to the rest before you apply")),
+        (false, _) => {}
+    }
+    super::answer(&shown::document(&absorbed, remains))?;
+    Ok(match (remains, is_edited && arguments.detailed_exitcode) {
+        (true, _) => Exit::Drifted,
+        (false, true) => Exit::Changes,
+        (false, false) => Exit::Done,
+    })
+}
+
+/// The drift that a plan would write over, in the stacks that are asked for.
+fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Drifted>, CommandError> {
+    let plan = PlanResult::deserialize(planned)
+        .map_err(|source| TransportError::Unexpected { status: 200, source: Some(source) })?;
+    let resource = |change: PlanChange| {
+        Some(Drifted {
+            drift: change.drift?,
+            declared: change.diff?.desired,
+            stack: change.stack,
+            label: change.logical_id,
+            type_name: change.resource_type,
+        })
+    };
+    let is_asked_for = |it: &Drifted| {
+        let stack = it.stack.as_deref();
+        arguments.stack().map_or_else(|| source.has_stack(stack), |named| stack == Some(named))
+    };
+    Ok(plan.changes.into_iter().filter_map(resource).filter(is_asked_for).collect())
+}
+
+fn agreed(arguments: &Drift) -> Result<bool, CommandError> {
+    if !arguments.yes && !is_attended() {
+        let message =
+            "`--absorb` asks before it writes, and here is nobody to ask: `--yes` agrees beforehand";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    Ok(arguments.yes || answers_yes("Write these edits?")?)
+}
+
+/// Writes each file at once, and none if one is read-only or was changed while the person thought about it.
+fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
+    let check = |path: &PathBuf, file: &EditedFile| {
+        if fs::metadata(path)?.permissions().readonly() {
+            return Err(io::Error::other("it is read-only"));
+        }
+        if fs::read(path)? != file.before.as_bytes() {
+            return Err(io::Error::other("it was changed since it was read"));
+        }
+        Ok(())
+    };
+    for (path, file) in files {
+        check(path, file).map_err(|source| CommandError::Write { path: path.clone(), source })?;
+    }
+    for (path, file) in files {
+        replace(path, file.after.as_bytes())
+            .map_err(|source| CommandError::Write { path: path.clone(), source })?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_file_is_written_if_one_was_changed_meanwhile() {
+        let directory = tempfile::tempdir().unwrap();
+        let edit = EditedFile {
+            name: "".into(),
+            before: "old".into(),
+            after: "new".into(),
+            shown: Default::default(),
+        };
+        let files = ["old", "other"].map(|text| {
+            fs::write(directory.path().join(text), text).unwrap();
+            (directory.path().join(text), &edit)
+        });
+        assert!(matches!(write(&files), Err(CommandError::Write { path, .. }) if path.ends_with("other")));
+        assert_eq!(files.map(|(path, _)| fs::read_to_string(path).unwrap()), ["old", "other"]);
+    }
+}

@@ -1,0 +1,164 @@
+//! The source that drift is held against: a forma, or a formation's template.
+
+use crate::args::{self, Drift, TemplateArgs};
+use crate::commands::CommandError;
+use crate::commands::deploy::shell_word;
+use crate::commands::error::SourceText;
+use crate::commands::forma::{self, Evaluated};
+use crate::commands::pkl::forma::FormaHost;
+use crate::commands::request::{Body, parameter_bag, required_template, unreadable};
+use crate::session::Session;
+use formwork_absorb::{Absorbed, Drifted};
+use formwork_api::HttpMethod;
+use formwork_formation::{Document, Limits};
+use formwork_model::Place;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+
+/// The forma that is absorbed into if none is named.
+const MAIN: &str = "main.pkl";
+
+pub(super) struct Source {
+    file: PathBuf,
+    language: Language,
+}
+
+enum Language {
+    Forma(Box<FormaHost>, Box<Evaluated>),
+    Template(SourceText, Document),
+}
+
+impl Source {
+    /// The source that the arguments name, if they do.
+    pub(super) fn of(arguments: &Drift) -> Result<Option<Self>, CommandError> {
+        let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| MAIN.into()));
+        let Some(file) = named else { return Ok(None) };
+        let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
+        let wrong = |message: &str| Err(CommandError::Argument(message.to_owned()));
+        let language = match (is_forma, arguments.formation()) {
+            (true, Some(_)) => return wrong("a formation's source is its template: `--file` names it"),
+            (false, None) => return wrong("a template does not say whose it is: give the formation's id"),
+            _ if file.as_os_str() == "-" => return wrong("`--file` must name a file"),
+            (true, None) => Language::forma(&file, arguments)?,
+            (false, Some(_)) => Language::template(&file)?,
+        };
+        Ok(Some(Self { file, language }))
+    }
+
+    /// Where a resource, by stack, type and label, or a property of it is declared.
+    pub(super) fn place(
+        &self,
+        [stack, type_name, label]: [&str; 3],
+        property: Option<&str>,
+    ) -> Option<Place> {
+        match &self.language {
+            Language::Template(_, document) => document.declared_at(label, property),
+            Language::Forma(_, evaluated) => {
+                let resource = evaluated.forma.resources.iter().find(|it| {
+                    it.label.as_str() == label && it.type_name.as_str() == type_name && *it.stack == *stack
+                });
+                evaluated.forma.declared_at(resource?, property)
+            }
+        }
+    }
+
+    /// Whether it declares resources in a stack; a formation's has no name.
+    pub(super) fn has_stack(&self, stack: Option<&str>) -> bool {
+        let Language::Forma(_, evaluated) = &self.language else { return true };
+        evaluated.forma.resources.iter().any(|it| Some(&*it.stack) == stack)
+    }
+
+    /// The template, if it is one.
+    pub(super) fn template(&self) -> Option<&SourceText> {
+        if let Language::Template(text, _) = &self.language { Some(text) } else { None }
+    }
+
+    pub(super) fn absorb<'d>(&self, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, CommandError> {
+        match &self.language {
+            Language::Forma(host, evaluated) => {
+                host.absorb(&evaluated.forma, drifted).map_err(|error| forma::failed(host, error))
+            }
+            Language::Template(SourceText { name, text }, _) => {
+                formwork_formation::absorb(name, text, drifted).map_err(|_| unreadable(name, text.as_bytes()))
+            }
+        }
+    }
+
+    /// Its plan as it is, or with what was just absorbed.
+    pub(super) async fn plan(
+        &self,
+        session: &Session,
+        arguments: &Drift,
+        absorbed: Option<&Absorbed<'_>>,
+    ) -> Result<Value, CommandError> {
+        let project = arguments.project_id.as_ref();
+        match (&self.language, absorbed.and_then(|absorbed| absorbed.files.first())) {
+            (Language::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
+            (Language::Forma(host, _), Some(_)) => {
+                forma::planned(session, &forma::evaluated_by(host, &[])?, project).await
+            }
+            (Language::Template(SourceText { name, text }, _), edited) => {
+                let text = edited.map_or(text, |file| &file.after).clone();
+                plan_template(session, arguments, SourceText { name: name.clone(), text }).await
+            }
+        }
+    }
+
+    /// The file that places call so.
+    pub(super) fn path(&self, name: &str) -> PathBuf {
+        match self.language {
+            Language::Forma(..) => pkl_core::reader::percent_decode(name).into(),
+            Language::Template(..) => self.file.clone(),
+        }
+    }
+
+    /// The command that applies it.
+    pub(super) fn applying(&self, arguments: &Drift) -> String {
+        let (program, file) = (args::program(), shell_word(&self.file.display().to_string()));
+        match arguments.formation() {
+            Some(id) => format!("{program} update-formation {id} --template-file {file}"),
+            None => format!(
+                "{program} apply {file} --mode reconcile{}",
+                forma::in_project(arguments.project_id.as_ref())
+            ),
+        }
+    }
+}
+
+impl Language {
+    fn forma(file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
+        let host = FormaHost::new(file, &arguments.property, "apply", "reconcile")?;
+        forma::demand_values(file, &arguments.property)?;
+        let evaluated = forma::evaluated_by(&host, &arguments.property)?;
+        if let Some(stack) = arguments.stack()
+            && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
+        {
+            let message = format!("`{}` declares nothing in the stack `{stack}`", file.display());
+            return Err(CommandError::Argument(message));
+        }
+        Ok(Self::Forma(Box::new(host), Box::new(evaluated)))
+    }
+
+    fn template(file: &Path) -> Result<Self, CommandError> {
+        let source =
+            required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })?;
+        let document = formwork_formation::parse(&source.name, source.text.as_bytes(), &Limits::default());
+        let document = document.map_err(|_| unreadable(&source.name, source.text.as_bytes()))?;
+        Ok(Self::Template(source, document))
+    }
+}
+
+async fn plan_template(
+    session: &Session,
+    arguments: &Drift,
+    template: SourceText,
+) -> Result<Value, CommandError> {
+    let body = Body::default()
+        .with("formation_id", arguments.formation())
+        .with("template", Some(template.text.as_str()))
+        .with("parameters", parameter_bag(&arguments.parameters)?)
+        .build();
+    let client = session.client().clone().with_timeout(None);
+    let answer = client.request(HttpMethod::Post, "/formations/plan", &[], Some(&body)).await;
+    Ok(answer.map_err(|error| CommandError::from(error).in_source(Some(template)))?.body.unwrap_or_default())
+}

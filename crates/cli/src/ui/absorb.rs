@@ -1,0 +1,78 @@
+//! What absorbing drift edits, and what it leaves to the person.
+
+use super::diff::hunks;
+use super::style::Styles;
+use formwork_absorb::{Absorbed, Obstacle, Outcome, Refusal};
+use formwork_api::SourcePlace;
+use formwork_formation::clean;
+use formwork_model::Path;
+use owo_colors::OwoColorize as _;
+use serde_json::{Value, json};
+use std::fmt::Write as _;
+
+/// Prints each change, and then the edits.
+pub(crate) fn print(absorbed: &Absorbed<'_>) {
+    let style = Styles::new();
+    let left = absorbed.outcomes.iter().filter(|outcome| outcome.refusal.is_some()).count();
+    let summary = match (absorbed.outcomes.len() - left, left) {
+        (0, 0) => "nothing: no drift was found that the source does not say".to_owned(),
+        (edited, 0) => format!("{edited} to write\n"),
+        (edited, left) => format!("{edited} to write · {left} left to you\n"),
+    };
+    let mut text = format!("{}   {summary}\n", "Absorb".style(style.strong));
+    text.extend(absorbed.outcomes.iter().map(|it| outcome(it, style)));
+    for file in &absorbed.files {
+        let _ = writeln!(text, "\n{}", clean(&file.name).style(style.strong));
+        // Without context: a line nearby may hold what a secret is made from.
+        text.push_str(&hunks([&file.shown[0], &file.shown[1]], 0, "", style));
+    }
+    super::write(format_args!("{text}"));
+}
+
+fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
+    let Outcome { change, place, refusal } = outcome;
+    let symbol = match (refusal, change.property) {
+        (Some(_), _) => "!".style(style.error),
+        (None, Some(_)) => "~".style(style.warning),
+        (None, None) => "-".style(style.error),
+    };
+    let label = &change.resource.label;
+    let name = change.property.map_or_else(|| format!("{label} (gone)"), |it| format!("{label}.{}", it.name));
+    let place = place.as_ref().map(|it| format!("   {}:{}", it.file, it.line)).unwrap_or_default();
+    let mut text = format!("  {symbol} {}{}\n", clean(&name), clean(&place).style(style.quiet));
+    if let Some(refusal) = refusal {
+        let _ =
+            writeln!(text, "      {}; {}", clean(&refusal.obstacle.to_string()), advice(outcome, refusal));
+        for line in refusal.fragment.iter().flat_map(|fragment| fragment.lines()) {
+            let _ = writeln!(text, "        {}", clean(line));
+        }
+    }
+    text
+}
+
+fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static str {
+    let stays = change.property.is_some_and(|it| change.wanted(&Path::of([&it.name])).is_some());
+    match refusal.fragment {
+        Some(_) => "what is there is:",
+        None if stays || refusal.obstacle == Obstacle::Secret => "change it by hand",
+        None => "it is not there any more",
+    }
+}
+
+/// The same for a program. `drifted`: whether drift remains that the source does not say.
+pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool) -> Value {
+    let change = |Outcome { change, place, refusal }: &Outcome<'_>| {
+        json!({
+            "stack": change.resource.stack,
+            "logical_id": change.resource.label,
+            "resource_type": change.resource.type_name,
+            "property": change.property.map(|it| &it.name),
+            "place": place.as_ref().map(SourcePlace::from),
+            "absorbed": refusal.is_none(),
+            "reason": refusal.as_ref().map(|it| it.obstacle.to_string()),
+            "fragment": refusal.as_ref().and_then(|it| it.fragment.as_ref()),
+        })
+    };
+    let files: Vec<_> = absorbed.files.iter().map(|file| &file.name).collect();
+    json!({ "drifted": drifted, "files": files, "changes": absorbed.outcomes.iter().map(change).collect::<Value>() })
+}

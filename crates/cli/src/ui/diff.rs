@@ -1,0 +1,30 @@
+//! Two texts as the lines that they differ in.
+
+use super::style::Styles;
+use formwork_formation::clean;
+use owo_colors::OwoColorize as _;
+use similar::{ChangeTag, TextDiff};
+use std::fmt::Write as _;
+use std::time::Duration;
+
+/// How long the shortest difference is looked for; after that any will do.
+pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
+
+/// The hunks of a unified diff with so many lines of context, each line after a margin.
+pub(super) fn hunks([old, new]: [&str; 2], context: usize, margin: &str, style: Styles) -> String {
+    let mut text = String::new();
+    let diff = TextDiff::configure().timeout(PATIENCE).diff_lines(old, new);
+    for hunk in diff.unified_diff().context_radius(context).iter_hunks() {
+        let _ = writeln!(text, "{margin}{}", hunk.header().style(style.quiet));
+        for change in hunk.iter_changes() {
+            let tone = match change.tag() {
+                ChangeTag::Delete => style.error,
+                ChangeTag::Insert => style.done,
+                ChangeTag::Equal => style.quiet,
+            };
+            let line = format!("{}{}", change.tag(), clean(change.value().trim_end_matches(['\r', '\n'])));
+            let _ = writeln!(text, "{margin}{}", line.style(tone));
+        }
+    }
+    text
+}

@@ -1,0 +1,51 @@
+//! Edited modules that are not written yet.
+
+use pkl_core::host::{Listed, ModuleReader, ReadError};
+use pkl_core::reader::FileReader;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Texts that an evaluator reads in place of files, by URI. Clones share them.
+#[derive(Clone, Default)]
+pub struct Drafts(Arc<Mutex<HashMap<String, Arc<str>>>>);
+
+impl Drafts {
+    /// The reader of modules that has the drafts, and otherwise what `files` has.
+    pub fn over(&self, files: FileReader) -> impl ModuleReader + use<> {
+        Reader { drafts: self.clone(), files }
+    }
+
+    pub(super) fn set(&self, texts: impl Iterator<Item = (String, Arc<str>)>) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = texts.collect();
+    }
+}
+
+impl std::fmt::Debug for Drafts {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Drafts").finish_non_exhaustive()
+    }
+}
+
+struct Reader {
+    drafts: Drafts,
+    files: FileReader,
+}
+
+impl ModuleReader for Reader {
+    fn scheme(&self) -> &str {
+        self.files.scheme()
+    }
+
+    fn is_local(&self) -> bool {
+        self.files.is_local()
+    }
+
+    fn read(&self, uri: &str) -> Result<String, ReadError> {
+        let draft = self.drafts.0.lock().unwrap_or_else(PoisonError::into_inner).get(uri).cloned();
+        draft.map_or_else(|| self.files.read(uri), |text| Ok(text.to_string()))
+    }
+
+    fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
+        self.files.list(uri)
+    }
+}

@@ -1,0 +1,204 @@
+//! From a change of properties to edits of code: down the value, its places, its types and its syntax together.
+
+use super::Modules;
+use super::syntax::{Site, Syntax, bytes};
+use crate::extract::write::fragment::{Fragment, Fragments, Slot, multiline};
+use formwork_absorb::{Change, Edit, Obstacle, Step, has_mask, indentation, steps};
+use formwork_model::{Json, Path, Segment, SourceNode};
+use pkl_parser::ast::{Body, ExprKind, MemberValue};
+
+/// Makes the edits of one change.
+pub(super) struct Editor<'a> {
+    pub(super) modules: &'a Modules<'a>,
+    pub(super) fragments: Fragments<'a>,
+    pub(super) change: Change<'a>,
+}
+
+/// A value that is written with a body.
+pub(super) struct Object<'a> {
+    /// Where it is among the resource's properties.
+    pub(super) path: Path,
+    pub(super) node: &'a SourceNode,
+    pub(super) slot: Slot<'a>,
+    pub(super) syntax: &'a Syntax,
+    pub(super) body: &'a Body,
+    /// Whether its items are written without their class.
+    pub(super) infers: bool,
+}
+
+/// A member or an element of an object.
+struct Part<'a, 'o> {
+    of: &'o Object<'a>,
+    segment: &'o Segment,
+    path: Path,
+    slot: Slot<'a>,
+}
+
+impl<'a> Editor<'a> {
+    /// The edits within an object.
+    pub(super) fn within(&self, object: &Object<'a>) -> Result<Vec<Edit>, Obstacle> {
+        let mut edits = Vec::new();
+        for (segment, step) in steps(self.change, &object.path) {
+            let mut path = object.path.clone();
+            path.push(segment.clone());
+            let slot = self.fragments.within(object.slot, self.declared(&object.path), segment);
+            edits.extend(self.step(&Part { of: object, segment, path, slot }, step)?);
+        }
+        Ok(edits)
+    }
+
+    fn declared(&self, path: &Path) -> &'a Json {
+        path.get(&self.change.resource.declared).unwrap_or(&Json::Null)
+    }
+
+    fn step(&self, part: &Part<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
+        let edit = match (step, self.site(part)) {
+            // It is written, as `null`.
+            (Step::Add(new), Some(site)) if !site.is_element() => self.replaced(part, site, new),
+            (Step::Add(new), next) => self.added(part, next, new),
+            (Step::Replace(new), Some(site)) => self.replaced(part, site, new),
+            (Step::Remove, Some(site)) => Self::removed(part, site),
+            (Step::Enter, Some(site)) => match entered(part, site) {
+                Some(object) => return self.within(&object),
+                None => self.replaced(part, site, &self.whole(part)?),
+            },
+            // Its value is its class's, or comes from a package: the object overrides it.
+            (_, None) if matches!(part.slot, Slot::Property(_)) => self.added(part, None, &self.whole(part)?),
+            (_, None) => Err(Obstacle::Generated),
+        };
+        Ok(vec![edit?])
+    }
+
+    /// The code that defines a part.
+    fn site(&self, part: &Part<'a, '_>) -> Option<Site<'a>> {
+        let Object { node, syntax, body, .. } = *part.of;
+        let node = node.child(part.segment);
+        match part.segment {
+            Segment::Key(key) => {
+                let named = node.and_then(|node| self.modules.site(node.key?));
+                named.or_else(|| match part.slot {
+                    Slot::Property(member) => syntax.sites(body).find(|it| it.name() == Some(&member.name)),
+                    _ => syntax.sites(body).find(|site| site.key() == Some(key)),
+                })
+            }
+            Segment::Index(index) => {
+                let elements = || syntax.sites(body).filter(|site| site.is_element());
+                if self.declared(&part.of.path).as_array()?.len() == elements().count() {
+                    return elements().nth(*index);
+                }
+                let span = node.map(|node| node.span).filter(|span| span.file == syntax.file)?;
+                elements().find(|site| site.member().span.contains(span.start))
+            }
+        }
+    }
+
+    /// What a part is to become, if all of it may be written as data.
+    fn whole(&self, part: &Part<'a, '_>) -> Result<Json, Obstacle> {
+        self.modules.demand_data(self.change, |leaf| part.path.contains(leaf))?;
+        let wanted = self.change.wanted(&part.path).unwrap_or_default();
+        if has_mask(&wanted) { Err(Obstacle::Secret) } else { Ok(wanted) }
+    }
+
+    fn written(&self, part: &Part<'a, '_>, new: &Json) -> Result<Fragment, Obstacle> {
+        self.fragments.write(part.slot, part.segment, new, part.of.infers).map_err(Obstacle::Unwritable)
+    }
+
+    fn added(&self, part: &Part<'a, '_>, next: Option<Site<'_>>, new: &Json) -> Result<Edit, Obstacle> {
+        let list = part.of.syntax.list(part.of.body);
+        let code = self.written(part, new)?.member;
+        let code =
+            if list.is_multiline(&part.of.syntax.text) { indented(&code, "") } else { one_line(&code) };
+        let index = next.map_or(list.items.len(), |site| site.index);
+        Ok(Edit::Add(list, index, code))
+    }
+
+    fn removed(part: &Part<'a, '_>, site: Site<'_>) -> Result<Edit, Obstacle> {
+        let value = site.value().ok_or(Obstacle::Generated)?;
+        site.syntax.demand_literal(site.syntax.followed(value))?;
+        match part.slot {
+            // Without the member, the property would have the value that it inherits.
+            Slot::Property(member) if member.valued || site.syntax.amends(site.body) => {
+                Ok(put(site.syntax, value, "null"))
+            }
+            _ => Ok(site.removal()),
+        }
+    }
+
+    fn replaced(&self, part: &Part<'a, '_>, site: Site<'_>, new: &Json) -> Result<Edit, Obstacle> {
+        let syntax = site.syntax;
+        let old = syntax.followed(site.value().ok_or(Obstacle::Generated)?);
+        syntax.demand_literal(old)?;
+        let span = syntax.span(old);
+        if syntax.has_comment(span) {
+            return Err(Obstacle::Commented);
+        }
+        let code = self.written(part, new)?.value;
+        let code =
+            match new.as_str().filter(|_| code.starts_with('"')).and_then(|it| requoted(syntax, old, it)) {
+                Some(code) => code,
+                None if span.text(&syntax.text).contains('\n') => {
+                    indented(&code, indentation(&syntax.text, span.start as usize))
+                }
+                None => one_line(&code),
+            };
+        Ok(put(syntax, old, &code))
+    }
+}
+
+/// A part as an object whose members are those that are sent; `None` if it has no body, or is transformed.
+fn entered<'a>(part: &Part<'a, '_>, site: Site<'a>) -> Option<Object<'a>> {
+    if matches!(part.slot, Slot::Property(member) if member.sent != "same") {
+        return None;
+    }
+    let syntax = site.syntax;
+    let value = syntax.followed(site.value()?);
+    let body = syntax.body(value)?;
+    let infers = !syntax.sites(body).filter_map(Site::value).chain([value]).any(|it| syntax.names_class(it));
+    let node = part.of.node.child(part.segment)?;
+    Some(Object { path: part.path.clone(), node, slot: part.slot, syntax, body, infers })
+}
+
+/// An expression in the place of a value.
+fn put(syntax: &Syntax, old: MemberValue, code: &str) -> Edit {
+    let text = match (old, code.strip_prefix("new {")) {
+        (MemberValue::Expr(_), _) => code.to_owned(),
+        (MemberValue::Bodies(_), Some(body)) => format!("{{{body}"),
+        (MemberValue::Bodies(_), None) => format!("= {code}"),
+    };
+    Edit::Replace { file: syntax.file, range: bytes(syntax.span(old)), text }
+}
+
+/// A text between the delimiters of the one that it replaces, where those are not the usual ones and can hold it.
+fn requoted(syntax: &Syntax, old: MemberValue, text: &str) -> Option<String> {
+    let MemberValue::Expr(expr) = old else { return None };
+    let ExprKind::String(literal) = syntax.ast[expr].kind else { return None };
+    let literal = &syntax.ast[literal];
+    if literal.delimiter.multiline {
+        let margin = indentation(&syntax.text, literal.span.end as usize);
+        let line =
+            |line: &str| if line.is_empty() { String::new() } else { format!("{margin}{}", multiline(line)) };
+        let lines: Vec<String> = text.split('\n').map(line).collect();
+        return Some(format!("\"\"\"\n{}\n{margin}\"\"\"", lines.join("\n")));
+    }
+    let is_raw = multiline(text) == text && !text.contains("\"#") && !text.starts_with('"');
+    (literal.delimiter.pounds > 0 && is_raw).then(|| format!("#\"{text}\"#"))
+}
+
+/// A fragment with each line but the first indented by a margin and by its depth.
+pub(super) fn indented(code: &str, margin: &str) -> String {
+    let (mut out, mut depth) = (String::new(), 0_usize);
+    for line in code.lines() {
+        depth = depth.saturating_sub(usize::from(line.starts_with('}')));
+        if !out.is_empty() {
+            out.extend(["\n", margin, &"  ".repeat(depth)]);
+        }
+        out.push_str(line);
+        depth += usize::from(line.ends_with('{'));
+    }
+    out
+}
+
+/// A fragment on one line. No line break of it is within a text, where they are escaped.
+fn one_line(code: &str) -> String {
+    code.replace("{\n", "{ ").replace("\n}", " }").replace('\n', "; ")
+}

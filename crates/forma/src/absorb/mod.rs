@@ -1,0 +1,242 @@
+//! Drift written into a forma's modules.
+
+mod drafts;
+mod edits;
+mod syntax;
+mod verify;
+
+pub use drafts::Drafts;
+
+use crate::conceal::{blank, concealed};
+use crate::extract::write::fragment::{Fragments, Imported, Slot};
+use crate::extract::{SchemaPackage, shapes_of};
+use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
+use edits::{Editor, Object};
+use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, has_mask};
+use formwork_model::{ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
+use pkl_core::Evaluator;
+use std::cell::OnceCell;
+use std::collections::HashMap;
+use syntax::{Site, Syntax};
+use verify::{Meant, declared};
+
+/// A forma, and what it takes to evaluate it again.
+#[derive(Clone, Copy)]
+pub struct Editable<'a> {
+    /// What it declares.
+    pub forma: &'a Forma,
+    /// How it was evaluated.
+    pub request: FormaRequest<'a>,
+    /// By whom.
+    pub evaluator: &'a Evaluator,
+    /// What that evaluator reads in place of files.
+    pub drafts: &'a Drafts,
+}
+
+/// Edits a forma's modules so that they say what a plan of it found changed out of band. All other bytes stay.
+///
+/// No file is written: the edited modules are left in the drafts.
+///
+/// # Errors
+/// The forma can't be evaluated a second time.
+pub fn absorb<'d>(editable: Editable<'_>, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, FormaError> {
+    let Editable { forma, request, evaluator, drafts } = editable;
+    drafts.set(std::iter::empty());
+    let (again, _) = evaluate(evaluator, &request)?;
+    let names = forma.resources.iter().map(|it| [&*it.stack, it.type_name.as_str(), it.label.as_str()]);
+    let modules = Modules {
+        editable,
+        before: [declared(forma), declared(&again)],
+        resources: names.zip(0..).collect(),
+        parsed: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
+        imported: forma.source_map.files.iter().map(|_| OnceCell::new()).collect(),
+    };
+    let absorbed = formwork_absorb::absorb(&modules, drifted);
+    drafts.set(
+        absorbed.files.iter().filter_map(|it| Some((request.file_uri(&it.name)?, it.after.as_str().into()))),
+    );
+    Ok(absorbed)
+}
+
+impl FormaRequest<'_> {
+    /// The URI of the file that places call so; `None` for a module that is no file.
+    pub fn file_uri(&self, name: &str) -> Option<String> {
+        match self.base {
+            _ if name.starts_with('/') => Some(format!("file://{name}")),
+            Some(base) if !name.contains(":/") => Some(format!("file://{}/{name}", base.display())),
+            _ => None,
+        }
+    }
+}
+
+impl Forma {
+    /// Where one of its resources, or a property of that, is declared.
+    pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<Place> {
+        let property = property.map(|name| resource.path.key("Properties").key(name));
+        self.source_map.key_place(property.as_ref().unwrap_or(&resource.path))
+    }
+}
+
+/// The modules of a forma. Only those that are edited are parsed.
+struct Modules<'a> {
+    editable: Editable<'a>,
+    /// What two evaluations of them declare.
+    before: [Json; 2],
+    /// The index of each resource by stack, type and label.
+    resources: HashMap<[&'a str; 3], usize>,
+    parsed: Vec<OnceCell<Syntax>>,
+    imported: Vec<OnceCell<Imported>>,
+}
+
+impl Modules<'_> {
+    fn resource(&self, it: &Drifted) -> Option<(usize, &Resource)> {
+        let index = *self.resources.get(&[it.stack.as_deref()?, &it.type_name, &it.label])?;
+        Some((index, &self.editable.forma.resources[index]))
+    }
+
+    fn node(&self, resource: &Drifted, part: &str) -> Option<&SourceNode> {
+        let (_, resource) = self.resource(resource)?;
+        self.editable.forma.source_map.node(&resource.path)?.child(&Segment::Key(part.into()))
+    }
+
+    /// The member whose name or value has a span, if it is in a file.
+    fn site(&self, span: Span) -> Option<Site<'_>> {
+        let number = usize::from(span.file);
+        let file = self.files().get(number)?;
+        self.editable.request.file_uri(&file.name)?;
+        self.parsed[number].get_or_init(|| Syntax::parse(span.file, file.text.clone())).site(span.start)
+    }
+
+    /// Where a resource is given its label: that body is its own.
+    fn label(&self, resource: &Drifted) -> Option<Site<'_>> {
+        self.site(self.node(resource, "Label")?.span)
+    }
+
+    fn fragments(&self, syntax: &Syntax) -> Fragments<'_> {
+        Fragments::new(self.imported[usize::from(syntax.file)].get_or_init(|| self.classes(syntax)))
+    }
+
+    /// The classes of what a module imports. Values whose classes are not known are written as plain data, which
+    /// verification then judges.
+    fn classes(&self, syntax: &Syntax) -> Imported {
+        let imports = syntax.imports();
+        let formae = imports.keys().filter_map(|uri| uri.strip_suffix("/formae.pkl")).min();
+        let formae = format!("{}/", formae.unwrap_or("@formae"));
+        let uri = self.editable.request.file_uri(&self.files()[usize::from(syntax.file)].name);
+        let directory = uri.unwrap_or_default().trim_end_matches(|letter| letter != '/').to_owned();
+        let is_schema = |uri: &&str| !uri.starts_with("pkl:") && !uri.starts_with(&formae);
+        let modules: Vec<&str> = imports.keys().map(String::as_str).filter(is_schema).collect();
+        let package = SchemaPackage { directory, formae };
+        let classes = shapes_of(self.editable.evaluator, &package, &modules).unwrap_or_default();
+        Imported::new(classes, &package.formae, imports)
+    }
+
+    /// Refuses to write over what is more than data, at the paths that count.
+    fn demand_data(&self, change: Change<'_>, counts: impl Fn(&Path) -> bool) -> Result<(), Obstacle> {
+        let (_, resource) = self.resource(change.resource).ok_or(Obstacle::Foreign)?;
+        let mut found = Ok(());
+        resource.properties.for_each_leaf(&mut |path, leaf| {
+            if counts(path) {
+                found = Err(match leaf {
+                    ExprLeaf::Ref(_) | ExprLeaf::Template(_) => Obstacle::Reference,
+                    ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => Obstacle::Secret,
+                    ExprLeaf::Once(_) => Obstacle::SetOnce,
+                });
+            }
+        });
+        found
+    }
+
+    /// The code of what a plan masks of a value, and of the `local` properties that it names.
+    fn masked(&self, value: &Json, node: &SourceNode, spans: &mut Vec<Span>) {
+        let parts: Vec<(Segment, &Json)> = match value {
+            Json::Array(items) => (0..).map(Segment::Index).zip(items).collect(),
+            Json::Object(members) => {
+                members.iter().map(|(key, it)| (Segment::Key(key.as_str().into()), it)).collect()
+            }
+            _ => return,
+        };
+        if *value == mask() {
+            let site = self.site(node.key.unwrap_or(node.span));
+            let code = site.and_then(|site| Some(site.syntax.span(site.syntax.followed(site.value()?))));
+            spans.push(code.map_or(node.span, |code| Span { start: code.start, end: code.end, ..node.span }));
+        }
+        for (part, node) in parts.iter().filter_map(|(segment, part)| Some((part, node.child(segment)?))) {
+            self.masked(part, node, spans);
+        }
+    }
+}
+
+impl Source for Modules<'_> {
+    fn files(&self) -> &[SourceFile] {
+        &self.editable.forma.source_map.files
+    }
+
+    fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
+        let mut spans = Vec::new();
+        for (resource, node) in drifted.iter().filter_map(|it| Some((it, self.node(it, "Properties")?))) {
+            self.masked(&resource.declared, node, &mut spans);
+        }
+        let conceal = |(file, number): (SourceFile, u16)| {
+            let mut text = file.text.to_string();
+            for span in spans.iter().filter(|span| span.file == number) {
+                blank(&mut text, span.start as usize..span.end as usize);
+            }
+            SourceFile::new(file.name, text)
+        };
+        concealed(self.editable.forma.drawable()).files.into_iter().zip(0..).map(conceal).collect()
+    }
+
+    fn place(&self, change: Change<'_>) -> Option<Place> {
+        let (_, resource) = self.resource(change.resource)?;
+        self.editable.forma.declared_at(resource, change.property.map(|it| &*it.name))
+    }
+
+    fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
+        let Site { syntax, body, .. } = self.label(change.resource).ok_or(Obstacle::Foreign)?;
+        if change.property.is_none() {
+            return syntax.undeclared(body);
+        }
+        self.demand_data(change, |leaf| change.touches(leaf))?;
+        let node = self.node(change.resource, "Properties").ok_or(Obstacle::Foreign)?;
+        let slot = Slot::Resource(&change.resource.type_name);
+        let editor = Editor { modules: self, fragments: self.fragments(syntax), change };
+        editor.within(&Object { path: Path::root(), node, slot, syntax, body, infers: true })
+    }
+
+    fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
+        let Editable { forma, request, evaluator, drafts } = self.editable;
+        let changes = changes.iter().filter_map(|it| Some((self.resource(it.resource)?.0, *it))).collect();
+        let meant = Meant { forma, changes };
+        meant.demand_unneeded()?;
+        drafts.set(edited.iter().filter_map(|file| Some((request.file_uri(&file.name)?, file.text.clone()))));
+        let evaluated = evaluate(evaluator, &request);
+        drafts.set(std::iter::empty());
+        meant.demand_declared(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
+    }
+
+    fn fragment(&self, change: Change<'_>) -> Option<String> {
+        let key = &change.property?.name;
+        let wanted = change.wanted(&Path::of([key])).filter(|wanted| !has_mask(wanted))?;
+        let segment = Segment::Key(key.clone());
+        let typed = self.label(change.resource).and_then(|label| {
+            let fragments = self.fragments(label.syntax);
+            let slot = fragments.within(
+                Slot::Resource(&change.resource.type_name),
+                &change.resource.declared,
+                &segment,
+            );
+            fragments.write(slot, &segment, &wanted, true).ok().filter(|_| matches!(slot, Slot::Property(_)))
+        });
+        if let Some(typed) = typed {
+            return Some(edits::indented(&typed.member, ""));
+        }
+        let nothing = Imported::new(Vec::new(), "", HashMap::new());
+        let plain = Fragments::new(&nothing).write(Slot::Resource(""), &segment, &wanted, false).ok()?;
+        let name = self.resource(change.resource).and_then(|(_, it)| it.schema.names.get(key)).unwrap_or(key);
+        Some(format!("{name} = {}", edits::indented(&plain.value, "")))
+    }
+}
+
+#[cfg(test)]
+mod tests;

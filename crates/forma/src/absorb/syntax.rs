@@ -1,0 +1,271 @@
+//! A module's syntax, found by the places of a source map.
+
+use formwork_absorb::{Edit, List, Obstacle, Separator};
+use pkl_parser::ast::{
+    Ast, Body, ExprId, ExprKind, MemberValue, ModifierKind, Module, ModuleMember, Name, ObjectMember,
+    ObjectMemberKind, Property, PropertyValue,
+};
+use pkl_parser::{Interner, Parsed, Span, Symbol, TokenKind, import_name, parse_module, tokenize};
+use std::collections::HashMap;
+use std::ops::Range;
+use std::rc::Rc;
+use std::sync::Arc;
+
+/// Through how many names a value is followed.
+const MOST_NAMES: usize = 16;
+
+/// A module, parsed.
+pub(super) struct Syntax {
+    pub(super) file: u16,
+    pub(super) text: Arc<str>,
+    pub(super) ast: Ast,
+    module: Module,
+    /// The body and the position of each member of an object, by the first byte of its name and of its value.
+    members: HashMap<u32, (usize, usize)>,
+    /// The `local` properties of each name, by their positions among all properties.
+    locals: HashMap<Symbol, Vec<usize>>,
+}
+
+/// A member of an object's body.
+#[derive(Clone, Copy)]
+pub(super) struct Site<'s> {
+    pub(super) syntax: &'s Syntax,
+    pub(super) body: &'s Body,
+    pub(super) index: usize,
+}
+
+pub(super) fn bytes(span: Span) -> Range<usize> {
+    span.start as usize..span.end as usize
+}
+
+impl Syntax {
+    pub(super) fn parse(file: u16, text: Arc<str>) -> Self {
+        let Parsed { ast, root: module, .. } = parse_module(&text, &Interner::new());
+        let mut members = HashMap::new();
+        for (number, body) in ast.bodies().iter().enumerate() {
+            for (index, member) in ast[body.members].iter().enumerate() {
+                if let ObjectMemberKind::Property(property) = member.kind {
+                    members.insert(ast[property].name.span.start, (number, index));
+                }
+                if let Some(MemberValue::Expr(value)) = value_of(&ast, member) {
+                    members.insert(ast[value].span.start, (number, index));
+                }
+            }
+        }
+        let mut locals: HashMap<_, Vec<_>> = HashMap::new();
+        for (index, property) in ast.properties().iter().enumerate() {
+            if ast.modifier_set(property.modifiers).contains(ModifierKind::Local) {
+                locals.entry(property.name.symbol).or_default().push(index);
+            }
+        }
+        Self { file, text, ast, module, members, locals }
+    }
+
+    /// The member whose name or value begins at a byte.
+    pub(super) fn site(&self, start: u32) -> Option<Site<'_>> {
+        let (body, index) = *self.members.get(&start)?;
+        Some(Site { syntax: self, body: &self.ast.bodies()[body], index })
+    }
+
+    /// What it calls the modules that it imports one by one, by their URIs as written.
+    pub(super) fn imports(&self) -> HashMap<String, String> {
+        let single = self.ast[self.module.imports].iter().filter(|import| !import.glob);
+        let named = single.filter_map(|import| {
+            let uri = self.ast.constant(import.uri)?;
+            let alias =
+                import.alias.map_or(import_name(uri), |it| it.span.text(&self.text).trim_matches('`'));
+            Some((uri.to_owned(), alias.to_owned()))
+        });
+        named.collect()
+    }
+
+    /// The members of a body, to add to and remove from.
+    pub(super) fn list(&self, body: &Body) -> Rc<List> {
+        let items = self.ast[body.members].iter().map(|member| bytes(member.span)).collect();
+        let open = body.span.start as usize + 1;
+        Rc::new(List { file: self.file, open, items, separator: Separator::Semicolon })
+    }
+
+    /// A value, or if it only names a `local` property, what that is.
+    pub(super) fn followed(&self, mut value: MemberValue) -> MemberValue {
+        for _ in 0..MOST_NAMES {
+            let MemberValue::Expr(expr) = value else { break };
+            let ExprKind::Name(name) = self.ast[expr].kind else { break };
+            let Some(next) = self.local(name).and_then(value_of_property) else { break };
+            value = next;
+        }
+        value
+    }
+
+    /// The only `local` property of a name.
+    fn local(&self, name: Name) -> Option<&Property> {
+        let [only] = self.locals.get(&name.symbol)?[..] else { return None };
+        self.ast.properties().get(only)
+    }
+
+    /// The body that has the last word on a value, if it is written as an object.
+    pub(super) fn body(&self, value: MemberValue) -> Option<&Body> {
+        match value {
+            MemberValue::Bodies(bodies) => self.ast[bodies].last().map(|body| &self.ast[*body]),
+            MemberValue::Expr(expr) => match self.ast[expr].kind {
+                ExprKind::New { body, .. } | ExprKind::Amend { body, .. } => Some(&self.ast[body]),
+                _ => None,
+            },
+        }
+    }
+
+    /// Whether a value is an object that names its class.
+    pub(super) fn names_class(&self, value: MemberValue) -> bool {
+        matches!(value, MemberValue::Expr(it) if matches!(self.ast[it].kind, ExprKind::New { ty: Some(_), .. }))
+    }
+
+    /// Whether a body amends another object, whose values show where it says nothing.
+    pub(super) fn amends(&self, body: &Body) -> bool {
+        self.text[..body.span.start as usize].trim_end().ends_with([')', '}'])
+    }
+
+    pub(super) fn span(&self, value: MemberValue) -> Span {
+        match value {
+            MemberValue::Expr(expr) => self.ast[expr].span,
+            MemberValue::Bodies(bodies) => {
+                self.ast[bodies].iter().map(|body| self.ast[*body].span).reduce(Span::to).unwrap_or_default()
+            }
+        }
+    }
+
+    /// Refuses a value that is more than data: writing over it would lose what its author meant.
+    pub(super) fn demand_literal(&self, value: MemberValue) -> Result<(), Obstacle> {
+        if self.is_literal(value) {
+            return Ok(());
+        }
+        let span = self.span(value);
+        let text = span.text(&self.text);
+        let (tokens, _) = tokenize(text);
+        let is_given = tokens.iter().any(|it| matches!(it.span.text(text), "properties" | "read" | "read?"));
+        Err(if is_given { Obstacle::Parameter } else { self.computed(span) })
+    }
+
+    /// Why code that is no literal is not edited.
+    fn computed(&self, span: Span) -> Obstacle {
+        let mut members = self.ast.bodies().iter().flat_map(|body| &self.ast[body.members]);
+        let is_looped =
+            members.any(|it| matches!(it.kind, ObjectMemberKind::For { .. }) && it.span.contains(span.start));
+        if is_looped { Obstacle::Generated } else { Obstacle::Computed }
+    }
+
+    fn is_literal(&self, value: MemberValue) -> bool {
+        let is_data = |body: &Body| {
+            self.ast[body.members]
+                .iter()
+                .all(|it| value_of(&self.ast, it).is_some_and(|it| self.is_literal(it)))
+        };
+        let is_literal = |expr: &ExprId| self.is_literal(MemberValue::Expr(*expr));
+        match value {
+            MemberValue::Bodies(bodies) => self.ast[bodies].iter().all(|body| is_data(&self.ast[*body])),
+            MemberValue::Expr(expr) => match self.ast[expr].kind {
+                ExprKind::Null | ExprKind::Bool(_) | ExprKind::Int(_) | ExprKind::Float(_) => true,
+                ExprKind::String(text) => self.ast.constant(text).is_some(),
+                ExprKind::Unary { operand: inner, .. } | ExprKind::Parenthesized(inner) => is_literal(&inner),
+                ExprKind::New { body, .. } => is_data(&self.ast[body]),
+                ExprKind::Call { name, args } => {
+                    matches!(name.span.text(&self.text), "List" | "Set" | "Map")
+                        && self.ast[args].iter().all(is_literal)
+                }
+                _ => false,
+            },
+        }
+    }
+
+    pub(super) fn has_comment(&self, span: Span) -> bool {
+        let (tokens, _) = tokenize(span.text(&self.text));
+        tokens.iter().any(|it| {
+            matches!(it.kind, TokenKind::LineComment | TokenKind::BlockComment | TokenKind::DocComment)
+        })
+    }
+
+    /// Removes the object of a body: where it is listed, and the `local` property that it is listed by.
+    pub(super) fn undeclared(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
+        let is_it = |value| self.body(self.followed(value)).is_some_and(|it| it.span == body.span);
+        let mut sites = self.ast.bodies().iter().flat_map(|body| self.sites(body));
+        let listed = sites.find(|site| site.is_element() && site.value().is_some_and(is_it));
+        let listed = listed.ok_or_else(|| self.computed(body.span))?;
+        if self.computed(listed.member().span) == Obstacle::Generated {
+            return Err(Obstacle::Generated);
+        }
+        let mut edits = vec![listed.removal()];
+        if let Some(MemberValue::Expr(expr)) = listed.value()
+            && let ExprKind::Name(name) = self.ast[expr].kind
+        {
+            edits.extend(self.local(name).and_then(|property| self.without(property)));
+        }
+        Ok(edits)
+    }
+
+    /// Removes a property of an object or of the module.
+    fn without(&self, property: &Property) -> Option<Edit> {
+        if let Some(site) = self.site(property.name.span.start) {
+            return Some(site.removal());
+        }
+        let properties = self.ast[self.module.members].iter().filter_map(|member| match member {
+            ModuleMember::Property(it) => Some(bytes(self.ast[*it].span)),
+            _ => None,
+        });
+        let items: Vec<_> = properties.collect();
+        let index = items.iter().position(|item| *item == bytes(property.span))?;
+        let list = List { file: self.file, open: 0, items, separator: Separator::Semicolon };
+        Some(Edit::Remove(Rc::new(list), index))
+    }
+
+    /// The members of a body.
+    pub(super) fn sites<'s>(&'s self, body: &'s Body) -> impl Iterator<Item = Site<'s>> {
+        (0..body.members.len()).map(move |index| Site { syntax: self, body, index })
+    }
+}
+
+impl<'s> Site<'s> {
+    pub(super) fn member(self) -> &'s ObjectMember {
+        &self.syntax.ast[self.body.members][self.index]
+    }
+
+    pub(super) fn value(self) -> Option<MemberValue> {
+        value_of(&self.syntax.ast, self.member())
+    }
+
+    pub(super) fn is_element(self) -> bool {
+        matches!(self.member().kind, ObjectMemberKind::Element(_))
+    }
+
+    /// The name of a property.
+    pub(super) fn name(self) -> Option<&'s str> {
+        let ObjectMemberKind::Property(property) = self.member().kind else { return None };
+        Some(self.syntax.ast[property].name.span.text(&self.syntax.text).trim_matches('`'))
+    }
+
+    /// The key of an entry, if it is written out.
+    pub(super) fn key(self) -> Option<&'s str> {
+        let ObjectMemberKind::Entry { key, .. } = self.member().kind else { return None };
+        let ExprKind::String(text) = self.syntax.ast[key].kind else { return None };
+        self.syntax.ast.constant(text)
+    }
+
+    pub(super) fn removal(self) -> Edit {
+        Edit::Remove(self.syntax.list(self.body), self.index)
+    }
+}
+
+fn value_of(ast: &Ast, member: &ObjectMember) -> Option<MemberValue> {
+    match member.kind {
+        ObjectMemberKind::Element(expr) => Some(MemberValue::Expr(expr)),
+        ObjectMemberKind::Property(property) => value_of_property(&ast[property]),
+        ObjectMemberKind::Entry { value, .. } => Some(value),
+        _ => None,
+    }
+}
+
+fn value_of_property(property: &Property) -> Option<MemberValue> {
+    match property.value {
+        PropertyValue::None => None,
+        PropertyValue::Expr(expr) => Some(MemberValue::Expr(expr)),
+        PropertyValue::Bodies(bodies) => Some(MemberValue::Bodies(bodies)),
+    }
+}

@@ -1,0 +1,105 @@
+//! Whether an edited forma declares what is meant.
+
+use crate::{Forma, Resource};
+use formwork_absorb::{Change, Obstacle, difference};
+use formwork_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, amend};
+use std::collections::BTreeSet;
+
+/// All that a forma declares, secrets included: one may be made from what is edited.
+pub(super) fn declared(forma: &Forma) -> Json {
+    let mut document = crate::wire::write(forma);
+    // Schemas come and go with the resources of their types.
+    document["Schemas"].take();
+    document
+}
+
+/// Changes of a forma.
+pub(super) struct Meant<'m> {
+    pub(super) forma: &'m Forma,
+    /// Each with the index of its resource.
+    pub(super) changes: Vec<(usize, Change<'m>)>,
+}
+
+impl Meant<'_> {
+    fn gone(&self) -> BTreeSet<usize> {
+        self.changes.iter().filter(|(_, change)| change.property.is_none()).map(|(index, _)| *index).collect()
+    }
+
+    /// The resources that stay, with their indices.
+    fn kept(&self) -> impl Iterator<Item = (usize, &Resource)> {
+        let gone = self.gone();
+        self.forma.resources.iter().enumerate().filter(move |(index, _)| !gone.contains(index))
+    }
+
+    /// Refuses to remove what is still needed.
+    pub(super) fn demand_unneeded(&self) -> Result<(), Obstacle> {
+        for gone in self.gone().into_iter().map(|index| &self.forma.resources[index]) {
+            let targets = self.forma.targets.iter().map(|it| (it.label.as_str(), &it.config));
+            let mut others = self.kept().map(|(_, it)| (it.label.as_str(), &it.properties)).chain(targets);
+            if let Some((label, _)) = others.find(|(_, value)| refers(value, gone)) {
+                return Err(Obstacle::Referenced(label.to_owned()));
+            }
+            if self.kept().all(|(_, kept)| kept.stack != gone.stack) {
+                return Err(Obstacle::LastOfStack);
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a forma that differs from two evaluations of the original in anything but the changes.
+    pub(super) fn demand_declared(&self, before: &[Json; 2], edited: &Forma) -> Result<(), Obstacle> {
+        let expected = before.each_ref().map(|before| self.expected(before));
+        difference(expected.each_ref(), &declared(edited)).map_or(Ok(()), |path| Err(self.obstacle(&path)))
+    }
+
+    fn expected(&self, before: &Json) -> Json {
+        let mut expected = before.clone();
+        if let Json::Array(resources) = &mut expected["Resources"] {
+            for (index, change) in &self.changes {
+                if let Some(resource) = resources.get_mut(*index) {
+                    amend(&mut resource["Properties"], change.amendments());
+                }
+            }
+            *resources =
+                self.kept().filter_map(|(index, _)| resources.get_mut(index).map(Json::take)).collect();
+        }
+        expected
+    }
+
+    /// What it means that the edited forma differs at a path.
+    fn obstacle(&self, path: &Path) -> Obstacle {
+        let differing = match path.segments() {
+            [Segment::Key(list), Segment::Index(position), _, Segment::Key(name), ..]
+                if &**list == "Resources" =>
+            {
+                self.kept().nth(*position).map(|kept| (kept, name))
+            }
+            _ => None,
+        };
+        let Some(((index, resource), name)) = differing else { return Obstacle::Shared(path.to_string()) };
+        if self.changes.iter().any(|(of, it)| *of == index && it.property.is_some_and(|it| it.name == *name))
+        {
+            return Obstacle::Ineffective;
+        }
+        Obstacle::Shared(format!("{}.{name}", resource.label))
+    }
+}
+
+fn refers(value: &Expr, to: &Resource) -> bool {
+    let is_to = |reference: &Ref| {
+        let RefTarget::Resource { stack, type_name, label } = &reference.to else { return false };
+        *label == to.label
+            && type_name.as_ref().is_none_or(|it| *it == to.type_name)
+            && stack.as_ref().is_none_or(|it| *it.name == *to.stack)
+    };
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| {
+        found |= match leaf {
+            ExprLeaf::Ref(reference) => is_to(reference),
+            ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, Part::Ref(it) if is_to(it))),
+            ExprLeaf::Once(inner) => refers(inner, to),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => false,
+        };
+    });
+    found
+}

@@ -1,0 +1,177 @@
+//! Single values, for source that somebody else wrote: classes are named by the imports that it has.
+
+use super::index::{ANYTHING, Class, Index};
+use super::print::{Printer, escape};
+use super::references::Known;
+use super::symbols::{Meaning, Symbols};
+use super::tree::{ClassName, Code, Member, What};
+use super::values::{At, Found, Lack, Values};
+use super::{Observed, PackageShapes, SecretsAs};
+use crate::extract::{ClassShape, MemberShape, TypeShape};
+use formwork_model::{Json, Segment};
+use std::collections::{BTreeSet, HashMap};
+
+/// The classes that a module can name.
+pub(crate) struct Imported {
+    package: [PackageShapes; 1],
+    /// What it writes before `formae.pkl`.
+    formae: String,
+    /// What it calls its imports, by their URIs as written.
+    aliases: HashMap<String, String>,
+}
+
+impl Imported {
+    pub(crate) fn new(mut classes: Vec<ClassShape>, formae: &str, aliases: HashMap<String, String>) -> Self {
+        // A class that is not imported has no name here, so it is left to be inferred.
+        let unnamed = classes.iter_mut().filter(|class| class.module.is_none());
+        unnamed.flat_map(|class| &mut class.members).for_each(|member| member.amendable = true);
+        let package = [PackageShapes { name: String::new(), prefix: String::new(), classes }];
+        Self { package, formae: formae.to_owned(), aliases }
+    }
+}
+
+/// What a value is a value of.
+#[derive(Clone, Copy)]
+pub(crate) enum Slot<'a> {
+    /// The properties of a resource of a type.
+    Resource(&'a str),
+    /// A property of a class.
+    Property(&'a MemberShape),
+    /// An entry, an element, or something of which nothing is known.
+    Item(&'a TypeShape),
+}
+
+/// A value as code. Its lines are not indented.
+pub(crate) struct Fragment {
+    /// As a member of a body.
+    pub(crate) member: String,
+    /// As an expression.
+    pub(crate) value: String,
+}
+
+/// Writes values for one module.
+pub(crate) struct Fragments<'a> {
+    imported: &'a Imported,
+    index: Index<'a>,
+}
+
+impl<'a> Fragments<'a> {
+    pub(crate) fn new(imported: &'a Imported) -> Self {
+        Self { imported, index: Index::new(&imported.package) }
+    }
+
+    /// The slot of a member or an element of `value`, which is in `slot`.
+    pub(crate) fn within(&self, slot: Slot<'a>, value: &Json, segment: &Segment) -> Slot<'a> {
+        let (mut classes, shape): (Vec<Class<'a>>, _) = match slot {
+            Slot::Resource(type_name) => (self.index.of_type(type_name).to_vec(), &ANYTHING),
+            Slot::Property(member) => (Vec::new(), &member.takes),
+            Slot::Item(shape) => (Vec::new(), shape),
+        };
+        let named = shape.alternatives.iter().filter_map(|it| it.class.as_deref());
+        classes.extend(named.flat_map(|id| self.index.concrete(id)));
+        let known =
+            |class: &Class<'_>| class.shape.members.iter().filter(|it| value.get(&it.key).is_some()).count();
+        classes.sort_by_key(|class| std::cmp::Reverse(known(class)));
+        let mut members = classes.iter().flat_map(|class| &class.shape.members);
+        match members.find(|member| matches!(segment, Segment::Key(key) if **key == *member.key)) {
+            Some(member) => Slot::Property(member),
+            None => {
+                Slot::Item(shape.alternatives.iter().find_map(|it| it.element.as_ref()).unwrap_or(&ANYTHING))
+            }
+        }
+    }
+
+    /// A value for a slot. `infers`: whether an item's class is better left to its place.
+    ///
+    /// # Errors
+    /// Why it can't be written whole.
+    pub(crate) fn write(
+        &self,
+        slot: Slot<'_>,
+        segment: &Segment,
+        value: &Json,
+        infers: bool,
+    ) -> Result<Fragment, String> {
+        self.attempt(slot, segment, value, infers).or_else(|_| self.attempt(slot, segment, value, !infers))
+    }
+
+    fn attempt(
+        &self,
+        slot: Slot<'_>,
+        segment: &Segment,
+        value: &Json,
+        infers: bool,
+    ) -> Result<Fragment, String> {
+        let mut symbols = Symbols::new(&self.imported.formae);
+        let mut values = Values {
+            index: &self.index,
+            symbols: &mut symbols,
+            known: &Known::default(),
+            secrets: SecretsAs::default(),
+            flags: &mut BTreeSet::new(),
+            label: "",
+            stack: None,
+            path: Vec::new(),
+            found: Found::default(),
+            tries: super::declare::TRIES,
+        };
+        let what = member(&mut values, slot, segment, value, infers).map_err(|lack| lack.message)?;
+        match values.found.losses.pop() {
+            Some((.., why)) => Err(why),
+            None => Ok(self.printed(what, &symbols)),
+        }
+    }
+
+    fn printed(&self, what: What, symbols: &Symbols) -> Fragment {
+        let name = |symbol| match symbols.meaning(symbol) {
+            Meaning::Import(import) => {
+                let alias = self.imported.aliases.get(&import.written).map(String::as_str);
+                super::print::quoted(alias.unwrap_or(pkl_parser::import_name(&import.written))).into_owned()
+            }
+            Meaning::Declared { label, .. } => label.clone(),
+        };
+        let mut printer = Printer { out: String::new(), name: &name };
+        match &what {
+            What::Property(_, code) | What::Entry(_, code) | What::Element(code) | What::Spread(code) => {
+                printer.code(code);
+            }
+            What::Amended(_, body) | What::AmendedEntry(_, body) => {
+                printer.code(&Code::New(ClassName::Inferred, body.clone()));
+            }
+            What::Nothing => {}
+        }
+        let value = std::mem::take(&mut printer.out);
+        printer.member(&Member::from(what));
+        Fragment { member: printer.out.trim_end().to_owned(), value }
+    }
+}
+
+fn member(
+    values: &mut Values<'_, '_>,
+    slot: Slot<'_>,
+    segment: &Segment,
+    value: &Json,
+    infers: bool,
+) -> Result<What, Lack> {
+    let value = Observed::Plain(value.clone());
+    let shape = match slot {
+        Slot::Property(member) => return Ok(values.member(member, &value, At::default())?.what),
+        Slot::Item(shape) => shape,
+        Slot::Resource(_) => &ANYTHING,
+    };
+    let code = values.write(&value, shape, At { infers, ..At::default() })?.code;
+    Ok(match segment {
+        Segment::Key(key) => What::Entry(key.clone(), code),
+        Segment::Index(_) => What::Element(code),
+    })
+}
+
+/// A line as it stands between triple quotes.
+pub(crate) fn multiline(line: &str) -> String {
+    let escaped = |piece| {
+        let mut out = String::new();
+        escape(piece, &mut out);
+        out
+    };
+    line.split('"').map(escaped).collect::<Vec<_>>().join("\"").replace("\"\"\"", "\\\"\\\"\\\"")
+}

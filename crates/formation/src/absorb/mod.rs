@@ -1,0 +1,230 @@
+//! Drift written into a template's text.
+
+mod layout;
+mod write;
+
+use crate::expression::{Form, Token, expression_kind, tokens};
+use crate::{Document, Limits, parse};
+use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, Step, difference, steps};
+use formwork_model::{
+    Children, Diagnostics, Json, Path, Place, Segment, SourceFile, SourceNode, amend, same,
+};
+use layout::Layout;
+use std::collections::HashMap;
+use write::Writer;
+
+/// Edits a template so that it says what a plan of it found changed out of band. All other bytes stay.
+///
+/// # Errors
+/// The text is neither JSON nor YAML.
+pub fn absorb<'d>(name: &str, text: &str, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, Diagnostics> {
+    let document = parse(name, text.as_bytes(), &Limits::default())?;
+    // Spans begin after a byte order mark.
+    let unmarked = text.strip_prefix('\u{feff}').unwrap_or(text);
+    let layout = Layout::of(unmarked, &document.source.root);
+    let template = Template { writer: Writer::new(unmarked), layout, document };
+    let mut absorbed = formwork_absorb::absorb(&template, drifted);
+    for file in &mut absorbed.files {
+        file.after.insert_str(0, &text[..text.len() - unmarked.len()]);
+        text.clone_into(&mut file.before);
+    }
+    Ok(absorbed)
+}
+
+impl Document {
+    /// Where a resource, or a property of it, is declared; `None` if the resource is not.
+    pub fn declared_at(&self, label: &str, property: Option<&str>) -> Option<Place> {
+        let resource = Path::of(["resources", label]);
+        resource.get(&self.value)?;
+        self.source.key_place(&property.map_or(resource, |name| properties_of(label).key(name)))
+    }
+}
+
+fn properties_of(label: &str) -> Path {
+    Path::of(["resources", label, "properties"])
+}
+
+struct Template<'t> {
+    document: Document,
+    layout: Layout,
+    writer: Writer<'t>,
+}
+
+impl Template<'_> {
+    /// The edits within the collection at a path of a resource's properties.
+    fn within(&self, change: Change<'_>, path: &Path, layout: &Layout) -> Result<Vec<Edit>, Obstacle> {
+        let list = layout.list()?;
+        let mut edits = Vec::new();
+        for (segment, step) in steps(change, path) {
+            match step {
+                Step::Add(new) => edits.push(self.writer.added(list, segment, new)),
+                Step::Replace(new) => edits.extend(self.writer.replaced(layout.child(segment)?.1, new)?),
+                Step::Remove => edits.push(Edit::Remove(list.clone(), layout.child(segment)?.0)),
+                Step::Enter => {
+                    let mut path = path.clone();
+                    path.push(segment.clone());
+                    edits.extend(self.within(change, &path, layout.child(segment)?.1)?);
+                }
+            }
+        }
+        Ok(edits)
+    }
+
+    /// What an expression is, as a reason not to write over it.
+    fn obstacle(&self, form: Form<'_>) -> Obstacle {
+        let is_parameter = |name: &&str| self.document.value["parameters"].get(name).is_some();
+        match form {
+            Form::Param(_) => Obstacle::Parameter,
+            Form::Sub(_) if names(form).iter().any(is_parameter) => Obstacle::Parameter,
+            _ if names(form).is_empty() => Obstacle::Computed,
+            _ => Obstacle::Reference,
+        }
+    }
+}
+
+impl Source for Template<'_> {
+    fn files(&self) -> &[SourceFile] {
+        &self.document.source.files
+    }
+
+    /// Only the server knows all types, so a value is shown only if its plan shows it.
+    fn concealed(&self, drifted: &[Drifted]) -> Vec<SourceFile> {
+        let resource = |it: &Drifted| serde_json::json!({ "type": it.type_name, "properties": it.declared });
+        let resources: HashMap<_, _> = drifted.iter().map(|it| (&it.label, resource(it))).collect();
+        let public = serde_json::json!({ "resources": resources });
+        let conceal = |file: &SourceFile| {
+            let mut bytes = file.text.as_bytes().to_vec();
+            blank(&mut bytes, &self.document.source.root, &self.document.value, &public);
+            SourceFile::new(file.name.clone(), String::from_utf8_lossy(&bytes))
+        };
+        self.files().iter().map(conceal).collect()
+    }
+
+    fn place(&self, change: Change<'_>) -> Option<Place> {
+        self.document.declared_at(&change.resource.label, change.property.map(|it| &*it.name))
+    }
+
+    fn edits(&self, change: Change<'_>) -> Result<Vec<Edit>, Obstacle> {
+        let label = change.resource.label.as_str();
+        let key = |name: &str| Segment::Key(name.into());
+        let (_, resources) = self.layout.child(&key("resources"))?;
+        let (index, resource) = resources.child(&key(label))?;
+        if change.property.is_none() {
+            return Ok(vec![Edit::Remove(resources.list()?.clone(), index)]);
+        }
+        let written = &self.document.value["resources"][label]["properties"];
+        match expressions(written, &Path::root()).into_iter().find(|(path, _)| change.touches(path)) {
+            Some((_, form)) => Err(self.obstacle(form)),
+            None => self.within(change, &Path::root(), resource.child(&key("properties"))?.1),
+        }
+    }
+
+    fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
+        let [file] = edited else { return Err(Obstacle::Ineffective) };
+        let expected = expected(&self.document.value, changes)?;
+        let found = parse(&file.name, file.text.as_bytes(), &Limits::default());
+        let found = found.map_err(|_| Obstacle::Invalid)?;
+        let Some(path) = difference([&expected, &expected], &found.value) else { return Ok(()) };
+        let is_meant = |change: &Change<'_>| {
+            let properties = properties_of(&change.resource.label);
+            change.property.is_some_and(|it| properties.key(it.name.clone()).contains(&path))
+        };
+        Err(if changes.iter().any(is_meant) {
+            Obstacle::Ineffective
+        } else {
+            Obstacle::Shared(path.to_string())
+        })
+    }
+
+    fn fragment(&self, change: Change<'_>) -> Option<String> {
+        let name = &change.property?.name;
+        Some(self.writer.fragment(name, &change.wanted(&Path::of([name]))?))
+    }
+}
+
+/// What a template is to become.
+fn expected(template: &Json, changes: &[Change<'_>]) -> Result<Json, Obstacle> {
+    let mut expected = template.clone();
+    let mut gone = Vec::new();
+    for change in changes {
+        let label = change.resource.label.as_str();
+        if change.property.is_none() {
+            gone.push(label);
+        } else if let Some(properties) = properties_of(label).get_mut(&mut expected) {
+            let before = expressions(properties, &Path::root()).len();
+            amend(properties, change.amendments());
+            // Whoever can change an object must not get an expression into the template by that.
+            if expressions(properties, &Path::root()).len() != before {
+                return Err(Obstacle::Unwritable("it would be read as an expression".to_owned()));
+            }
+        }
+    }
+    if let Some(Json::Object(resources)) = expected.get_mut("resources") {
+        resources.retain(|label, _| !gone.contains(&label.as_str()));
+    }
+    referrer(&expected, &gone).map_or(Ok(expected), |path| Err(Obstacle::Referenced(path.to_string())))
+}
+
+/// The first place of a template that names one of some resources.
+fn referrer(template: &Json, labels: &[&str]) -> Option<Path> {
+    let refers = |form: Form<'_>| names(form).iter().any(|name| labels.contains(name));
+    let expression = expressions(template, &Path::root()).into_iter().find(|(_, form)| refers(*form));
+    expression.map(|(path, _)| path).or_else(|| {
+        let (label, _) = template["resources"].as_object()?.iter().find(|(_, resource)| {
+            let named = resource["depends_on"].as_array().into_iter().flatten().chain([&resource["target"]]);
+            named.filter_map(Json::as_str).any(|name| labels.contains(&name))
+        })?;
+        Some(Path::of(["resources", label]))
+    })
+}
+
+/// The names in an expression that may be those of resources.
+fn names(form: Form<'_>) -> Vec<&str> {
+    let name = |token| if let Token::Name(name) = token { Some(name) } else { None };
+    let whole = match form {
+        Form::Ref(name) | Form::RefAttr(name) => vec![name],
+        Form::Sub(text) => tokens(text).into_iter().filter_map(name).collect(),
+        _ => Vec::new(),
+    };
+    whole.into_iter().filter_map(|name| name.split('.').next()).collect()
+}
+
+/// The expressions in a value, with their paths.
+fn expressions<'v>(value: &'v Json, path: &Path) -> Vec<(Path, Form<'v>)> {
+    match (Form::of(value), value) {
+        (Form::Data, Json::Object(members)) => {
+            members.iter().flat_map(|(key, it)| expressions(it, &path.key(key.as_str()))).collect()
+        }
+        (Form::Data, Json::Array(items)) => {
+            items.iter().enumerate().flat_map(|(index, it)| expressions(it, &path.index(index))).collect()
+        }
+        (Form::Data | Form::Plain, _) => Vec::new(),
+        (form, _) => vec![(path.clone(), form)],
+    }
+}
+
+/// Blanks the scalars of a value that are not in what is public of it.
+fn blank(text: &mut [u8], node: &SourceNode, value: &Json, public: &Json) {
+    if same(value, public) || expression_kind(value).is_some_and(|kind| kind != "sub" || public.is_string()) {
+        return;
+    }
+    match &node.children {
+        Children::Object(members) => {
+            for (key, member) in members {
+                blank(text, member, &value[&**key], &public[&**key]);
+            }
+        }
+        Children::Array(items) => {
+            for (index, item) in items.iter().enumerate() {
+                blank(text, item, &value[index], &public[index]);
+            }
+        }
+        Children::None => {
+            let bytes = text.get_mut(node.span.start as usize..node.span.end as usize).unwrap_or_default();
+            bytes.iter_mut().filter(|byte| !byte.is_ascii_whitespace()).for_each(|byte| *byte = b'*');
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,135 @@
+//! New values in the style of what is around them.
+
+use super::layout::{Layout, Shape};
+use crate::document::looks_like_json;
+use crate::{Limits, parse};
+use formwork_absorb::{Edit, List, Obstacle, Separator, indentation, line_end};
+use formwork_model::{Json, Segment};
+use std::ops::Range;
+use std::rc::Rc;
+
+/// Writes into one text.
+pub(super) struct Writer<'t> {
+    text: &'t str,
+    is_json: bool,
+}
+
+impl<'t> Writer<'t> {
+    pub(super) fn new(text: &'t str) -> Self {
+        Self { text, is_json: looks_like_json(text) }
+    }
+
+    /// A new member or element of a collection.
+    pub(super) fn added(&self, list: &Rc<List>, segment: &Segment, new: &Json) -> Edit {
+        let (index, item) = match (segment, list.separator) {
+            (Segment::Key(key), Separator::Comma) => (list.items.len(), self.flow_member(key, new)),
+            (Segment::Key(key), _) => (list.items.len(), self.block_member(key, new)),
+            (Segment::Index(index), Separator::Comma) => (*index, self.flow(new)),
+            (Segment::Index(index), _) => (*index, self.block_element(new)),
+        };
+        Edit::Add(list.clone(), index, item)
+    }
+
+    /// A value in the place of another.
+    pub(super) fn replaced(&self, old: &Layout, new: &Json) -> Result<Vec<Edit>, Obstacle> {
+        let range = old.range.clone();
+        let written = match (&old.shape, self.text[range.clone()].chars().next(), new) {
+            (Shape::Alias, ..) => return Err(Obstacle::Alias),
+            (Shape::Collection(list, _), ..) if list.separator != Separator::Comma => {
+                return Ok(vec![put(old.lead..range.end, format!(" {}", self.flow(new)))]);
+            }
+            (_, Some('|' | '>'), _) => return Ok(self.block_scalar(range, new)),
+            (_, None, _) => format!(" {}", self.flow(new)),
+            (_, Some('"'), Json::String(text)) => quoted(text),
+            (_, Some('\''), Json::String(text)) if !text.contains(is_unprintable) => {
+                format!("'{}'", text.replace('\'', "''"))
+            }
+            _ => self.flow(new),
+        };
+        Ok(vec![put(range, written)])
+    }
+
+    /// A property by itself.
+    pub(super) fn fragment(&self, name: &str, value: &Json) -> String {
+        if self.is_json { self.flow_member(name, value) } else { self.block_member(name, value) }
+    }
+
+    /// A text stays a block if it can be one. A comment after the header stays in any case.
+    fn block_scalar(&self, old: Range<usize>, new: &Json) -> Vec<Edit> {
+        let length = self.text[old.clone()].find(char::is_whitespace).unwrap_or(old.len());
+        let header = old.start..old.start + length;
+        let body = line_end(self.text, old.start).min(old.end)..old.end;
+        let margin = indentation(self.text, body.end - self.text[body.clone()].trim_start().len());
+        let whole = new.as_str().unwrap_or_default();
+        let (text, sign) = whole.strip_suffix('\n').map_or((whole, "|-"), |text| (text, "|"));
+        if text.is_empty() || text.trim() != text || text.contains(|it| it != '\n' && is_unprintable(it)) {
+            return vec![put(header, self.flow(new)), put(body, String::new())];
+        }
+        let lines = text.split('\n').flat_map(|line| ["\n", if line.is_empty() { "" } else { margin }, line]);
+        vec![put(header, sign.to_owned()), put(body, lines.collect())]
+    }
+
+    fn flow(&self, value: &Json) -> String {
+        match value {
+            Json::String(text) => self.string(text),
+            Json::Array(items) => {
+                format!("[{}]", items.iter().map(|item| self.flow(item)).collect::<Vec<_>>().join(", "))
+            }
+            Json::Object(members) if !members.is_empty() => {
+                let members: Vec<_> = members.iter().map(|(key, it)| self.flow_member(key, it)).collect();
+                format!("{{ {} }}", members.join(", "))
+            }
+            other => other.to_string(),
+        }
+    }
+
+    fn flow_member(&self, key: &str, value: &Json) -> String {
+        format!("{}: {}", self.string(key), self.flow(value))
+    }
+
+    /// A collection as a block, one level in; `None` for what has no items.
+    fn block(&self, value: &Json) -> Option<String> {
+        let items: Vec<String> = match value {
+            Json::Array(items) => items.iter().map(|item| self.block_element(item)).collect(),
+            Json::Object(members) => members.iter().map(|(key, it)| self.block_member(key, it)).collect(),
+            _ => Vec::new(),
+        };
+        (!items.is_empty()).then(|| items.join("\n").replace('\n', "\n  "))
+    }
+
+    fn block_member(&self, key: &str, value: &Json) -> String {
+        let below = |block| format!("{}:\n  {block}", self.string(key));
+        self.block(value).map_or_else(|| self.flow_member(key, value), below)
+    }
+
+    fn block_element(&self, value: &Json) -> String {
+        format!("- {}", self.block(value).unwrap_or_else(|| self.flow(value)))
+    }
+
+    /// Without quotes where it is the same text so, in a block and between brackets.
+    fn string(&self, text: &str) -> String {
+        let is_plain = !self.is_json
+            && text.starts_with(char::is_alphanumeric)
+            && text.chars().all(|letter| letter.is_alphanumeric() || " _-./".contains(letter))
+            && parse("", text.as_bytes(), &Limits::default()).is_ok_and(|read| read.value == text);
+        if is_plain { text.to_owned() } else { quoted(text) }
+    }
+}
+
+fn put(range: Range<usize>, text: String) -> Edit {
+    Edit::Replace { file: 0, range, text }
+}
+
+/// What YAML does not take as it is, or a reader would not see.
+fn is_unprintable(letter: char) -> bool {
+    letter.is_control()
+        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
+}
+
+/// In double quotes, as both JSON and YAML read them.
+fn quoted(text: &str) -> String {
+    let escaped = |letter: char| {
+        if is_unprintable(letter) { format!("\\u{:04x}", u32::from(letter)) } else { letter.to_string() }
+    };
+    Json::from(text).to_string().chars().map(escaped).collect()
+}

@@ -1,0 +1,116 @@
+//! What somebody does to an object behind our back, and what of that matters.
+
+use formwork_model::{Json, canonical};
+use formwork_plugin_fake_cloud::{CHILD, GRAND_CHILD, NAMED, RESOURCE};
+use formwork_sim::Chance;
+use serde_json::{Map, json};
+
+/// The lists whose order means nothing, as the fake cloud's schema says.
+const SETS: [&str; 4] = ["tags", "rules", "zones", "notes"];
+/// Texts that source has to take care with.
+const TEXTS: [&str; 8] =
+    ["by hand", "", "a \"b\" \\(c)", "two\nlines\r\n", "ü€𝄞\u{202e}", "// }; {", "\"#", "null"];
+
+/// The properties of a type that can be changed by hand.
+fn changeable(type_name: &str) -> &'static [&'static str] {
+    match type_name {
+        RESOURCE => &["value", "region", "tier", "tags", "password"],
+        CHILD => &["value", "tier"],
+        GRAND_CHILD => &["value", "tier", "tags", "password"],
+        NAMED => &["value", "zone"],
+        _ => &["tier", "settings", "rules", "ports", "zones", "notes", "policy", "document", "password"],
+    }
+}
+
+/// The members that an object under a key may have, but for what identifies it.
+fn optional(key: &str) -> &'static [&'static str] {
+    match key {
+        "settings" => &["size", "engine", "document", "labels"],
+        "rules" => &["action", "ports", "zones"],
+        "tags" => &["value"],
+        "policy" => &["allow", "to", "labels"],
+        _ => &["l0", "l1", "l2", "a.b/c", "default"],
+    }
+}
+
+/// Changes, adds or removes one thing of an object, at any depth.
+pub(super) fn change(chance: &mut Chance, type_name: &str, properties: &mut Map<String, Json>) {
+    change_member(chance, "", changeable(type_name), properties);
+}
+
+fn change_member(chance: &mut Chance, parent: &str, keys: &[&str], members: &mut Map<String, Json>) {
+    let key = keys[chance.index(keys.len())];
+    let is_always_there = parent == "tags" || matches!(key, "tier" | "size");
+    match members.get_mut(key) {
+        Some(_) if !is_always_there && chance.happens(150) => _ = members.shift_remove(key),
+        Some(Json::Object(inner)) => change_member(chance, key, optional(key), inner),
+        Some(Json::Array(items)) => (0..=chance.below(3)).for_each(|_| change_items(chance, key, items)),
+        _ => _ = members.insert(key.to_owned(), fresh(chance, key)),
+    }
+}
+
+fn change_items(chance: &mut Chance, key: &str, items: &mut Vec<Json>) {
+    let at = chance.index(items.len() + 1);
+    match (chance.below(5), items.get_mut(at)) {
+        (0, _) | (_, None) => items.insert(at, element(chance, key)),
+        (1, _) => _ = items.remove(at),
+        (2, _) => items.swap(0, at),
+        (_, Some(Json::Object(entity))) => change_member(chance, key, optional(key), entity),
+        (_, Some(item)) => *item = element(chance, key),
+    }
+}
+
+fn fresh(chance: &mut Chance, key: &str) -> Json {
+    match key {
+        "size" => json!(chance.below(20)),
+        "document" => json!(json!({ "n": chance.below(9) }).to_string()),
+        "settings" => json!({ "size": 8, "labels": fresh(chance, "labels") }),
+        "labels" | "policy" => json!({ "l1": fresh(chance, "") }),
+        "tags" | "rules" | "zones" | "notes" | "ports" | "to" => {
+            (0..chance.below(3)).map(|_| element(chance, key)).collect()
+        }
+        _ => json!(chance.pick(&TEXTS)),
+    }
+}
+
+fn element(chance: &mut Chance, key: &str) -> Json {
+    match key {
+        "tags" => json!({ "key": format!("k{}", chance.any()), "value": fresh(chance, "") }),
+        "rules" => json!({ "id": format!("r{}", chance.any()), "ports": fresh(chance, "ports") }),
+        "ports" | "to" => json!(chance.below(6).cast_signed() - 1),
+        _ => fresh(chance, ""),
+    }
+}
+
+/// The same in other words: sets and members in another order, JSON texts spelled otherwise.
+pub(super) fn respell(chance: &mut Chance, members: &mut Map<String, Json>) {
+    *members = std::mem::take(members).into_iter().rev().collect();
+    for (key, value) in members {
+        match value {
+            Json::String(text) if key == "document" => text.insert(1, ' '),
+            Json::Object(inner) => respell(chance, inner),
+            Json::Array(items) if SETS.contains(&key.as_str()) => {
+                crate::pkl::mix(chance, items);
+                items.iter_mut().filter_map(Json::as_object_mut).for_each(|it| respell(chance, it));
+            }
+            _ => {}
+        }
+    }
+}
+
+/// What a value under a key means to somebody who declared it so.
+pub(super) fn meaning(key: &str, value: &Json, declared: &Json) -> Json {
+    match value {
+        _ if key == "password" || key == "size" && declared.is_null() => Json::Null,
+        Json::String(text) if key == "document" => serde_json::from_str(text).unwrap_or_default(),
+        Json::Object(members) => {
+            members.iter().map(|(key, it)| (key.clone(), meaning(key, it, &declared[key]))).collect()
+        }
+        Json::Array(items) if SETS.contains(&key) => {
+            let mut items: Vec<Json> = items.iter().map(|item| meaning("", item, &Json::Null)).collect();
+            items.sort_by_key(canonical);
+            items.into()
+        }
+        other => other.clone(),
+    }
+}

@@ -1,0 +1,17 @@
+//! Random sequences of changes behind our back. `FORMWORK_DRIFTS=1000` tries that many, from `FORMWORK_SEED` on.
+
+use super::{ENOUGH, life, number};
+use formwork_metamorphic::{Stage, Tally, drift_sequence};
+
+const USUAL: u64 = 10;
+
+#[test]
+fn all_drift_is_seen_none_is_invented_and_absorbing_leaves_nothing_to_do() {
+    let (first, count) = (number("FORMWORK_SEED").unwrap_or(1), number("FORMWORK_DRIFTS").unwrap_or(USUAL));
+    let (stage, mut tally) = (Stage::set(life).expect("a stage"), Tally::default());
+    let broken = |seed| drift_sequence(&stage, seed, &mut tally).err().map(|it| format!("seed {seed}: {it}"));
+    let broken: Vec<String> = (first..first + count).filter_map(broken).take(ENOUGH).collect();
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+    println!("{count} sequences: {tally:?}");
+    assert!(count < USUAL || tally.settled > 0, "nothing was tried");
+}
