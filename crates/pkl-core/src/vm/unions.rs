@@ -1,6 +1,5 @@
 //! Unions: which of its types a value has, and what is said if it has none of them.
 
-use super::amend::ObjectKind;
 use super::types::{Mode, is_negative};
 use super::{Frame, Resolved, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
@@ -19,9 +18,9 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
         mode: Mode,
     ) -> Result<Value> {
-        let decided_by_members = matches!(value, Value::Object(_))
+        let decided_by_members = matches!(value, Value::Object(_) | Value::List(_) | Value::Map(_))
             && matches!(mode, Mode::Lazy { .. })
-            && self.is_ambiguous(code, members)?;
+            && self.is_ambiguous(code, members, &mut Vec::new())?;
         let tried = if decided_by_members { Mode::Eager } else { mode };
         let (class, mut reasons) = (self.class_of(value)?, Vec::new());
         for &member in if mutant!(UnionFirstOnly) { &members[..1] } else { members } {
@@ -48,22 +47,26 @@ impl<'ir> Vm<'ir> {
         Err(self.union_mismatch(value, code, ty)?)
     }
 
-    /// Whether only the members of a listing or mapping tell which of a union's types it has.
-    fn is_ambiguous(&mut self, code: &'ir Code, members: &'ir [TyIx]) -> Result<bool> {
-        let (mut listings, mut mappings) = (0, 0);
+    /// Whether only the members of a collection tell which of a union's types it has: a class is there twice with type
+    /// arguments. Nested unions and nullable types are looked into, aliases and constrained types are not.
+    fn is_ambiguous(&mut self, code: &'ir Code, members: &[TyIx], seen: &mut Vec<ClassId>) -> Result<bool> {
         for &member in members {
-            if !matches!(&code.types[member as usize], Ty::Named { args, .. } if !args.is_empty()) {
-                continue;
-            }
-            if let Some(Resolved::Class(class)) = self.resolve_type(code, member)? {
-                match self.object_kind(class)? {
-                    ObjectKind::Listing => listings += 1,
-                    ObjectKind::Mapping => mappings += 1,
-                    ObjectKind::Dynamic | ObjectKind::Typed => {}
+            let is_repeated = match &code.types[member as usize] {
+                Ty::Union { members, .. } => self.is_ambiguous(code, members, seen)?,
+                Ty::Nullable(inner) => self.is_ambiguous(code, &[*inner], seen)?,
+                Ty::Named { args, .. } if !args.is_empty() => {
+                    let Some(Resolved::Class(class)) = self.resolve_type(code, member)? else { continue };
+                    let is_repeated = seen.contains(&class);
+                    seen.push(class);
+                    is_repeated
                 }
+                _ => false,
+            };
+            if is_repeated {
+                return Ok(true);
             }
         }
-        Ok(listings > 1 || mappings > 1)
+        Ok(false)
     }
 
     /// None of a union's types, where the value's class alone doesn't say why.
