@@ -100,8 +100,8 @@ impl Template {
             let path = resources_path().key(label.as_str()).key("properties");
             let Some(Json::Object(properties)) = path.get_mut(&mut masked) else { continue };
             for (name, property) in &rules.schema().properties {
-                if property.hint.write_only
-                    && let Some(value) = properties.get_mut(&**name)
+                if let Some(value) = properties.get_mut(&**name)
+                    && (property.hint.write_only || (property.hint.opaque && !names_something(value)))
                 {
                     *value = mask();
                 }
