@@ -3,7 +3,7 @@
 use crate::{Control, ControlError, Principal};
 use formwork_model::{
     Certainty, Desired, Matching, NativeId, Object, Observation, ProjectId, ResourceDesired, Row, RowId,
-    StackId, Stored, TargetRev, TypeName,
+    StackId, Stored, TARGET_TYPE, TargetRev, TypeName,
 };
 use formwork_planner::{Import, Imports};
 use formwork_platform::Platform;
@@ -43,7 +43,9 @@ impl Control {
             return Ok(imports);
         }
         let to_be: Vec<Row> = free.iter().map(|(id, wanted)| to_be(id, wanted)).collect();
-        for (id, observation) in self.observe(p, &desired.project, &to_be, rows).await? {
+        let mut targets = self.twins_of_targets(p, desired).await?;
+        targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
+        for (id, observation) in self.observe(p, &desired.project, &to_be, &targets).await? {
             let Some(wanted) = free.get(&id) else { continue };
             let import = match observation {
                 Observation::Present { properties, at, .. } => {

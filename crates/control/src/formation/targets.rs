@@ -1,10 +1,12 @@
 //! Targets that a template declares otherwise than they are: what of it makes one another target.
 
 use crate::becoming::{cannot_move, changed_keys, last_key, leaving};
-use crate::{Control, ControlError};
+use crate::forma::stack_question;
+use crate::{Control, ControlError, Principal};
 use formwork_formation::Template;
 use formwork_model::{
-    Catalog as _, Desired, Diagnostics, Expr, Json, Path, Plan, ResourceDesired, Row, TARGET_TYPE,
+    Catalog as _, Desired, Diagnostics, Expr, ExprLeaf, Json, Path, Plan, ResourceDesired, Row, TARGET_TYPE,
+    is_target_stack, target_stack,
 };
 
 impl Control {
@@ -26,6 +28,34 @@ impl Control {
             changed.retain(|key| !self.catalog.config_may_change(&namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();
         }
+    }
+
+    /// The project's targets that a template declares too, under the same name and with the same configuration. What
+    /// it imports is read there as long as its own target is not made, by whoever may see what discovery finds there.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub(super) async fn twins_of_targets(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+    ) -> Result<Vec<Row>, ControlError> {
+        let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+        let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
+        if declared.is_empty() || !Self::may(p, &stack_question("stacks:ListStacks", &desired.project, "*")) {
+            return Ok(Vec::new());
+        }
+        let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
+        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.is_twin(it, row)));
+        Ok(rows)
+    }
+
+    fn is_twin(&self, target: &ResourceDesired, row: &Row) -> bool {
+        let Some(object) = &row.current else { return false };
+        let mut is_known = true;
+        target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
+        let changed = changed_keys(&target.properties, &object.sent, &self.key);
+        is_known && !changed.iter().any(|key| key == "namespace" || key == "config")
     }
 
     /// Refuses to make a target another one while something lives there that may not be created anew elsewhere.
