@@ -256,6 +256,9 @@ pub struct ExtractedForma {
     pub reports: Vec<ExtractReport>,
     /// The schema packages that it imports, by the names that it imports them by.
     pub packages: Vec<String>,
+    /// The URI of each package, if the schema location is `remote`.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub published: std::collections::BTreeMap<String, String>,
 }
 
 /// A file of a forma.
@@ -284,7 +287,7 @@ pub struct ExtractReport {
     /// What became of it.
     #[schema(pattern = "^(left-out|property-left-out|secret|renamed|untyped)$")]
     pub loss: String,
-    /// The property of the forma as which a secret must be given.
+    /// The property of the forma, or the parameter of the template, as which a secret must be given.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub property: Option<String>,
     /// Why.

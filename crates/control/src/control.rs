@@ -3,10 +3,11 @@
 use crate::formation::MaskedTemplates;
 use crate::target::TargetPlugin;
 use crate::{
-    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, Schemas, TypeCatalog, finish::Finisher,
-    instance, logins::Logins, reading::Reading, turns::Turns,
+    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, finish::Finisher, instance,
+    logins::Logins, reading::Reading, turns::Turns,
 };
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
+use formwork_forma::Schemas;
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
 use formwork_model::{Catalog, InstanceKey, OperationId, OwnerId, ProjectId, TARGET_TYPE, TypeName};

@@ -50,10 +50,10 @@ pub use control::{Control, ControlOptions};
 pub use error::ControlError;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
-    ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource, HealthState,
-    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Place, PlannedForma,
-    PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize, Synchronized,
-    TargetHealth, Unseen,
+    ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource,
+    HealthState, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Place,
+    PlannedForma, PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize,
+    Synchronized, TargetHealth, Unseen,
 };
 pub use formation::{
     CreateFormation, Decisions, DeniedAction, Deploy, DriftChange, DriftFound, FormationDrift,
@@ -72,7 +72,7 @@ pub use tokens::{NewToken, TokenRecord};
 pub use users::{Login, NewUser, UserView};
 
 pub(crate) use types::TypeCatalog;
-pub use types::{InstalledPlugin, OutsideTypes, PluginTypes, Schemas, TypeFields};
+pub use types::{InstalledPlugin, OutsideTypes, PluginTypes};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};

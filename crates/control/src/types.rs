@@ -1,13 +1,12 @@
 //! The types that exist: the platform's, those that the operator registered, those of plugins, and targets.
 
 use crate::target::TargetRules;
-use formwork_forma::extract::write::PackageShapes;
-use formwork_forma::versions::{Narrowing, SchemaManifest};
+use formwork_forma::Schemas;
 use formwork_handler::CustomTypes;
 use formwork_model::{Catalog, ConfigShape, TARGET_TYPE, TypeName, TypeRules};
 use formwork_platform::PlatformCatalog;
 use formwork_plugin::ResourcePlugin;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The types beside those of the platform: what is served outside of this process. The default is none.
@@ -23,27 +22,6 @@ impl From<CustomTypes> for OutsideTypes {
     fn from(custom: CustomTypes) -> Self {
         Self { custom, plugins: PluginTypes::default() }
     }
-}
-
-/// The fields of each type, those of nested objects dotted.
-pub type TypeFields = BTreeMap<String, BTreeSet<String>>;
-
-/// The schema packages that formae are written with.
-pub trait Schemas: Send + Sync {
-    /// The versions of each namespace whose package has several.
-    fn versions(&self) -> BTreeMap<String, SchemaManifest>;
-
-    /// What the classes of a namespace's packages are made of, as far as their modules count. It may take a while.
-    ///
-    /// # Errors
-    /// Why that can't be found out, in words.
-    fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String>;
-
-    /// What the types of one version of a namespace's API have. It may take a while.
-    ///
-    /// # Errors
-    /// Why that can't be found out, in words.
-    fn fields(&self, namespace: &str, version: &str) -> Result<TypeFields, String>;
 }
 
 /// The types of plugins, and what serves them. The default is none.

@@ -85,6 +85,7 @@ fn resource(number: usize) -> FoundResource {
         type_name: type_name(number).into(),
         stack: Some(stack(number)),
         target: "north".into(),
+        version: None,
         native_id: None,
         group: None,
         alias: None,

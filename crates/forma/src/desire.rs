@@ -1,5 +1,6 @@
 //! From what a forma declares to what should exist.
 
+use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
 use formwork_model::{
     Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Handling, Json, Matching, Mode, OnFailure, Ownership,
@@ -104,16 +105,17 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
         properties.insert("reaping".into(), Expr::Plain(reaping.clone()));
     }
     let type_name = TARGET_TYPE.into();
+    let (properties, annotations) = guarded(Expr::object(properties), &type_name, catalog);
     ResourceDesired {
         label: target.label.as_str().into(),
         alias: None,
-        properties: guarded(Expr::object(properties), &type_name, catalog),
+        properties,
         type_name,
         target: None,
         import: None,
         depends_on: Vec::new(),
         deletion_policy: DeletionPolicy::Delete,
-        metadata: None,
+        metadata: annotations.into_metadata(),
         path: target.path.clone(),
         properties_path: target.path.clone(),
         handling: Handling { unordered: true, ..Handling::default() },
@@ -121,16 +123,19 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
 }
 
 fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesired {
+    let (properties, annotations) = guarded(resource.properties.clone(), &resource.type_name, catalog);
+    let annotations =
+        Annotations { group: resource.group.clone(), replace_order: resource.replace_order, ..annotations };
     ResourceDesired {
         label: resource.label.clone(),
         alias: resource.alias.clone(),
         type_name: resource.type_name.clone(),
         target: Some(resource.target.clone()).filter(|target| !target.as_str().is_empty()),
-        properties: guarded(resource.properties.clone(), &resource.type_name, catalog),
+        properties,
         import: None,
         depends_on: Vec::new(),
         deletion_policy: DeletionPolicy::Delete,
-        metadata: resource.group.as_ref().map(|group| serde_json::json!({ "Group": group })),
+        metadata: annotations.into_metadata(),
         path: resource.path.clone(),
         properties_path: properties_path(&resource.path),
         handling: Handling { order: resource.replace_order, unordered: true, ..Handling::default() },
@@ -142,12 +147,18 @@ pub(crate) fn properties_path(resource: &Path) -> Path {
     resource.key("Properties")
 }
 
-/// The properties with what is a credential by its place made a secret.
-fn guarded(mut properties: Expr, type_name: &formwork_model::TypeName, catalog: &dyn Catalog) -> Expr {
-    if let Some(rules) = catalog.get(type_name) {
+/// The properties with what is a credential by its place made a secret, and what a row notes of their form.
+fn guarded(
+    mut properties: Expr,
+    type_name: &formwork_model::TypeName,
+    catalog: &dyn Catalog,
+) -> (Expr, Annotations) {
+    let rules = catalog.get(type_name);
+    if let Some(rules) = &rules {
         for place in rules.sensitive(&properties) {
             properties.replace_plain(&place, |value| ExprLeaf::Secret(Secret::new(value)));
         }
     }
-    properties
+    let annotations = Annotations::of_properties(&properties, rules.as_ref().map(|rules| &**rules.schema()));
+    (properties, annotations)
 }

@@ -7,6 +7,7 @@
 //! - [`versions`]: packages with a tree of modules for each version of an API.
 //! - [`evaluate`]: what a module declares, as a [`Forma`]; [`wire`]: the same from JSON.
 
+mod annotations;
 mod conceal;
 mod desire;
 pub mod extract;
@@ -16,10 +17,13 @@ mod lower;
 pub mod mirror;
 pub mod package;
 pub mod platform;
+mod schemas;
 pub mod tfvars;
 pub mod versions;
 pub mod wire;
 
+pub use annotations::Annotations;
 pub use desire::{DesireRequest, desired, is_forma_stack, stack_id};
 pub use forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};
+pub use schemas::Schemas;

@@ -39,13 +39,18 @@ impl<'a> Form<'a> {
     }
 }
 
+/// Data as a template must spell it: within a `literal` if something in it would be read as an expression.
+pub fn literal(data: Json) -> Json {
+    if holds_expression(&data) { serde_json::json!({ "literal": data }) } else { data }
+}
+
 fn single_member(value: &Json) -> Option<(&str, &Json)> {
     let members = value.as_object().filter(|members| members.len() == 1)?;
     members.iter().next().map(|(key, member)| (key.as_str(), member))
 }
 
 /// The kind of expression that a value is.
-pub(crate) fn expression_kind(value: &Json) -> Option<&str> {
+pub fn expression_kind(value: &Json) -> Option<&str> {
     single_member(value)
         .filter(|(key, inner)| matches!(*key, "ref" | "param" | "sub" | "ref_attr") && inner.is_string())
         .map(|(key, _)| key)

@@ -31,9 +31,10 @@ mod template;
 mod walk;
 mod yaml;
 
-pub use check::{Checked, check};
+pub use check::{Checked, attributes, check, is_required};
 pub use constraint::{Constraints, Pattern};
 pub use document::{Document, document_from_json, parse, text_only};
+pub use expression::{expression_kind, literal};
 pub use fill::fill_references;
 pub use limits::Limits;
 pub use lower::{LowerRequest, lower};

@@ -20,7 +20,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// The shape of what is kept; raised when it changes.
-const FORMAT: u32 = 4;
+const FORMAT: u32 = 5;
 /// The most bytes of all files of a schema.
 const MOST_BYTES: u64 = 256 * 1024 * 1024;
 
@@ -151,31 +151,11 @@ pub(crate) fn evaluate(installed: &Installed) -> Result<Inspected, InstallError>
     }
     let described = pkl::describe(&installed.schema()).map_err(|reason| InstallError::Schema { reason })?;
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    let mut newest: BTreeMap<String, ResourceDescriptor> = BTreeMap::new();
-    for resource in described.resources {
-        if !is_of(&resource.type_name, &namespace) {
-            return Err(InstallError::ForeignType { type_name: resource.type_name, namespace });
-        }
-        // Of a package with a tree for each version of the provider's API, the newest says what a type is.
-        match newest.get(&resource.type_name) {
-            Some(other) if !is_newer(&resource, other) => {}
-            _ => {
-                newest.insert(resource.type_name.clone(), resource);
-            }
-        }
+    if let Some(foreign) = described.resources.iter().find(|it| !is_of(&it.type_name, &namespace)) {
+        return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });
     }
-    let resources = newest.into_values().map(Arc::new).collect();
+    let resources = formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();
     Ok(Inspected { manifest, resources, configs: described.configs, announcement: None, silence: None })
-}
-
-/// Whether a descriptor is of a newer version of the provider's API than another: `v1.10` is newer than `v1.9`.
-fn is_newer(one: &ResourceDescriptor, other: &ResourceDescriptor) -> bool {
-    let numbers = |descriptor: &ResourceDescriptor| -> Vec<u64> {
-        let version = descriptor.version.as_deref().unwrap_or_default();
-        let parts = version.split(|letter: char| !letter.is_ascii_digit());
-        parts.filter_map(|part| part.parse().ok()).collect()
-    };
-    numbers(one) > numbers(other)
 }
 
 fn file(cache: &Path, installed: &Installed) -> PathBuf {

@@ -39,7 +39,7 @@ pub use error::{Fault, InstallError, LaunchError};
 pub use manifest::{Manifest, PluginKind};
 pub use options::{Hearing, HostLimits, HostOptions, Overhear, PluginOptions};
 pub use plugins::{Plugin, Plugins};
-pub use schemas::{SchemaDiffError, schema_diff};
+pub use schemas::{SchemaDiffError, SchemaPackages, schema_diff};
 pub use staged::{StageError, Staged};
 pub use types::PluginTypeRules;
 pub use verify::{Mistake, Verified, VerifyError, verify};

@@ -55,6 +55,18 @@ pub(crate) fn shapes(directory: &Path, narrowing: &Narrowing) -> Result<Vec<Clas
     extract::shapes(&evaluator(directory), &package(directory), narrowing).map_err(|error| in_words(&error))
 }
 
+/// The URI of the package that the schema in a directory is published as, if it is.
+///
+/// # Errors
+/// Why its project can't be evaluated, in words.
+pub(crate) fn published(directory: &Path) -> Result<Option<String>, String> {
+    let module =
+        ModuleSource::file(&directory.join(pkl_project::PROJECT_FILE)).map_err(|error| error.to_string())?;
+    let project =
+        pkl_project::load(&evaluator(directory), &module).map_err(|error| crate::launch::chain(&error))?;
+    Ok(project.package.map(|package| package.uri))
+}
+
 fn package(directory: &Path) -> SchemaPackage {
     SchemaPackage { directory: directory_uri(directory), formae: "formae:/".to_owned() }
 }

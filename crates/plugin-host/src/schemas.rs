@@ -1,75 +1,94 @@
 //! What formae are written with: the schema packages of a namespace, and what their classes are made of.
 
-use crate::pkl;
-use crate::plugins::Plugins;
+use crate::installed::{self, SCHEMA};
+use crate::{HostOptions, Manifest, Plugins, pkl};
+use formwork_forma::Schemas;
+use formwork_forma::extract::ResourceDescriptor;
 use formwork_forma::extract::write::PackageShapes;
 use formwork_forma::versions::{Narrowing, SchemaDiff, SchemaManifest};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// Where a plugin's schema is, in its directory.
-const SCHEMA: &str = "schema/pkl";
+/// The schema packages of plugins that are installed.
+#[derive(Debug)]
+pub struct SchemaPackages(Vec<Package>);
 
-impl Plugins {
-    /// The versions of each namespace whose package has several.
-    pub fn schema_versions(&self) -> BTreeMap<String, SchemaManifest> {
-        let versions = self.all().iter().filter_map(|plugin| {
-            let manifest = versions(&plugin.directory.as_ref()?.join(SCHEMA))?;
-            Some((plugin.namespace.clone(), manifest))
-        });
-        versions.collect()
-    }
+#[derive(Debug)]
+struct Package {
+    name: String,
+    namespace: String,
+    directory: PathBuf,
+}
 
-    /// What the types of one version of a namespace's API have. This evaluates that version's modules, which may take a
-    /// while.
-    ///
-    /// # Errors
-    /// Why they can't be evaluated, in words.
-    pub fn schema_fields(&self, namespace: &str, version: &str) -> Result<TypeFields, String> {
-        let of_namespace = self.all().iter().filter(|plugin| plugin.namespace == namespace);
-        let mut fields = TypeFields::new();
-        for plugin in of_namespace {
-            let Some(directory) = plugin.directory.as_ref().map(|it| it.join(SCHEMA)) else { continue };
-            if versions(&directory).is_none() {
-                continue;
-            }
-            let described = pkl::describe_within(&directory, &Narrowing::to(version)).map_err(|reason| {
-                format!("the schema of the plugin `{}` cannot be read: {reason}", plugin.name)
-            })?;
-            let types = described.resources.into_iter();
-            fields.extend(types.map(|it| (it.type_name, it.schema.fields.into_iter().collect())));
-        }
-        Ok(fields)
-    }
-
-    /// What the classes of a namespace's packages are made of, as far as their modules count. This evaluates them, which
-    /// may take a while.
-    ///
-    /// # Errors
-    /// Why one of them can't be evaluated, in words.
-    pub fn schema_shapes(
-        &self,
-        namespace: &str,
-        narrowing: &Narrowing,
-    ) -> Result<Vec<PackageShapes>, String> {
-        let of_namespace = self.all().iter().filter(|plugin| plugin.namespace == namespace);
-        let packages =
-            of_namespace.filter_map(|plugin| Some((&plugin.name, plugin.directory.as_ref()?.join(SCHEMA))));
-        packages
-            .filter(|(_, directory)| directory.is_dir())
-            .map(|(name, directory)| {
-                let classes = pkl::shapes(&directory, narrowing).map_err(|reason| {
-                    format!("the schema of the plugin `{name}` cannot be read: {reason}")
-                })?;
-                Ok(PackageShapes { name: name.clone(), prefix: format!("@{name}/"), classes })
-            })
-            .collect()
+impl Package {
+    fn unreadable(&self, reason: &str) -> String {
+        format!("the schema of the plugin `{}` cannot be read: {reason}", self.name)
     }
 }
 
-/// The fields of each type, those of nested objects dotted.
-type TypeFields = BTreeMap<String, BTreeSet<String>>;
+impl Plugins {
+    /// Their schema packages.
+    pub fn schemas(&self) -> SchemaPackages {
+        let packages = self.all().iter().filter_map(|plugin| {
+            let directory = plugin.directory.as_ref()?.join(SCHEMA);
+            Some(Package { name: plugin.name.clone(), namespace: plugin.namespace.clone(), directory })
+        });
+        SchemaPackages(packages.filter(|package| package.directory.is_dir()).collect())
+    }
+}
+
+impl SchemaPackages {
+    /// Those that have versions. No process is started and no schema is evaluated to find them.
+    pub fn versioned(options: &HostOptions) -> Self {
+        let found = installed::find(&options.directories).into_iter().flatten();
+        let enabled = found.filter(|it| options.plugins.get(&it.name).is_none_or(|said| !said.disabled));
+        let packages = enabled.filter(|it| versions(&it.schema()).is_some()).filter_map(|it| {
+            Some(Package {
+                namespace: Manifest::read(&it).ok()?.namespace?,
+                directory: it.schema(),
+                name: it.name,
+            })
+        });
+        Self(packages.collect())
+    }
+
+    fn of(&self, namespace: &str) -> impl Iterator<Item = &Package> {
+        self.0.iter().filter(move |package| package.namespace == namespace)
+    }
+}
+
+impl Schemas for SchemaPackages {
+    fn versions(&self) -> BTreeMap<String, SchemaManifest> {
+        self.0.iter().filter_map(|it| Some((it.namespace.clone(), versions(&it.directory)?))).collect()
+    }
+
+    fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
+        let shapes = self.of(namespace).map(|it| {
+            let classes = pkl::shapes(&it.directory, narrowing).map_err(|reason| it.unreadable(&reason))?;
+            Ok(PackageShapes { name: it.name.clone(), prefix: format!("@{}/", it.name), classes })
+        });
+        shapes.collect()
+    }
+
+    fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
+        let mut types = Vec::new();
+        for package in self.of(namespace) {
+            let described = pkl::describe_within(&package.directory, narrowing);
+            types.extend(described.map_err(|reason| package.unreadable(&reason))?.resources);
+        }
+        Ok(types)
+    }
+
+    fn published(&self, name: &str) -> Result<String, String> {
+        let package = self.0.iter().find(|package| package.name == name);
+        let package = package.ok_or_else(|| format!("the plugin `{name}` is not installed"))?;
+        let uri = pkl::published(&package.directory).map_err(|reason| package.unreadable(&reason))?;
+        uri.ok_or_else(|| {
+            format!("the schema of the plugin `{name}` is not published: its project has no `package`")
+        })
+    }
+}
 
 /// Why two versions of a plugin's schema can't be compared.
 #[derive(Debug, thiserror::Error)]

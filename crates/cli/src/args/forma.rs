@@ -216,26 +216,75 @@ pub(crate) struct FormaSync {
 
 #[derive(Debug, Args)]
 pub(crate) struct FormaExtract {
-    /// The directory that the forma goes to; it is printed if none is given
-    #[arg(value_name = "DIRECTORY")]
-    pub(crate) directory: Option<PathBuf>,
+    /// The directory that it goes to, or a file with the ending of its format; it is printed if none is given
+    #[arg(value_name = "TARGET")]
+    pub(crate) target: Option<PathBuf>,
     /// Which resources: `stack:site`, `managed:false`; all if nothing is said
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
     /// A file for each stack, or for each resource type
-    #[arg(long, value_enum, value_name = "BY", requires = "directory")]
+    #[arg(long, value_enum, value_name = "BY", requires = "target")]
     pub(crate) split: Option<SplitBy>,
     /// The stack for what nobody declares
     #[arg(long, value_name = "LABEL", default_value = "main")]
     pub(crate) stack: String,
     /// Overwrite files that are there
-    #[arg(long, short, alias = "force", requires = "directory")]
+    #[arg(long, short, alias = "force", requires = "target")]
     pub(crate) yes: bool,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    #[command(flatten)]
-    pub(crate) output: FormaOutput,
+    /// What is written
+    #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
+    pub(crate) output_schema: ExtractAs,
+    /// Where a new project takes the plugins' schemas from
+    #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
+    pub(crate) schema_location: SchemasFrom,
+    /// What a forma in Pkl does about secrets, which are never in it
+    #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
+    pub(crate) secrets: Secrets,
+    /// For whom the answer is: a person, or a program that reads one document with files and reports
+    #[arg(long, value_enum, default_value_t, value_name = "WHO")]
+    pub(crate) output_consumer: Consumer,
+}
+
+impl FormaExtract {
+    /// What the answer is written in, if it is for a program.
+    pub(crate) fn machine(&self) -> Option<Machine> {
+        let format = if self.output_schema == ExtractAs::Yaml { Machine::Yaml } else { Machine::Json };
+        (self.output_consumer == Consumer::Machine).then_some(format)
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ExtractAs {
+    /// A forma in Pkl
+    #[default]
+    Pkl,
+    /// An evaluated forma in JSON
+    Json,
+    /// An evaluated forma in YAML
+    Yaml,
+    /// The template of a formation
+    Formation,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum SchemasFrom {
+    /// The plugins that are installed here
+    #[default]
+    Local,
+    /// The packages that are published
+    Remote,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Secrets {
+    /// Ask for each as a property
+    #[default]
+    Ask,
+    /// Keep the ones that were applied
+    Keep,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -21,8 +21,8 @@ pub(crate) use command::{Cancel, CommandList, CommandStatus, Commands};
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
-    Consumer, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput, FormaSync,
-    Inventory, Machine, Parameter, SplitBy,
+    Consumer, ExtractAs, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput,
+    FormaSync, Inventory, Machine, Parameter,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, Drift, FormationId,

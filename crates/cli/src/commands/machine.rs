@@ -11,6 +11,9 @@ use std::io;
 
 /// What the document of a command is written in, if it is for a program.
 pub(super) fn format(command: &Command) -> Option<Machine> {
+    if let Command::Static(Static::Extract(arguments)) = command {
+        return arguments.machine();
+    }
     let output = output(command).filter(|output| output.output_consumer == Consumer::Machine)?;
     Some(output.output_schema)
 }
@@ -24,7 +27,6 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Command(Commands::Status(arguments)) => Some(&arguments.output),
         Static::Command(Commands::List(arguments)) => Some(&arguments.output),
         Static::Cancel(arguments) => Some(&arguments.output),
-        Static::Extract(arguments) => Some(&arguments.output),
         Static::Discover(arguments) => Some(&arguments.output),
         Static::Sync(arguments) => Some(&arguments.of.output),
         Static::Inventory(

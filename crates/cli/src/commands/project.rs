@@ -13,6 +13,7 @@ use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use formwork_forma::package;
 use formwork_model::Suggest;
 use formwork_plugin_host::Plugin;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
 use std::io::{self, Write as _};
@@ -103,6 +104,18 @@ pub(super) fn make(directory: &Path, installed: &[Plugin], names: &[String]) -> 
     Ok(pkl::lock(directory)?)
 }
 
+/// The same with published packages, by name. It is not resolved, since that takes the network.
+///
+/// # Errors
+/// Nothing can be written.
+pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> Result<(), CommandError> {
+    let mut dependencies = String::new();
+    for (name, uri) in uris {
+        let _ = writeln!(dependencies, "  [{name:?}] {{ uri = {uri:?} }}");
+    }
+    put(&directory.join(PROJECT), &depending_on(&dependencies))
+}
+
 /// Whether a directory is a project's.
 pub(super) fn is_project(directory: &Path) -> bool {
     directory.join(PROJECT).symlink_metadata().is_ok()
@@ -145,18 +158,21 @@ fn put(path: &Path, text: &str) -> Result<(), CommandError> {
 }
 
 fn project_text(directory: &Path, included: &[Included]) -> Result<String, CommandError> {
-    let mut text = format!(
-        "amends \"pkl:Project\"\n\ndependencies {{\n  [\"formae\"] {{ uri = \"package://formwork.dev/pkl/formae@{}\" }}\n",
-        package::VERSION
-    );
+    let mut dependencies = String::new();
     for plugin in included {
         let unread = |source| CommandError::Read { path: plugin.directory.clone(), source };
         let way = nearby::way(directory, &plugin.directory).map_err(unread)?;
         // Writing to a string cannot fail.
-        let _ = writeln!(text, "  [\"{}\"] = import(\"{}/{PROJECT}\")", plugin.name, address(&way));
+        let _ = writeln!(dependencies, "  [\"{}\"] = import(\"{}/{PROJECT}\")", plugin.name, address(&way));
     }
-    text.push_str("}\n");
-    Ok(text)
+    Ok(depending_on(&dependencies))
+}
+
+/// A project with these lines among its dependencies.
+fn depending_on(lines: &str) -> String {
+    let formae =
+        format!("[\"formae\"] {{ uri = \"package://formwork.dev/pkl/formae@{}\" }}", package::VERSION);
+    format!("amends \"pkl:Project\"\n\ndependencies {{\n  {formae}\n{lines}}}\n")
 }
 
 /// A path as modules are imported by: what a URI can't hold, and what a string would read otherwise, encoded.

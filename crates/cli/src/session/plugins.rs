@@ -2,11 +2,9 @@
 
 use super::SessionError;
 use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
-use formwork_control::{InstalledPlugin, PluginTypes, Schemas, TypeFields};
-use formwork_forma::extract::write::PackageShapes;
-use formwork_forma::versions::{Narrowing, SchemaManifest};
+use formwork_control::{InstalledPlugin, PluginTypes};
 use formwork_model::TypeRules as _;
-use formwork_plugin_host::{HostOptions, Overhear, Plugin, PluginOptions, Plugins};
+use formwork_plugin_host::{HostOptions, Overhear, Plugin, PluginOptions, Plugins, SchemaPackages};
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -71,7 +69,7 @@ pub(crate) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
         installed: plugins.all().iter().map(installed).collect(),
         catalog: Some(plugins.clone()),
         served: plugins.registrations(),
-        schemas: Some(Arc::new(Installed(Arc::clone(plugins)))),
+        schemas: Some(Arc::new(plugins.schemas())),
     }
 }
 
@@ -85,19 +83,10 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
     }
 }
 
-/// The schema packages of what is installed.
-struct Installed(Arc<Plugins>);
-
-impl Schemas for Installed {
-    fn versions(&self) -> BTreeMap<String, SchemaManifest> {
-        self.0.schema_versions()
-    }
-
-    fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
-        self.0.schema_shapes(namespace, narrowing)
-    }
-
-    fn fields(&self, namespace: &str, version: &str) -> Result<TypeFields, String> {
-        self.0.schema_fields(namespace, version)
-    }
+/// The installed schema packages that have versions, without starting a plugin.
+///
+/// # Errors
+/// As of [`load`].
+pub(crate) fn versioned_schemas(data_dir: &DataDir) -> Result<SchemaPackages, SessionError> {
+    Ok(SchemaPackages::versioned(&host_options(settings(data_dir)?, None)))
 }

@@ -388,6 +388,6 @@ fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<Inv
     shared.into_values().chain(own).collect()
 }
 
-pub(super) fn group_of(row: &Row) -> Option<String> {
-    row.metadata.as_ref()?.get("Group")?.as_str().map(str::to_owned)
+fn group_of(row: &Row) -> Option<String> {
+    formwork_forma::Annotations::of_row(row).group.as_deref().map(str::to_owned)
 }

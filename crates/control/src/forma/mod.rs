@@ -40,7 +40,7 @@ pub(crate) use destroy::DESTROY;
 pub use destroy::{DestroyForma, Doomed};
 pub use drift::StackDrift;
 pub use due::PolicyTimers;
-pub use extract::{ExtractForma, ExtractedForma};
+pub use extract::{ExtractForma, ExtractFormat, ExtractedForma};
 pub(crate) use found::found_id;
 pub use found::{DiscoveryTimers, FoundAll, FoundResource};
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaNode};

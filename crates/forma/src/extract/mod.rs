@@ -1,9 +1,12 @@
 //! What a plugin's schema package declares, found out by evaluating and reflecting it.
 
 mod descriptor;
+mod fields;
+pub mod platform;
 mod shape;
 pub mod write;
 
+pub(crate) use fields::Fields;
 pub use shape::{
     Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
 };
@@ -95,9 +98,17 @@ pub fn shapes(
     package: &SchemaPackage,
     narrowing: &Narrowing,
 ) -> Result<Vec<ClassShape>, ExtractError> {
-    let program = writer_program(evaluator, package, narrowing)?;
-    let read = evaluator.session(&program, |session| member(session, "Classes"));
-    shaped("Classes", read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
+    evaluated(evaluator, &writer_program(evaluator, package, narrowing)?, "Classes")
+}
+
+/// One member of a program.
+fn evaluated<T: DeserializeOwned + Send>(
+    evaluator: &Evaluator,
+    program: &ModuleSource,
+    name: &'static str,
+) -> Result<T, ExtractError> {
+    let read = evaluator.session(program, |session| member(session, name));
+    shaped(name, read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
 }
 
 /// The program that tells what the classes of a package are made of, as far as its modules count.
@@ -110,9 +121,7 @@ pub fn writer_program(
     narrowing: &Narrowing,
 ) -> Result<ModuleSource, ExtractError> {
     let program = looking_at(package, "writer", narrowing);
-    let declared = evaluator.session(&program, |session| member(session, "Declared"));
-    let declared = declared.map_err(|error| ExtractError::Evaluate(Box::new(error)))?;
-    Ok(with_objects(package, &shaped::<Vec<DeclaredClass>>("Declared", declared)?))
+    Ok(with_objects(package, &evaluated::<Vec<DeclaredClass>>(evaluator, &program, "Declared")?))
 }
 
 /// The program that tells what classes are made of, with an object of each.

@@ -80,6 +80,11 @@ pub(super) fn told(error: &Error) -> Diagnostic {
     let hint = error.hint.iter().flat_map(|hint| hint.lines());
     let mut lines = error.message.trim_end().lines().chain(hint);
     let message = lines.next().unwrap_or_default();
+    if let Some(name) = unread_property(message) {
+        let message = format!("The property `{name}` must be given, and has no value");
+        return Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
+            .hint(format!("give it with `-p {name}=VALUE`"));
+    }
     let (code, lacking) = match error.code {
         ErrorCode::Syntax => (DiagnosticCode::SyntaxError, None),
         ErrorCode::UndefinedValue => (DiagnosticCode::EvaluationFailed, lacking(message)),
@@ -93,6 +98,11 @@ pub(super) fn told(error: &Error) -> Diagnostic {
         diagnostic = diagnostic.note(line);
     }
     diagnostic
+}
+
+/// The external property that was read and is not there.
+fn unread_property(message: &str) -> Option<&str> {
+    message.strip_prefix("Cannot find resource `prop:")?.strip_suffix("`.")
 }
 
 /// A property that has no value, as the one who is to give it calls it.

@@ -274,11 +274,12 @@ impl Walk<'_, '_, '_> {
         let mut property = |name| -> Result<Handle, Stop> { Ok(self.session.property(value, name)?) };
         let [held, visibility, strategy, hashed] =
             [property("value")?, property("visibility")?, property("strategy")?, property("isHashed")?];
-        if matches!(self.session.view(hashed)?, View::Bool(true)) {
-            return Ok(leaf(ExprLeaf::KeepPrevious, at.span));
-        }
-        let held = text(self.session, held)?;
-        let mut lowered = self.text(&held, at);
+        let mut lowered = if matches!(self.session.view(hashed)?, View::Bool(true)) {
+            leaf(ExprLeaf::KeepPrevious, at.span)
+        } else {
+            let held = text(self.session, held)?;
+            self.text(&held, at)
+        };
         if &*text(self.session, visibility)? == "Opaque" {
             lowered.value = secret(lowered.value);
         }

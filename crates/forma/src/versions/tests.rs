@@ -1,4 +1,5 @@
-//! Seed 2, section by section.
+//! Seed 2, section by section. The table of aliases is in `extract::write::aliases`; what takes a plugin is in the
+//! command line's `tests/plugins/versioned.rs`.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -6,7 +7,6 @@ use super::*;
 use formwork_model::{Expr, TargetName};
 use serde_json::{Value as Json, json};
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
 
 fn manifests() -> BTreeMap<String, SchemaManifest> {
     let versions: Vec<String> = (21..37).map(|minor| format!("v1.{minor}")).collect();
@@ -129,32 +129,34 @@ fn glob_code_block_with_a_version_takes_the_root_and_its_tree() {
     }
 }
 
-fn dependencies() -> Vec<Dependency> {
-    let remote =
-        |name: &str| Dependency::Remote { name: name.to_owned(), uri: format!("package://hub/{name}@1") };
-    vec![remote("formae"), remote("k8s"), remote("aws")]
-}
-
-fn swapped(location: SchemaLocation, versions: &Versions) -> Vec<Dependency> {
-    swap_to_local(dependencies(), versions, location, &|name| {
-        (name != "none").then(|| Path::new("/plugins/k8s"))
-    })
+/// The dispatch for targets that say these versions and are called by them.
+fn dispatch(location: SchemaLocation, versions: &[&str]) -> Result<Dispatch, VersionError> {
+    let config = |it: &&str| (TargetName::from(*it), ("K8S".to_owned(), json!({ "ApiVersion": it }).into()));
+    Dispatch::of(&versions.iter().map(config).collect(), &manifests(), location)
 }
 
 #[test]
-fn local_swap_replaces_versioned_namespaces_only() {
-    let found = swapped(SchemaLocation::Local, &k8s("v1.34"));
-    let local = Dependency::Local { name: "k8s".to_owned(), path: PathBuf::from("/plugins/k8s") };
-    assert_eq!(found[1], local);
-    assert_eq!((&found[0], &found[2]), (&dependencies()[0], &dependencies()[2]));
+fn local_schemas_are_narrowed_where_they_have_versions() {
+    let local = dispatch(SchemaLocation::Local, &["1.34"]).unwrap();
+    assert_eq!((local.narrowing("k8s"), local.narrowing("AWS")), (Narrowing::to("v1.34"), Narrowing::none()));
+    assert!(matches!(dispatch(SchemaLocation::Local, &["1.31", "1.34"]), Err(VersionError::Conflict { .. })));
 }
 
 #[test]
-fn remote_is_never_flipped_to_local() {
-    assert_eq!(swapped(SchemaLocation::Remote, &k8s("v1.34")), dependencies());
-    assert_eq!(swapped(SchemaLocation::Local, &Versions::new()), dependencies());
-    let missing = swap_to_local(dependencies(), &k8s("v1.34"), SchemaLocation::Local, &|_| None);
-    assert_eq!(missing, dependencies(), "what is not installed stays where it was");
+fn pitfall_remote_schemas_are_never_narrowed() {
+    for versions in [&["1.31"][..], &["1.31", "1.34"]] {
+        let remote = dispatch(SchemaLocation::Remote, versions).unwrap();
+        assert_eq!(
+            (remote.narrowing("K8S"), remote.version(&"1.31".into())),
+            (Narrowing::none(), Some("v1.31"))
+        );
+    }
+}
+
+#[test]
+fn a_target_that_says_no_version_keeps_the_modules_of_the_default() {
+    let mixed = dispatch(SchemaLocation::Local, &["", "1.31"]).unwrap();
+    assert_eq!((mixed.narrowing("K8S"), mixed.version(&"".into())), (Narrowing::none(), Some("v1.36")));
 }
 
 #[test]

@@ -2,9 +2,11 @@
 
 mod places;
 mod write;
+mod yaml;
 
 pub use places::{Malformed, Places};
 pub use write::{masked, write};
+pub use yaml::yaml;
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
@@ -291,10 +293,8 @@ impl Reader<'_> {
 fn held(members: &serde_json::Map<String, Json>) -> Option<Expr> {
     let value = members.get("$value")?;
     let (visibility, strategy) = (members.get("$visibility")?, members.get("$strategy")?);
-    if members.get("$hashed") == Some(&Json::Bool(true)) {
-        return Some(Expr::Leaf(ExprLeaf::KeepPrevious));
-    }
-    let mut value = Expr::Plain(value.clone());
+    let is_kept = members.get("$hashed") == Some(&Json::Bool(true));
+    let mut value = if is_kept { Expr::Leaf(ExprLeaf::KeepPrevious) } else { Expr::Plain(value.clone()) };
     if visibility == "Opaque" {
         value = secret(value);
     }

@@ -40,7 +40,7 @@ static PACKAGES: LazyLock<HashMap<&'static str, Known>> = LazyLock::new(|| {
     schemas::all().into_iter().map(known).collect()
 });
 
-fn evaluator(given: &[(String, String)]) -> Evaluator {
+pub(crate) fn evaluator(given: &[(String, String)]) -> Evaluator {
     let given = given.iter().map(|(flag, value)| (flag.clone(), value.clone()));
     let builder = Evaluator::builder().files(FileReader::new()).properties(given);
     formwork_forma::library::add_to(builder).build()
@@ -106,6 +106,7 @@ impl World {
             type_name: it.type_name.clone(),
             stack: Some(Arc::clone(&it.stack)),
             target: it.target.clone(),
+            version: None,
             native_id: None,
             group: it.group.clone(),
             alias: it.alias.clone(),
@@ -232,7 +233,7 @@ fn texts(written: &Extracted) -> String {
     texts.concat()
 }
 
-fn lowered(path: &Path, given: &[(String, String)]) -> Forma {
+pub(crate) fn lowered(path: &Path, given: &[(String, String)]) -> Forma {
     let module = &ModuleSource::file(path).unwrap();
     let project = ProjectId::from("p");
     let request = FormaRequest { module, base: None, project: &project, drawn: None };
@@ -249,6 +250,7 @@ pub(crate) fn resource(label: &str, type_name: &str, properties: Json) -> FoundR
         type_name: type_name.into(),
         stack: Some("main".into()),
         target: "place".into(),
+        version: None,
         native_id: None,
         group: None,
         alias: None,
@@ -317,7 +319,7 @@ fn observed(value: &Observed) -> Json {
             json!("<secret>")
         }
         Observed::Leaf(ObservedLeaf::Once(inner)) => json!({ "<once>": observed(inner) }),
-        Observed::Leaf(ObservedLeaf::Template(parts)) => parts
+        Observed::Leaf(ObservedLeaf::Template { parts, .. }) => parts
             .iter()
             .map(|part| match part {
                 extract::write::ObservedPart::Text(text) => json!(text),

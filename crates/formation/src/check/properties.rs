@@ -55,10 +55,7 @@ impl TypeInfo {
 
     /// What references to its objects may name, beside their ids.
     pub(crate) fn attributes(&self) -> impl Iterator<Item = &str> {
-        let capabilities = self.rules.capabilities();
-        let outputs = capabilities.outputs.iter().chain(&capabilities.credential_outputs);
-        let shown = self.schema.properties.iter().filter(|(_, property)| !property.hint.write_only);
-        outputs.chain(shown.map(|(name, _)| name)).map(|name| &**name)
+        attributes(&*self.rules)
     }
 
     /// Whether an attribute is a secret.
@@ -81,8 +78,16 @@ impl TypeInfo {
     }
 }
 
+/// What a `ref_attr` in properties can name of a resource of a type.
+pub fn attributes(rules: &dyn TypeRules) -> impl Iterator<Item = &str> {
+    let capabilities = rules.capabilities();
+    let outputs = capabilities.outputs.iter().chain(&capabilities.credential_outputs);
+    let shown = rules.schema().properties.iter().filter(|(_, property)| !property.hint.write_only);
+    outputs.chain(shown.map(|(name, _)| name)).map(|name| &**name)
+}
+
 /// Whether a declaration must have a property.
-pub(crate) fn is_required(property: &PropertySchema) -> bool {
+pub fn is_required(property: &PropertySchema) -> bool {
     let hint = &property.hint;
     hint.required || hint.required_on_create || hint.required_on_update
 }

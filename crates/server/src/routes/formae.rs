@@ -13,9 +13,10 @@ use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{Gate, Principal};
+use formwork_control::{ExtractFormat, Gate, Principal};
 use formwork_forma::Forma;
-use formwork_forma::extract::write::{ExtractedFile, Loss, Report, Split};
+use formwork_forma::extract::write::{ExtractedFile, Loss, Report, SecretsAs, Split};
+use formwork_forma::versions::SchemaLocation;
 use formwork_forma::wire::{Places, from_json};
 use formwork_model::{Json, Mode, OnFailure, ProjectId};
 use std::sync::Arc;
@@ -44,6 +45,24 @@ const NEW_STACK: Parameter = Parameter {
     doc: "The stack for what nobody declares; `main` if not given.",
 };
 
+const OUTPUT_SCHEMA: Parameter = Parameter {
+    name: "output_schema",
+    kind: "string",
+    doc: "A forma in `pkl` (if not given), an evaluated one in `json` or `yaml`, or the template of a `formation`.",
+};
+
+const SCHEMA_LOCATION: Parameter = Parameter {
+    name: "schema_location",
+    kind: "string",
+    doc: "Whether schema packages are those of the installed plugins (`local`, if not given) or published ones (`remote`).",
+};
+
+const SECRETS: Parameter = Parameter {
+    name: "secrets",
+    kind: "string",
+    doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
@@ -70,7 +89,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::GET, "/extract", "extractForma", "Write what exists as a forma", get(extract))
             .tag("formae")
             .permission("stacks:ListStacks")
-            .query([PROJECT, QUERY, SPLIT, NEW_STACK])
+            .query([PROJECT, QUERY, SPLIT, NEW_STACK, OUTPUT_SCHEMA, SCHEMA_LOCATION, SECRETS])
             .answers(200, reference("ExtractedForma"))
             .refuses(&[400, 401, 403, 404])
             .patient(),
@@ -160,27 +179,50 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
     json(StatusCode::OK, &answer)
 }
 
+/// What a parameter chooses; the default if it is not given.
+fn chosen<T: Copy + Default>(
+    query: &Query,
+    parameter: &Parameter,
+    choices: &[(&str, T)],
+) -> Result<T, ApiFailure> {
+    let Some(given) = query.text(parameter.name) else { return Ok(T::default()) };
+    choices.iter().find(|(word, _)| *word == given).map(|(_, choice)| *choice).ok_or_else(|| {
+        let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
+        ApiFailure::validation(format!("`{}` is one of `{}`", parameter.name, words.join("`, `")))
+    })
+}
+
 async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let control::InventoryQuery { project_id, query: wanted } = asked(&query);
+    let formats = [
+        ("pkl", ExtractFormat::Pkl),
+        ("json", ExtractFormat::Json),
+        ("yaml", ExtractFormat::Yaml),
+        ("formation", ExtractFormat::Formation),
+    ];
+    let locations = [("local", SchemaLocation::Local), ("remote", SchemaLocation::Remote)];
     let wanted = control::ExtractForma {
         project_id,
         query: wanted,
-        split: match query.text(SPLIT.name) {
-            None | Some("none") => Split::None,
-            Some("stack") => Split::Stack,
-            Some("type") => Split::Type,
-            Some(_) => return Err(ApiFailure::validation("`split` is `none`, `stack` or `type`")),
-        },
+        split: chosen(
+            &query,
+            &SPLIT,
+            &[("none", Split::None), ("stack", Split::Stack), ("type", Split::Type)],
+        )?,
+        format: chosen(&query, &OUTPUT_SCHEMA, &formats)?,
+        location: chosen(&query, &SCHEMA_LOCATION, &locations)?,
+        secrets: chosen(&query, &SECRETS, &[("ask", SecretsAs::Asked), ("keep", SecretsAs::Kept)])?,
         new_stack: query.text(NEW_STACK.name).unwrap_or("main").to_owned(),
     };
     let control = app.control.clone();
     let written = detached(async move { control.extract_forma(&principal, wanted).await }).await?;
-    let control::ExtractedForma { forma, packages } = written;
+    let control::ExtractedForma { forma, packages, published } = written;
     let file = |file: ExtractedFile| wire::ExtractedFile { path: file.path, text: file.text };
     let answer = wire::ExtractedForma {
         files: forma.files.into_iter().map(file).collect(),
         reports: forma.reports.into_iter().map(extract_report).collect(),
         packages,
+        published,
     };
     json(StatusCode::OK, &answer)
 }

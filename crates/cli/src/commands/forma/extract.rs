@@ -1,113 +1,168 @@
 //! `extract`: what exists, as a forma.
 
-use super::{asked, in_query, print};
-use crate::args::{Consumer, FormaExtract, SplitBy};
-use crate::commands::{CommandError, project};
+use super::{asked, in_query, print, word};
+use crate::args::{ExtractAs, FormaExtract};
+use crate::commands::{CommandError, pkl, project};
 use crate::exit::Exit;
 use crate::session::{Session, plugins};
 use crate::ui::{json, say, text};
-use formwork_api::{ExtractReport, ExtractedFile, ExtractedForma, HttpMethod};
+use clap::ValueEnum;
+use formwork_api::{ExtractReport, ExtractedForma, HttpMethod};
 use formwork_config::{DataDir, Environment};
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Result<Exit, CommandError> {
-    let split = arguments.split.map(|split| match split {
-        SplitBy::Stack => "stack",
-        SplitBy::Type => "type",
-    });
-    let parameters: Vec<(&str, &str)> = [
-        ("project_id", arguments.project_id.as_deref()),
-        ("query", arguments.query.as_deref()),
-        ("split", split),
-        ("new_stack", Some(arguments.stack.as_str())),
-    ]
-    .into_iter()
-    .filter_map(|(name, value)| Some((name, value?)))
-    .collect();
+    let target = arguments.target.as_deref().map(|path| Target::of(path, arguments)).transpose()?;
+    let parameters = [
+        ("project_id", arguments.project_id.clone()),
+        ("query", arguments.query.clone()),
+        ("split", arguments.split.as_ref().and_then(name_of)),
+        ("new_stack", Some(arguments.stack.clone())),
+        ("output_schema", name_of(&arguments.output_schema)),
+        ("schema_location", name_of(&arguments.schema_location)),
+        ("secrets", name_of(&arguments.secrets)),
+    ];
+    let parameters: Vec<_> =
+        parameters.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
     let source = in_query(arguments.query.as_deref().unwrap_or_default());
     let answer = asked(session, HttpMethod::Get, "/extract", &parameters, None, &source).await?;
     let written: ExtractedForma = serde_json::from_value(answer.clone())
         .map_err(|error| CommandError::Argument(format!("the server's answer cannot be read: {error}")))?;
-    if let Some(directory) = &arguments.directory {
-        put_into(directory, &written, arguments.yes).await?;
-    }
-    if arguments.output.output_consumer == Consumer::Machine {
-        print(&answer, arguments.output.output_schema)?;
+    let told = match target {
+        Some(target) => text::lines(&target.write(&written, arguments.yes).await?),
+        None => written.files.iter().map(|file| file.text.as_str()).collect(),
+    };
+    if let Some(format) = arguments.machine() {
+        print(&answer, format)?;
         return Ok(Exit::Done);
     }
-    match &arguments.directory {
-        Some(directory) => tell(directory, &written)?,
-        None => {
-            for file in &written.files {
-                json::print_text(&file.text)?;
-            }
-        }
-    }
+    json::print_text(&told)?;
     for report in &written.reports {
         say(format_args!("{}", text::lines(&in_words(report))));
     }
     Ok(Exit::Done)
 }
 
-/// Writes the files, and makes a project of a directory that is none.
-async fn put_into(directory: &Path, written: &ExtractedForma, overwrite: bool) -> Result<(), CommandError> {
-    let paths: Vec<(PathBuf, &ExtractedFile)> = written
-        .files
-        .iter()
-        .map(|file| Ok((directory.join(within(&file.path)?), file)))
-        .collect::<Result<_, CommandError>>()?;
-    // What would be in the way is seen before anything is written.
-    let taken = paths.iter().map(|(path, _)| path).find(|path| path.symlink_metadata().is_ok());
-    if let Some(path) = taken.filter(|_| !overwrite) {
-        return Err(CommandError::Exists { path: path.clone() });
+/// A choice is called in the API as it is on the command line.
+fn name_of(choice: &impl ValueEnum) -> Option<String> {
+    choice.to_possible_value().map(|value| value.get_name().to_owned())
+}
+
+/// Where an extract goes.
+struct Target<'a> {
+    directory: &'a Path,
+    /// The main file, if it is named.
+    file: Option<&'a Path>,
+    format: ExtractAs,
+}
+
+impl<'a> Target<'a> {
+    fn of(path: &'a Path, arguments: &FormaExtract) -> Result<Self, CommandError> {
+        let format = arguments.output_schema;
+        if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_ending(path, *any)) {
+            return Ok(Self { directory: path, file: None, format });
+        }
+        if !has_ending(path, format) {
+            let (path, ending) = (path.display(), endings(format)[0]);
+            let message =
+                format!("`{path}` does not end in `.{ending}`: say what it is with `--output-schema`");
+            return Err(CommandError::Argument(message));
+        }
+        if arguments.split.is_some() {
+            return Err(CommandError::Argument("`--split` needs a directory, not a file".to_owned()));
+        }
+        let directory = path.parent().filter(|parent| !parent.as_os_str().is_empty());
+        Ok(Self { directory: directory.unwrap_or(Path::new(".")), file: Some(path), format })
     }
-    let failed = |source| CommandError::Write { path: directory.to_owned(), source };
-    fs::create_dir_all(directory).map_err(failed)?;
-    if !project::is_project(directory) {
-        let data_dir = DataDir::locate(&Environment::from_process())?;
-        let plugins = plugins::load(&data_dir).await?;
-        let made = project::make(directory, plugins.all(), &written.packages);
+
+    /// Writes the files, and answers what a person is told of it.
+    async fn write(&self, written: &ExtractedForma, overwrite: bool) -> Result<String, CommandError> {
+        let paths =
+            written.files.iter().map(|file| Ok(self.directory.join(within(&file.path, self.format)?)));
+        let mut paths: Vec<PathBuf> = paths.collect::<Result<_, CommandError>>()?;
+        if let (Some(main), Some(named)) = (paths.first_mut(), self.file) {
+            named.clone_into(main);
+        }
+        // What would be in the way is seen before anything is written.
+        if let Some(path) = paths.iter().find(|path| !overwrite && path.symlink_metadata().is_ok()) {
+            return Err(CommandError::Exists { path: path.clone() });
+        }
+        let failed = |source| CommandError::Write { path: self.directory.to_owned(), source };
+        fs::create_dir_all(self.directory).map_err(failed)?;
+        let first = if self.format == ExtractAs::Pkl { self.make_project(written).await? } else { None };
+        for (path, file) in paths.iter().zip(&written.files) {
+            let failed = |source| CommandError::Write { path: path.clone(), source };
+            fs::create_dir_all(path.parent().unwrap_or(self.directory)).map_err(failed)?;
+            fs::write(path, &file.text).map_err(failed)?;
+        }
+        let files = if paths.len() == 1 { "1 file".to_owned() } else { format!("{} files", paths.len()) };
+        let next: Vec<String> =
+            first.into_iter().chain(paths.first().and_then(|main| self.next(main, written))).collect();
+        let next = if next.is_empty() { String::new() } else { format!("\n  {}\n", next.join("\n  ")) };
+        Ok(format!("wrote {files} into {}\n{next}", self.directory.display()))
+    }
+
+    /// Makes a project of a directory that is none, and answers the command that it still needs.
+    async fn make_project(&self, written: &ExtractedForma) -> Result<Option<String>, CommandError> {
+        let resolve = format!("formwork pkl project resolve {}", word(self.directory));
+        if project::is_project(self.directory) {
+            let has = pkl::dependencies(self.directory)?;
+            let lacks: Vec<&str> =
+                written.packages.iter().filter(|it| !has.contains(it)).map(String::as_str).collect();
+            let add = format!("# first add `{}` to the dependencies of its PklProject", lacks.join("`, `"));
+            return Ok((!lacks.is_empty()).then(|| format!("{resolve}   {add}")));
+        }
+        if !written.published.is_empty() {
+            project::make_remote(self.directory, &written.published)?;
+            return Ok(Some(resolve));
+        }
+        let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
+        let made = project::make(self.directory, plugins.all(), &written.packages);
         plugins.stop().await;
-        made?;
+        made.map(|()| None)
     }
-    for (path, file) in &paths {
-        let failed = |source| CommandError::Write { path: path.clone(), source };
-        fs::create_dir_all(path.parent().unwrap_or(directory)).map_err(failed)?;
-        fs::write(path, &file.text).map_err(failed)?;
+
+    /// The command that plans what was written.
+    fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
+        let (command, flag) = match self.format {
+            ExtractAs::Pkl => (format!("formwork apply {} --mode reconcile --simulate", word(main)), " -p "),
+            ExtractAs::Formation => {
+                (format!("formwork plan-formation --template-file {}", word(main)), " --parameter ")
+            }
+            ExtractAs::Json | ExtractAs::Yaml => return None,
+        };
+        let asked: BTreeSet<&str> =
+            written.reports.iter().filter_map(|report| report.property.as_deref()).collect();
+        Some(asked.into_iter().fold(command, |command, name| command + flag + name + "=…"))
     }
-    Ok(())
+}
+
+/// What files of a format end in, the usual first.
+fn endings(format: ExtractAs) -> &'static [&'static str] {
+    match format {
+        ExtractAs::Pkl => &["pkl"],
+        ExtractAs::Json => &["json"],
+        ExtractAs::Yaml | ExtractAs::Formation => &["yaml", "yml"],
+    }
+}
+
+fn has_ending(path: &Path, format: ExtractAs) -> bool {
+    path.extension().is_some_and(|own| endings(format).iter().any(|ending| own == *ending))
 }
 
 /// A path that stays within a directory: another server's answer is not to be trusted.
-fn within(path: &str) -> Result<PathBuf, CommandError> {
+fn within(path: &str, format: ExtractAs) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(path);
     let is_within = path.components().all(|part| matches!(part, Component::Normal(_)));
-    if is_within && path.extension().is_some_and(|extension| extension == "pkl") {
+    // Other tools act on JSON and YAML that lies in certain directories.
+    let is_expected = format == ExtractAs::Pkl || path.components().count() == 1;
+    if is_within && is_expected && has_ending(&path, format) {
         return Ok(path);
     }
     let message = format!("the server's answer has a file `{}`, which is not written", path.display());
     Err(CommandError::Argument(message))
-}
-
-/// Says what was written, and what to do with it.
-fn tell(directory: &Path, written: &ExtractedForma) -> std::io::Result<()> {
-    let main = written.files.first().map_or_else(|| directory.to_owned(), |file| directory.join(&file.path));
-    let main = main.display().to_string();
-    let quoted = shlex::try_quote(&main).map_or_else(|_| main.clone(), std::borrow::Cow::into_owned);
-    let files = match written.files.len() {
-        1 => "1 file".to_owned(),
-        count => format!("{count} files"),
-    };
-    let asked = written.reports.iter().filter_map(|report| report.property.as_deref());
-    let asked: BTreeSet<&str> = asked.collect();
-    let flags = asked.iter().fold(String::new(), |flags, name| flags + " -p " + name + "=…");
-    let told = format!(
-        "wrote {files} into {}\n\n  formwork apply {quoted} --mode reconcile --simulate{flags}\n",
-        directory.display()
-    );
-    json::print_text(&text::lines(&told))
 }
 
 fn in_words(report: &ExtractReport) -> String {
@@ -119,15 +174,16 @@ fn in_words(report: &ExtractReport) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::within;
+    use super::{ExtractAs, within};
 
     #[test]
     fn no_file_leads_out() {
         for path in ["main.pkl", "stacks/net.pkl"] {
-            assert!(within(path).is_ok(), "{path}");
+            assert!(within(path, ExtractAs::Pkl).is_ok(), "{path}");
         }
         for path in ["../main.pkl", "/etc/main.pkl", "a/../../b.pkl", "", "run.sh", "./main.pkl/.."] {
-            assert!(within(path).is_err(), "{path}");
+            assert!(within(path, ExtractAs::Pkl).is_err(), "{path}");
         }
+        assert!(within(".ci/run.yaml", ExtractAs::Yaml).is_err());
     }
 }

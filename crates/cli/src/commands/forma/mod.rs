@@ -16,14 +16,15 @@ use crate::args::{
     Machine, Parameter,
 };
 use crate::exit::Exit;
-use crate::session::Session;
+use crate::session::{Session, plugins};
 use crate::ui::{error, graph as drawn_graph, json};
 use formwork_api::{
     ApiError, ClientError, FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure,
     TransportError,
 };
+use formwork_config::{DataDir, Environment};
 use formwork_forma::wire::{self, Places};
-use formwork_forma::{Forma, FormaError, Invalid};
+use formwork_forma::{Forma, FormaError, Invalid, versions};
 use formwork_model::{ProjectId, SourceFile, SourceMap, Suggest};
 use pkl_core::reader::file_path;
 use serde_json::Value;
@@ -130,6 +131,7 @@ fn with_cause(error: &dyn std::error::Error) -> String {
 pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
     let Evaluated { forma, .. } =
         evaluated(&arguments.forma.file, &arguments.forma.property, "eval", "none")?;
+    demand_versions(&forma)?;
     let document = wire::masked(&forma);
     let schema = match arguments.output.output_consumer {
         Consumer::Machine => arguments.output.output_schema,
@@ -138,6 +140,15 @@ pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
     };
     print(&document, schema)?;
     Ok(Exit::Done)
+}
+
+/// Refuses what the versions of the forma's own targets do not have, as far as the plugins of this machine tell.
+fn demand_versions(forma: &Forma) -> Result<(), CommandError> {
+    // Evaluating needs no data directory, and without one nothing is installed.
+    let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return Ok(()) };
+    let schemas = plugins::versioned_schemas(&data_dir)?;
+    let found = versions::check(forma, versions::Configs::new(), &schemas).map_err(CommandError::Argument)?;
+    if found.has_errors() { Err(refused(Invalid { found, source_map: forma.drawable() })) } else { Ok(()) }
 }
 
 /// A request that says nothing but what it is.

@@ -27,7 +27,7 @@ mod timings;
 mod trees;
 
 pub(crate) use error::PklError;
-pub(crate) use project::lock;
+pub(crate) use project::{dependencies, lock};
 
 use super::CommandError;
 use crate::args::{Pkl, PklAnalyze, PklProjects};

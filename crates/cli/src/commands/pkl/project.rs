@@ -36,6 +36,16 @@ pub(crate) fn lock(directory: &Path) -> Result<(), PklError> {
     write_file(&root.join(LOCKFILE), lockfile.to_json().as_bytes())
 }
 
+/// The names of what the project in a directory depends on.
+///
+/// # Errors
+/// It can't be evaluated.
+pub(crate) fn dependencies(directory: &Path) -> Result<Vec<String>, PklError> {
+    let host = Host::without_project(&PklHost::default(), None)?;
+    let project = project(&host, &normal(&working_directory(Some(directory))?))?;
+    Ok(project.dependencies.into_keys().collect())
+}
+
 /// The projects in these directories, or else the one of the working directory.
 pub(super) fn projects(
     host: &Host,

@@ -6,6 +6,7 @@ use crate::args::SchemaDiff as Arguments;
 use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::ui::{json, text};
+use formwork_forma::Schemas as _;
 use formwork_forma::versions::{SchemaDiff, TypeDiff};
 use formwork_plugin_host::{Plugin, Plugins, SchemaDiffError, schema_diff};
 use std::fmt::Write as _;
@@ -43,7 +44,7 @@ fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginErr
         return of(named(plugins.all(), name)?)
             .ok_or_else(|| PluginError::NoPackage { name: name.to_owned() });
     }
-    let versioned = plugins.schema_versions();
+    let versioned = plugins.schemas().versions();
     let has_versions =
         |plugin: &&Plugin| versioned.contains_key(&plugin.namespace) && plugin.directory.is_some();
     let found: Vec<&Plugin> = plugins.all().iter().filter(has_versions).collect();

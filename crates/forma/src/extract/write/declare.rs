@@ -1,8 +1,9 @@
 //! All that a forma declares, in its order.
 
 use super::index::Index;
+use super::labels::{Resource, labelled};
 use super::references::{Known, KnownResource};
-use super::resources::{Head, about};
+use super::resources::{Head, NOT_EXTRACTABLE, about};
 use super::symbols::Symbols;
 use super::tree::{Code, Symbol};
 use super::values::{Found, Lack, Values};
@@ -44,7 +45,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>) -> Declared {
     let mut symbols = Symbols::new(request.formae);
     let mut known = places.known(&mut symbols, request);
     for resource in &resources {
-        let class = index.of_type(resource.found.type_name.as_str()).first();
+        let class = index.of_resource(resource.found).first().copied();
         let symbol = symbols.declare(&resource.label, class.map_or("", |class| class.shape.name.as_str()));
         let observed = (resource.observed_stack(), resource.found.label.as_str().into());
         known.by_label.entry(observed).or_default().push(known.resources.len());
@@ -83,73 +84,18 @@ fn left_out(resource: &FoundResource, lack: Lack) -> Report {
     Report { path: lack.path.join("."), ..about(resource, lack.message) }
 }
 
-/// A resource with where and what it is called in the forma.
-struct Resource<'a> {
-    found: &'a FoundResource,
-    stack: Arc<str>,
-    label: String,
-}
-
-impl Resource<'_> {
-    fn observed_stack(&self) -> Arc<str> {
-        self.found.stack.clone().unwrap_or_else(|| UNMANAGED.into())
-    }
-}
-
-/// The resources that are extracted, in order, each with a label that no other of its type and stack has.
-fn sorted<'a>(request: &ExtractRequest<'a>, index: &Index<'_>, found: &mut Vec<Report>) -> Vec<Resource<'a>> {
-    let mut resources: Vec<Resource<'a>> = Vec::new();
-    for resource in request.resources {
-        let classes = index.of_type(resource.type_name.as_str());
-        if classes.first().is_some_and(|class| !class.shape.extractable) {
-            found.push(about(resource, "its type is not extracted, as its schema says".to_owned()));
-            continue;
-        }
-        let managed = resource.stack.clone().filter(|stack| **stack != *UNMANAGED);
-        let stack = managed.unwrap_or_else(|| request.new_stack.into());
-        resources.push(Resource { found: resource, stack, label: resource.label.as_str().to_owned() });
-    }
-    let key = |it: &Resource<'a>| {
-        let native = it.found.native_id.as_ref().map(|id| id.as_str().to_owned());
-        (Arc::clone(&it.stack), it.found.type_name.as_str().to_owned(), it.label.clone(), native)
-    };
-    resources.sort_by_cached_key(key);
-    found.sort_by(|left, right| {
-        (&left.stack, &left.type_name, &left.label).cmp(&(&right.stack, &right.type_name, &right.label))
+/// The resources that are extracted, in order.
+fn sorted<'a>(
+    request: &ExtractRequest<'a>,
+    index: &Index<'_>,
+    reports: &mut Vec<Report>,
+) -> Vec<Resource<'a>> {
+    let (extracted, mut others): (Vec<_>, Vec<_>) = request.resources.iter().partition(|resource| {
+        index.of_type(resource.type_name.as_str()).first().is_none_or(|class| class.shape.extractable)
     });
-    let mut taken: HashMap<(Arc<str>, &str), Taken> = HashMap::new();
-    for resource in &mut resources {
-        let key = (Arc::clone(&resource.stack), resource.found.type_name.as_str());
-        let label = taken.entry(key).or_default().label(&resource.label);
-        if label != resource.label {
-            let message = format!("it is called `{label}`, since labels must be unique and not empty");
-            found.push(Report { loss: Loss::Renamed, ..about(resource.found, message) });
-            resource.label = label;
-        }
-    }
-    resources
-}
-
-/// The labels of one type in one stack.
-#[derive(Default)]
-struct Taken {
-    labels: BTreeSet<String>,
-    /// The last number of each label that had to be numbered.
-    numbers: HashMap<String, u64>,
-}
-
-impl Taken {
-    /// The label, made unique and not empty.
-    fn label(&mut self, label: &str) -> String {
-        let label = if label.is_empty() { "unnamed" } else { label };
-        let mut unique = label.to_owned();
-        if self.labels.contains(label) {
-            let number = self.numbers.entry(label.to_owned()).or_insert(1);
-            unique = super::names::numbered(label, number, |it| !self.labels.contains(it));
-        }
-        self.labels.insert(unique.clone());
-        unique
-    }
+    others.sort_by_key(|it| (&it.stack, &it.type_name, &it.label));
+    reports.extend(others.into_iter().map(|it| about(it, NOT_EXTRACTABLE.to_owned())));
+    labelled(extracted.into_iter(), request.new_stack, reports)
 }
 
 /// The stacks and targets, those that are only named included.
@@ -176,14 +122,16 @@ impl Places {
             .collect();
         let mut new = None;
         for resource in resources {
-            let is_managed = resource.found.stack.as_deref().is_some_and(|stack| stack != UNMANAGED);
+            let is_managed = resource.found.managed_stack().is_some();
             stacks.entry(Arc::clone(&resource.stack)).or_insert_with(|| {
                 (!is_managed).then(|| {
                     new = Some(Arc::clone(&resource.stack));
                     FoundStack { label: Arc::clone(&resource.stack), description: None, policies: None }
                 })
             });
-            targets.entry(resource.found.target.as_str().into()).or_default();
+            if resource.found.has_target() {
+                targets.entry(resource.found.target.as_str().into()).or_default();
+            }
         }
         Self { stacks, targets, new }
     }
@@ -351,6 +299,7 @@ impl Writing<'_, '_> {
         let stack = reference(self.known.stacks.get(&resource.stack));
         let head = Head {
             label: &resource.label,
+            alias: resource.alias.as_deref(),
             // With one of a kind, nothing need be said.
             stack: stack.filter(|_| places.stacks.len() > 1),
             target: target.filter(|_| places.targets.len() > 1),

@@ -1,6 +1,6 @@
 //! The known classes, found by their ids and by the types of resources.
 
-use super::PackageShapes;
+use super::{FoundResource, PackageShapes};
 use crate::extract::{ClassShape, TypeShape};
 use crate::versions::{Narrowing, version_order};
 use std::collections::{BTreeMap, HashMap};
@@ -77,6 +77,14 @@ impl<'a> Index<'a> {
     /// The classes of a resource type, of the latest version first.
     pub(super) fn of_type(&self, type_name: &str) -> &[Class<'a>] {
         self.by_type.get(type_name).map_or(&[], Vec::as_slice)
+    }
+
+    /// The classes that a resource may be written with: none of another version than its target speaks.
+    pub(super) fn of_resource(&self, resource: &FoundResource) -> Vec<Class<'a>> {
+        let classes = self.of_type(resource.type_name.as_str()).iter().copied();
+        classes
+            .filter(|class| resource.is_of(class.shape.module.as_deref().and_then(Narrowing::version_of)))
+            .collect()
     }
 
     /// The classes of configurations of a namespace.

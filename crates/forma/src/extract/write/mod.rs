@@ -7,8 +7,10 @@
 mod aliases;
 mod config;
 mod declare;
+mod document;
 mod files;
 mod index;
+mod labels;
 mod names;
 mod objects;
 mod observed;
@@ -22,6 +24,8 @@ mod symbols;
 mod tree;
 mod values;
 
+pub use document::{declarable, document};
+pub(crate) use observed::elements;
 pub use observed::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
 pub use parents::{Parents, refer_to_parents};
 pub use request::{

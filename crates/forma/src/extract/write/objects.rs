@@ -3,7 +3,7 @@
 use super::index::Class;
 use super::observed::elements;
 use super::tree::{ClassName, Code, Member, What};
-use super::values::{At, Keys, Lack, Values, Writing, Written, takes};
+use super::values::{At, Keys, Lack, Values, Writing, Written, alternatives, takes};
 use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
 use base64::Engine as _;
@@ -15,6 +15,14 @@ type Members = Vec<(Arc<str>, Observed)>;
 
 /// How badly an object's keys fit a class: less is better, what is first counts most.
 type Misfit = (usize, usize, usize, usize);
+
+/// How an object may be written.
+enum Way<'a> {
+    /// By a class, and whether that follows from the place.
+    Typed(Class<'a>, bool),
+    /// As a mapping, or as an object without a class.
+    Untyped(&'a Alternative),
+}
 
 impl Values<'_, '_> {
     /// An object as one of the classes that its place takes, the one that fits best first.
@@ -30,50 +38,21 @@ impl Values<'_, '_> {
             }
         }
         candidates.sort_by_key(|(misfit, ..)| *misfit);
-        let mut lack = Lack::new("its type does not take an object with these keys");
-        let fits =
-            |(misfit, ..): &&(Misfit, Class<'_>, bool)| misfit.0 == 0 && misfit.1 == 0 && misfit.2 == 0;
-        let fitting = candidates.iter().filter(fits).count();
-        for (position, (_, class, infers)) in candidates.iter().enumerate() {
-            // A mapping takes any keys: it comes before a class that does not know them all.
-            if position == fitting
-                && let Some(written) = self.untyped(&members, shape, at)
-            {
-                return written;
+        let fitting = candidates.partition_point(|(misfit, ..)| matches!(misfit, (0, 0, 0, _)));
+        let mut ways: Vec<Way<'_>> =
+            candidates.into_iter().map(|(_, class, infers)| Way::Typed(class, infers)).collect();
+        let is_open =
+            |it: &&Alternative| matches!(it.kind, Kind::Mapping | Kind::Map | Kind::Dynamic | Kind::Any);
+        // A mapping takes any keys: it comes before a class that does not know them all.
+        ways.splice(fitting..fitting, alternatives(shape).iter().filter(is_open).map(Way::Untyped));
+        let written = self.best_of(&ways, |values, way| match *way {
+            Way::Typed(class, infers) => values.of_class(&members, class, infers, at),
+            Way::Untyped(open) => {
+                let infers = at.infers && is_only && matches!(open.kind, Kind::Mapping | Kind::Dynamic);
+                values.entries(&members, open, infers, at)
             }
-            let mark = self.mark();
-            match self.of_class(&members, *class, *infers, at) {
-                Ok(written) => return Ok(written),
-                Err(found) => {
-                    self.give_up(mark);
-                    lack = found;
-                }
-            }
-            self.tries =
-                self.tries.checked_sub(1).ok_or_else(|| Lack::new("it has too many possible classes"))?;
-        }
-        if fitting == candidates.len()
-            && let Some(written) = self.untyped(&members, shape, at)
-        {
-            return written;
-        }
-        Err(lack)
-    }
-
-    /// An object as a mapping, or as one without a class; `None` if its place takes neither.
-    fn untyped(&mut self, members: &Members, shape: &TypeShape, at: At) -> Option<Writing> {
-        let anything = Alternative { kind: Kind::Any, class: None, literal: None, element: None };
-        let alternatives = if shape.alternatives.is_empty() {
-            std::slice::from_ref(&anything)
-        } else {
-            shape.alternatives.as_slice()
-        };
-        let open = alternatives
-            .iter()
-            .find(|it| matches!(it.kind, Kind::Mapping | Kind::Map | Kind::Dynamic | Kind::Any))?;
-        let infers =
-            at.infers && shape.alternatives.len() == 1 && matches!(open.kind, Kind::Mapping | Kind::Dynamic);
-        Some(self.entries(members, open, infers, at))
+        });
+        written.unwrap_or_else(|| Err(Lack::new("its type does not take an object with these keys")))
     }
 
     fn of_class(&mut self, members: &Members, class: Class<'_>, infers: bool, at: At) -> Writing {
@@ -98,11 +77,13 @@ impl Values<'_, '_> {
     pub(super) fn body(&mut self, members: &Members, class: Class<'_>, at: At) -> Result<Vec<Member>, Lack> {
         let mut body = Vec::new();
         let mut said = HashSet::new();
+        self.found.misses += misses(members, class, at.keys);
         for member in class.shape.members.iter().filter(|member| member.settable) {
             let key = key_of(member, at.keys);
             let value = members.iter().find(|(name, value)| **name == key && !is_null(value));
+            let mark = self.mark();
             let written = match value.filter(|_| said.insert(key.clone())) {
-                None => self.within(&key, |values| values.absent(member)),
+                None => self.within(&key, |values| values.absent(member, class)),
                 Some((_, value)) if is_default(member, value) => continue,
                 Some((_, value)) => self.within(&key, |values| values.member(member, value, at).map(Some)),
             };
@@ -110,6 +91,8 @@ impl Values<'_, '_> {
                 Ok(written) => body.extend(written),
                 Err(lack) if member.required && !member.valued => return Err(lack),
                 Err(lack) => {
+                    self.give_up(mark);
+                    self.found.misses += 1;
                     body.push(
                         Member::from(What::Nothing)
                             .noted(format!("`{}` is left out: {}.", member.name, lack.message)),
@@ -122,7 +105,7 @@ impl Values<'_, '_> {
     }
 
     /// A property that has no value.
-    fn absent(&mut self, member: &MemberShape) -> Result<Option<Member>, Lack> {
+    fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Lack> {
         if !member.valued && member.required {
             if !member.opaque {
                 return Err(Lack::new(format!("`{}` must have a value, and none is known", member.name)));
@@ -130,8 +113,9 @@ impl Values<'_, '_> {
             let Written { code, notes } = self.secret(&member.takes, false)?;
             return Ok(Some(Member { notes, what: What::Property(member.name.as_str().into(), code) }));
         }
-        // Without it the property would have what its class says.
-        let is_null = member.valued && !member.required;
+        // Without it the property would have what its class says, or be undefined, as one of type `Any` is.
+        let is_undefined = !member.amendable && class.shape.module.is_some();
+        let is_null = (member.valued || is_undefined) && !member.required;
         Ok(is_null.then(|| Member::property(member.name.as_str(), Code::Null)))
     }
 
@@ -168,6 +152,20 @@ impl Values<'_, '_> {
         };
         Ok(Member { notes, what })
     }
+}
+
+/// How many of an object's keys a class does not send, and how many it sends that the object has not.
+fn misses(members: &Members, class: Class<'_>, keys: Keys) -> usize {
+    let (mut met, mut added) = (0, 0);
+    for member in &class.shape.members {
+        let key = key_of(member, keys);
+        if members.iter().any(|(name, value)| **name == key && !is_null(value)) {
+            met += 1;
+        } else {
+            added += usize::from(member.required || (member.valued && !member.settable));
+        }
+    }
+    members.len().saturating_sub(met) + added
 }
 
 fn is_null(value: &Observed) -> bool {
@@ -222,10 +220,10 @@ fn is_taken(value: &Observed, shape: &TypeShape) -> bool {
             takes(shape, &[Kind::Int, Kind::Float, Kind::Number, Kind::Other])
         }
         Observed::Plain(Json::Array(_)) | Observed::Array(_) => {
-            takes(shape, &[Kind::Listing, Kind::List, Kind::Set])
+            takes(shape, &[Kind::Listing, Kind::List, Kind::Set, Kind::Dynamic])
         }
         Observed::Plain(Json::Object(_)) | Observed::Object(_) => {
-            takes(shape, &[Kind::Object, Kind::Mapping, Kind::Map])
+            takes(shape, &[Kind::Object, Kind::Mapping, Kind::Map, Kind::Dynamic])
         }
         Observed::Plain(Json::Null) | Observed::Leaf(_) => true,
     }

@@ -18,7 +18,12 @@ pub enum ObservedLeaf {
         gave: Option<Json>,
     },
     /// A text with references in it.
-    Template(Vec<ObservedPart>),
+    Template {
+        /// Its pieces.
+        parts: Vec<ObservedPart>,
+        /// The text that came of it, if that is known and no secret.
+        gave: Option<Json>,
+    },
     /// A secret, whoever has it.
     Secret,
     /// A value that was written once and is kept.
@@ -68,7 +73,7 @@ fn declared_leaf(leaf: &ExprLeaf) -> Observed {
                     Part::Secret(_) => None,
                 })
                 .collect();
-            parts.map_or(ObservedLeaf::Secret, ObservedLeaf::Template)
+            parts.map_or(ObservedLeaf::Secret, |parts| ObservedLeaf::Template { parts, gave: None })
         }
     })
 }
@@ -96,7 +101,7 @@ fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
 }
 
 /// The elements of an array; `None` if a value is none.
-pub(super) fn elements(value: &Observed) -> Option<Vec<Observed>> {
+pub(crate) fn elements(value: &Observed) -> Option<Vec<Observed>> {
     match value {
         Observed::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Observed::Plain).collect()),
         Observed::Array(items) => Some(items.clone()),

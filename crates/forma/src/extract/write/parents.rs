@@ -29,10 +29,10 @@ pub fn refer_to_parents(
     let index = Index::new(packages);
     let mut known = Known { resources: &*resources, by_value: HashMap::new() };
     let mut links = Links::new();
-    for (at, resource) in resources.iter().enumerate().filter(|(_, it)| is_unmanaged(it)) {
+    for (at, resource) in resources.iter().enumerate().filter(|(_, it)| it.managed_stack().is_none()) {
         let Some(parent) = parents.get(&resource.type_name) else { continue };
         let Some(whole) = known.parent_of(resource, parent).filter(|whole| *whole != at) else { continue };
-        let Some(class) = index.of_type(resource.type_name.as_str()).first() else { continue };
+        let Some(class) = index.of_resource(resource).first().copied() else { continue };
         for mapping in &parent.list_parameters {
             let member = class.shape.members.iter().find(|member| member.key == *mapping.parameter);
             if member.is_some_and(|member| takes(&member.takes, &[Kind::Reference])) {
@@ -67,10 +67,6 @@ fn source<'l>(links: &'l Links, link: &(usize, Arc<str>)) -> Option<&'l (usize, 
         }
     }
     None
-}
-
-fn is_unmanaged(resource: &FoundResource) -> bool {
-    resource.stack.as_deref().is_none_or(|stack| stack == UNMANAGED)
 }
 
 fn reference(whole: &FoundResource, property: &str, project: &ProjectId) -> Ref {

@@ -1,10 +1,11 @@
 //! References, to what is extracted too and to what isn't.
 
 use super::tree::{ClassName, Code, Member, Piece, Symbol, What};
-use super::values::{Lack, Values, Writing, Written, takes};
+use super::values::{At, Lack, Values, Writing, Written, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
 use crate::lower::references::{dotted, path as parsed_path};
+use crate::platform;
 use formwork_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -69,14 +70,31 @@ impl Values<'_, '_> {
                 "it refers to `{to}`, which can't be said, and its value is not known"
             )));
         };
-        let at = super::values::At::default();
+        let at = At::default();
         let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
         written.notes.push(why);
         Ok(written)
     }
 
-    /// A text with references in it.
-    pub(super) fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> Writing {
+    /// A text with references in it, or what it gave where there can be none.
+    pub(super) fn embed(
+        &mut self,
+        parts: &[ObservedPart],
+        gave: Option<&Json>,
+        shape: &TypeShape,
+        at: At,
+    ) -> Writing {
+        match (self.template(parts, shape), gave) {
+            (Err(_), Some(gave)) => {
+                let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
+                written.notes.push("It was a text with references, which can't be said here.".to_owned());
+                Ok(written)
+            }
+            (written, _) => written,
+        }
+    }
+
+    fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> Writing {
         if !takes(shape, &[Kind::Embedded]) {
             return Err(Lack::new("it is a text with references in it, which its type does not take"));
         }
@@ -121,8 +139,12 @@ impl Values<'_, '_> {
                 (stack, type_name.as_ref(), label)
             }
         };
-        let RefPath::Property(path) = &to.path else {
-            return Err(format!("It was a reference to `{to}`, which a forma can't say."));
+        let path = match &to.path {
+            RefPath::Property(path) => path,
+            RefPath::NativeId if type_name.is_some_and(|it| platform::has(it.as_str())) => {
+                &Path::of([platform::ID])
+            }
+            _ => return Err(format!("It was a reference to `{to}`, which a forma can't say.")),
         };
         let found = self.known.resource(stack, type_name.map(TypeName::as_str), label.as_str());
         if let Some(position) = found {
@@ -155,7 +177,8 @@ impl Values<'_, '_> {
         let mut members = Vec::new();
         let mut say = |name: &str, value| members.push(Member::from(What::Property(name.into(), value)));
         say("label", Code::text(label));
-        say("type", Code::text(type_name));
+        let prefix = if platform::has(type_name) { platform::PREFIX } else { "" };
+        say("type", Code::text(format!("{prefix}{type_name}")));
         say("stack", Code::text(stack));
         say("property", Code::text(dotted(path)));
         if let Some(json) = &to.json {

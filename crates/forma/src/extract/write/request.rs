@@ -110,6 +110,8 @@ pub struct FoundResource {
     pub stack: Option<Arc<str>>,
     /// Its target.
     pub target: TargetName,
+    /// The version of the API that its target speaks, if the schema has several.
+    pub version: Option<String>,
     /// The provider's id.
     pub native_id: Option<NativeId>,
     /// A name that groups resources as their author likes.
@@ -120,6 +122,28 @@ pub struct FoundResource {
     pub replace_order: Option<ReplaceOrder>,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
+}
+
+impl FoundResource {
+    /// Its stack, if somebody is in charge of it.
+    pub fn managed_stack(&self) -> Option<&str> {
+        self.stack.as_deref().filter(|stack| *stack != UNMANAGED)
+    }
+
+    /// Whether it lives at a target, as those of the platform do not.
+    pub fn has_target(&self) -> bool {
+        !self.target.as_str().is_empty()
+    }
+
+    /// A report on the property at a path; on all of it if that is empty.
+    pub fn report(&self, path: String, loss: Loss, message: impl Into<String>) -> Report {
+        Report { path, loss, ..super::resources::about(self, message.into()) }
+    }
+
+    /// Whether a schema of this version, or of none, can be its own.
+    pub(super) fn is_of(&self, version: Option<&str>) -> bool {
+        version.zip(self.version.as_deref()).is_none_or(|(version, own)| version == own)
+    }
 }
 
 /// A forma that was written.

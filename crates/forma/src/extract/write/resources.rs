@@ -6,9 +6,13 @@ use super::values::{At, Found, Lack, Values};
 use super::{FoundResource, Observed, Report};
 use formwork_model::{Json, ReplaceOrder};
 
+/// Why a resource is left out whose type says `extractable = false`.
+pub(super) const NOT_EXTRACTABLE: &str = "its type is not extracted, as its schema says";
+
 /// What of a resource its class does not decide.
 pub(super) struct Head<'h> {
     pub(super) label: &'h str,
+    pub(super) alias: Option<&'h str>,
     /// Its stack and target, where they must be said.
     pub(super) stack: Option<Code>,
     pub(super) target: Option<Code>,
@@ -22,7 +26,7 @@ impl Values<'_, '_> {
             return Err(Lack::new("its properties are no object"));
         };
         let mut lack = None;
-        for class in self.index.of_type(resource.type_name.as_str()).to_vec() {
+        for class in self.index.of_resource(resource) {
             let mark = self.mark();
             match self
                 .body(&properties, class, At::default())
@@ -35,7 +39,7 @@ impl Values<'_, '_> {
                 }
             }
         }
-        Err(lack.unwrap_or_else(|| Lack::new(format!("no schema has its type `{}`", resource.type_name))))
+        Err(lack.unwrap_or_else(|| Lack::new(no_schema(resource))))
     }
 
     fn made(
@@ -55,7 +59,7 @@ impl Values<'_, '_> {
             ("stack", head.stack.clone()),
             ("target", head.target.clone()),
             ("group", resource.group.as_deref().map(Code::text)),
-            ("alias", resource.alias.as_ref().map(|alias| Code::text(alias.as_str()))),
+            ("alias", head.alias.map(Code::text)),
             ("replaceOrder", order),
         ];
         // A type may have a property of such a name, which is then said by its own value.
@@ -68,6 +72,11 @@ impl Values<'_, '_> {
             .filter_map(|(name, value)| Some(Member::from(What::Property(name.into(), value?))));
         Ok(Code::New(name, said.chain(body).collect()))
     }
+}
+
+/// Why a resource is left out whose type is not known.
+pub(super) fn no_schema(resource: &FoundResource) -> String {
+    format!("no schema has its type `{}`", resource.type_name)
 }
 
 fn is_nothing(properties: &Observed) -> bool {

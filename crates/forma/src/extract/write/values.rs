@@ -77,6 +77,8 @@ pub(super) struct Found {
     pub(super) losses: Vec<(String, Loss, String)>,
     /// The resources that are referred to.
     pub(super) uses: Vec<usize>,
+    /// How many keys would be missing or added if the text were read again.
+    pub(super) misses: usize,
 }
 
 /// How much was found out at some time.
@@ -84,6 +86,7 @@ pub(super) struct Found {
 pub(super) struct Mark {
     losses: usize,
     uses: usize,
+    misses: usize,
 }
 
 /// Writes the values of one thing.
@@ -106,11 +109,14 @@ pub(super) struct Values<'v, 'a> {
 
 /// Whether a type takes values of some kind.
 pub(super) fn takes(shape: &TypeShape, wanted: &[Kind]) -> bool {
-    shape.alternatives.is_empty()
-        || shape
-            .alternatives
-            .iter()
-            .any(|it| it.kind == Kind::Any || it.kind == Kind::Dynamic || wanted.contains(&it.kind))
+    alternatives(shape).iter().any(|it| it.kind == Kind::Any || wanted.contains(&it.kind))
+}
+
+/// The kinds of values that a type takes: one that names none takes anything.
+pub(super) fn alternatives(shape: &TypeShape) -> &[Alternative] {
+    static ANY: [Alternative; 1] =
+        [Alternative { kind: Kind::Any, class: None, literal: None, element: None }];
+    if shape.alternatives.is_empty() { &ANY } else { &shape.alternatives }
 }
 
 impl Values<'_, '_> {
@@ -125,7 +131,9 @@ impl Values<'_, '_> {
             Observed::Leaf(ObservedLeaf::Reference { to, gave }) => {
                 self.reference(to, gave.as_ref().filter(|_| !at.secret), shape)
             }
-            Observed::Leaf(ObservedLeaf::Template(parts)) => self.template(parts, shape),
+            Observed::Leaf(ObservedLeaf::Template { parts, gave }) => {
+                self.embed(parts, gave.as_ref(), shape, at)
+            }
             Observed::Plain(Json::Null) => Ok(Code::Null.into()),
             Observed::Plain(Json::Array(_)) | Observed::Array(_) => self.array(value, shape, at),
             Observed::Plain(Json::Object(_)) | Observed::Object(_) => self.object(value, shape, at),
@@ -152,7 +160,7 @@ impl Values<'_, '_> {
     }
 
     pub(super) fn mark(&self) -> Mark {
-        Mark { losses: self.found.losses.len(), uses: self.found.uses.len() }
+        Mark { losses: self.found.losses.len(), uses: self.found.uses.len(), misses: self.found.misses }
     }
 
     /// Forgets what was found out on a way that is given up.
@@ -163,6 +171,34 @@ impl Values<'_, '_> {
             }
         }
         self.found.uses.truncate(mark.uses);
+        self.found.misses = mark.misses;
+    }
+
+    /// A value as the first member of a union that says it exactly, or else as the one that misses least; `None` if
+    /// there is no member. Members may differ at any depth, so that only writing tells.
+    pub(super) fn best_of<C>(
+        &mut self,
+        candidates: &[C],
+        write: impl Fn(&mut Self, &C) -> Writing,
+    ) -> Option<Writing> {
+        let mark = self.mark();
+        let (mut inexact, mut lack) = (Vec::new(), None);
+        for candidate in candidates {
+            let written = write(self, candidate);
+            let is_last_try = candidates.len() == 1 || self.tries == 0;
+            match written {
+                Ok(written) if is_last_try || self.found.misses == mark.misses => return Some(Ok(written)),
+                Ok(_) => inexact.push((self.found.misses, candidate)),
+                Err(found) => lack = lack.or(Some(found)),
+            }
+            self.give_up(mark);
+            if is_last_try {
+                break;
+            }
+            self.tries -= 1;
+        }
+        let nearest = inexact.into_iter().min_by_key(|(misses, _)| *misses);
+        nearest.map(|(_, candidate)| write(self, candidate)).or(lack.map(Err))
     }
 
     pub(super) fn lost(&mut self, below: &[String], loss: Loss, message: String) {
@@ -204,7 +240,7 @@ impl Values<'_, '_> {
             let flag = self.flag();
             let read = Code::Read(format!("prop:{flag}").into());
             let code = if holds { self.formae("value", read).member("opaque") } else { read };
-            let note = format!("A secret, which is not in here: give it as the property `{flag}`.");
+            let note = format!("A secret, which is not in here: give it with `-p {flag}=…`.");
             (code, Some(flag), note)
         };
         let code = if once && holds { code.member("setOnce") } else { code };
@@ -248,43 +284,40 @@ impl Values<'_, '_> {
 
     fn array(&mut self, value: &Observed, shape: &TypeShape, at: At) -> Writing {
         let items = elements(value).unwrap_or_default();
-        let is_only = shape.alternatives.len() == 1;
-        let mut lack = Lack::new("its type does not take a list");
-        let anything = [Alternative { kind: Kind::Any, class: None, literal: None, element: None }];
-        let alternatives = if shape.alternatives.is_empty() { &anything[..] } else { &shape.alternatives };
-        for alternative in alternatives {
-            let infers = at.infers && is_only && alternative.kind == Kind::Listing;
-            let listed = match alternative.kind {
-                Kind::Listing | Kind::Any | Kind::Dynamic => None,
-                Kind::List => Some("List"),
-                Kind::Set => Some("Set"),
-                _ => continue,
-            };
-            let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
-            let within = At {
-                infers: infers && element.alternatives.len() == 1,
-                secret: at.secret,
-                keys: at.element_keys,
-                element_keys: Keys::Wire,
-                depth: at.depth + 1,
-            };
-            let mark = self.mark();
-            let written: Result<Vec<Written>, Lack> = items
-                .iter()
-                .enumerate()
-                .map(|(position, item)| {
-                    self.within(&position.to_string(), |values| values.write(item, element, within))
-                })
-                .collect();
-            match written {
-                Ok(written) => return Ok(collected(written, listed, infers)),
-                Err(found) => {
-                    self.give_up(mark);
-                    lack = found;
-                }
+        let holds = |alternative: &&Alternative| match alternative.kind {
+            Kind::Listing | Kind::List | Kind::Any => true,
+            // Without elements it is sent as an object.
+            Kind::Dynamic => !items.is_empty(),
+            Kind::Set => items.iter().enumerate().all(|(at, item)| !items[..at].contains(item)),
+            _ => false,
+        };
+        let candidates: Vec<&Alternative> = alternatives(shape).iter().filter(holds).collect();
+        let at = At { infers: at.infers && shape.alternatives.len() == 1, ..at };
+        let has_listing = candidates.iter().any(|it| it.kind == Kind::Listing);
+        let written = self.best_of(&candidates, |values, alternative| match alternative.kind {
+            // A listing would be taken for the union's own, whose elements are checked only when they are read.
+            Kind::Any if has_listing => {
+                values.items(&items, &Alternative { kind: Kind::List, ..(*alternative).clone() }, at)
             }
-        }
-        Err(lack)
+            _ => values.items(&items, alternative, at),
+        });
+        written.unwrap_or_else(|| Err(Lack::new("its type does not take this list")))
+    }
+
+    fn items(&mut self, items: &[Observed], alternative: &Alternative, at: At) -> Writing {
+        let infers = at.infers && alternative.kind == Kind::Listing;
+        let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
+        let within = At {
+            infers: infers && element.alternatives.len() == 1,
+            secret: at.secret,
+            keys: at.element_keys,
+            element_keys: Keys::Wire,
+            depth: at.depth + 1,
+        };
+        let written = items.iter().enumerate().map(|(position, item)| {
+            self.within(&position.to_string(), |values| values.write(item, element, within))
+        });
+        Ok(collected(written.collect::<Result<_, _>>()?, alternative.kind, infers))
     }
 
     /// A mapping, or an object without a class.
@@ -339,13 +372,15 @@ fn is_property(key: &str) -> bool {
     key != "default" && super::print::is_name(key)
 }
 
-fn collected(written: Vec<Written>, listed: Option<&'static str>, infers: bool) -> Written {
-    if let Some(function) = listed {
+fn collected(written: Vec<Written>, kind: Kind, infers: bool) -> Written {
+    if matches!(kind, Kind::List | Kind::Set) {
+        let function = if kind == Kind::Set { "Set" } else { "List" };
         let notes = written.iter().flat_map(|it| it.notes.clone()).collect();
         let arguments = written.into_iter().map(|it| it.code).collect();
         return Written { code: Code::Call(None, function.into(), arguments), notes };
     }
-    let class = if infers { ClassName::Inferred } else { ClassName::Known("Listing") };
+    let name = if kind == Kind::Dynamic { "Dynamic" } else { "Listing" };
+    let class = if infers { ClassName::Inferred } else { ClassName::Known(name) };
     let member = |it: Written| Member { notes: it.notes, what: What::Element(it.code) };
     Code::New(class, written.into_iter().map(member).collect()).into()
 }

@@ -1,20 +1,27 @@
 //! What exists, as a forma that declares it.
 
+mod formation;
+mod output;
+mod renamed;
+mod template;
+
 use super::found::FoundDoc;
-use super::inventory::{Listed, group_of};
+use super::inventory::Listed;
 use super::ready::stack_question;
+use super::speaks::of_row;
 use crate::query::{Query, RESOURCES, Searchable, truth};
 use crate::{Control, ControlError, Principal};
+use formwork_forma::Annotations;
 use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, PackageShapes, Parents,
-    SecretsAs, Split, UNMANAGED, from_stored, refer_to_parents, write,
+    Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs, Split, UNMANAGED,
+    from_stored,
 };
-use formwork_forma::versions::{Narrowing, Speaker, resolve};
-use formwork_model::{
-    Catalog as _, Expr, Json, Path, ProjectId, Row, Stored, TargetName, TypeName, WireCode, target_stack,
-};
+use formwork_forma::versions::{Configs, SchemaLocation};
+use formwork_model::{Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack};
+use output::Output;
+use renamed::Rows;
 use std::borrow::Cow;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// What is to be written.
@@ -28,6 +35,39 @@ pub struct ExtractForma {
     pub split: Split,
     /// The stack of what nobody is in charge of.
     pub new_stack: String,
+    /// As what.
+    pub format: ExtractFormat,
+    /// Where a forma in Pkl takes its schema packages from.
+    pub location: SchemaLocation,
+    /// What stands for a secret in Pkl.
+    pub secrets: SecretsAs,
+}
+
+/// What is written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ExtractFormat {
+    /// A forma in Pkl.
+    #[default]
+    Pkl,
+    /// An evaluated forma in JSON.
+    Json,
+    /// The same in YAML.
+    Yaml,
+    /// The template of a formation, in YAML.
+    Formation,
+}
+
+impl ExtractForma {
+    fn demand_valid(&self) -> Result<(), ControlError> {
+        if self.split != Split::None && self.format != ExtractFormat::Pkl {
+            return Err(ControlError::validation("only a forma in Pkl can be split into several files"));
+        }
+        if self.new_stack.is_empty() || self.new_stack.starts_with('$') {
+            return Err(ControlError::validation("the label of a stack must not be empty or begin with `$`"));
+        }
+        let refused = |problem| Err(ControlError::validation(format!("the label of a stack {problem}")));
+        name_problem(&self.new_stack).map_or(Ok(()), refused)
+    }
 }
 
 /// A forma that was written, and what its modules import.
@@ -37,6 +77,8 @@ pub struct ExtractedForma {
     pub forma: Extracted,
     /// The schema packages that it is written with, by the names that it imports them by.
     pub packages: Vec<String>,
+    /// The URI of each of them, if they are taken from where they are published.
+    pub published: BTreeMap<String, String>,
 }
 
 /// What a forma is written from.
@@ -46,13 +88,14 @@ struct Material {
     targets: Vec<FoundTarget>,
     policies: Vec<FoundPolicy>,
     resources: Vec<FoundResource>,
-    /// Namespaces and configurations of the targets.
-    configs: Vec<(TargetName, Arc<str>, Expr)>,
+    /// Of all targets of the resources, also those that the principal may not see.
+    configs: Configs,
 }
 
 impl Control {
     /// Writes what exists as a forma, of what the principal may see: resources as they were last applied, and what
-    /// discovery found and nobody declares as it was seen. Secrets are never in it.
+    /// discovery found and nobody declares as it was seen. Secrets are never in it. A query that finds none of these
+    /// may name a formation, which is written as a template.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` if the query finds nothing; `VALIDATION_FAILED` for a query that can't be understood, for
@@ -64,37 +107,25 @@ impl Control {
     ) -> Result<ExtractedForma, ControlError> {
         let project = Self::project_of(p, request.project_id.as_ref())?;
         let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
+        request.demand_valid()?;
         let mut material = Material::default();
         self.add_managed(p, &project, &query, &mut material).await?;
         let sees_all = Self::may(p, &stack_question("stacks:ListStacks", &project, "*"));
         if sees_all {
             self.add_found(&project, &query, &mut material).await?;
-            self.add_targets(&project, &mut material).await?;
         }
         if material.resources.is_empty() {
-            return Err(ControlError::not_found("Resource", request.query.as_deref().unwrap_or("*")));
+            return self.extract_formation(p, &project, &query, &request).await;
+        }
+        self.add_targets(&project, &mut material).await?;
+        if !sees_all {
+            material.targets.clear();
         }
         self.add_policies(&project, &mut material).await?;
-        let packages = self.packages_of(&material).await?;
-        let names = packages.iter().map(|package| package.name.clone()).collect();
-        let parents = self.parents_of(&material);
-        let written = tokio::task::spawn_blocking(move || {
-            refer_to_parents(&mut material.resources, &parents, &packages, &project);
-            write(&ExtractRequest {
-                packages: &packages,
-                formae: "@formae/",
-                stacks: &material.stacks,
-                targets: &material.targets,
-                policies: &material.policies,
-                resources: &material.resources,
-                new_stack: &request.new_stack,
-                secrets: SecretsAs::default(),
-                split: request.split,
-            })
-        });
-        let forma =
-            written.await.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?;
-        Ok(ExtractedForma { forma, packages: names })
+        let output =
+            Output { request, project, catalog: self.catalog.clone(), schemas: self.schemas.clone() };
+        let written = tokio::task::spawn_blocking(move || output.of(material)).await;
+        written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?
     }
 
     /// The resources of stacks that a query finds, and their stacks.
@@ -108,9 +139,12 @@ impl Control {
         for stack in self.visible_stacks(p, project, query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = material.resources.len();
-            for row in self.reader.rows(&stack.id).await? {
-                if row.is_live() && query.passes(&Listed { stack: &label, row: &row }) {
-                    material.resources.extend(managed(&label, &row));
+            let rows = self.reader.rows(&stack.id).await?;
+            let mut known: Rows<'_> = rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect();
+            for row in &rows {
+                if row.is_live() && query.passes(&Listed { stack: &label, row }) {
+                    let properties = self.properties_of(project, row, &mut known).await?;
+                    material.resources.extend(managed(&label, row, properties));
                 }
             }
             if material.resources.len() > before {
@@ -138,6 +172,7 @@ impl Control {
                     type_name: doc.type_name,
                     stack: None,
                     target: doc.target,
+                    version: None,
                     native_id: Some(doc.native_id),
                     group: None,
                     alias: None,
@@ -157,12 +192,12 @@ impl Control {
             let Some(object) = row.current.as_ref().filter(|_| used.contains(&label)) else { continue };
             let at = |key| object.sent.at(&Path::of([key])).unwrap_or_default();
             let namespace: Arc<str> = text(&at("namespace")).into();
-            let config = at("config");
-            material.configs.push((label.clone(), namespace.clone(), Expr::Plain(config.masked())));
+            let declared = self.properties_of(project, &row, &mut Rows::new()).await?;
+            material.configs.extend(of_row(&row));
             material.targets.push(FoundTarget {
                 label,
                 namespace,
-                config: from_stored(&config),
+                config: declared.at(&Path::of(["config"])).unwrap_or_default(),
                 discoverable: at("discoverable") != Stored::Plain(Json::Bool(false)),
                 reaping: Some(at("reaping").masked()).filter(|reaping| !reaping.is_null()),
             });
@@ -183,39 +218,6 @@ impl Control {
         }
         Ok(())
     }
-
-    /// The types of what was found that are part of others.
-    fn parents_of(&self, material: &Material) -> Parents {
-        let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
-        let parent = |name: &TypeName| Some((name.clone(), self.catalog.get(name)?.parent()?.clone()));
-        types.into_iter().filter_map(parent).collect()
-    }
-
-    /// The schema packages of what was found, each narrowed to the version that its targets speak (seed 2).
-    async fn packages_of(&self, material: &Material) -> Result<Vec<PackageShapes>, ControlError> {
-        let Some(schemas) = self.schemas.clone() else { return Ok(Vec::new()) };
-        let of_type = material.resources.iter().filter_map(|it| it.type_name.as_str().split_once("::"));
-        let of_target = material.targets.iter().map(|target| target.namespace.to_string());
-        let namespaces: BTreeSet<String> =
-            of_type.map(|(namespace, _)| namespace.to_owned()).chain(of_target).collect();
-        let configs = material.configs.clone();
-        let shaped = tokio::task::spawn_blocking(move || {
-            let speakers: Vec<Speaker<'_>> = configs
-                .iter()
-                .map(|(target, namespace, config)| Speaker { target, namespace, config })
-                .collect();
-            let versions = resolve(&speakers, &schemas.versions())
-                .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?;
-            let mut packages = Vec::new();
-            for namespace in namespaces {
-                let version = versions.get(&namespace.to_uppercase());
-                let narrowing = version.map_or_else(Narrowing::none, Narrowing::to);
-                packages.extend(schemas.shapes(&namespace, &narrowing).map_err(ControlError::validation)?);
-            }
-            Ok(packages)
-        });
-        shaped.await.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?
-    }
 }
 
 impl Searchable for FoundDoc {
@@ -234,18 +236,20 @@ impl Searchable for FoundDoc {
 }
 
 /// A resource as it was last applied; `None` if it has no object.
-fn managed(stack: &Arc<str>, row: &Row) -> Option<FoundResource> {
+fn managed(stack: &Arc<str>, row: &Row, properties: Observed) -> Option<FoundResource> {
     let object = row.current.as_ref()?;
+    let annotations = Annotations::of_row(row);
     Some(FoundResource {
         label: row.label.clone(),
         type_name: row.type_name.clone(),
         stack: Some(Arc::clone(stack)),
         target: object.target.name.clone(),
         native_id: Some(object.native_id.clone()),
-        group: group_of(row).map(Into::into),
+        version: None,
+        properties,
+        group: annotations.group,
         alias: None,
-        replace_order: None,
-        properties: from_stored(&object.sent),
+        replace_order: annotations.replace_order,
     })
 }
 

@@ -1,0 +1,131 @@
+//! From what was gathered to files. Schemas are evaluated here, which blocks.
+
+use super::{ExtractForma, ExtractFormat, ExtractedForma, Material, template};
+use crate::ControlError;
+use formwork_forma::extract::write::{
+    ExtractRequest, Extracted, ExtractedFile, PackageShapes, Parents, Report, declarable, document,
+    refer_to_parents, write,
+};
+use formwork_forma::extract::{ExtractError, platform};
+use formwork_forma::versions::{Dispatch, Narrowing, SchemaLocation};
+use formwork_forma::{Schemas, wire};
+use formwork_model::{Catalog, Json, ProjectId, TypeName, WireCode};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// How something is to be written, and with which types.
+pub(super) struct Output {
+    pub(super) request: ExtractForma,
+    pub(super) project: ProjectId,
+    pub(super) catalog: Arc<dyn Catalog>,
+    pub(super) schemas: Option<Arc<dyn Schemas>>,
+}
+
+impl Output {
+    pub(super) fn of(&self, mut material: Material) -> Result<ExtractedForma, ControlError> {
+        let manifests = self.schemas.as_ref().map(|schemas| schemas.versions()).unwrap_or_default();
+        let dispatch = Dispatch::of(&material.configs, &manifests, self.request.location)
+            .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?;
+        for resource in &mut material.resources {
+            resource.version = dispatch.version(&resource.target).map(str::to_owned);
+        }
+        let mut packages = self.read(&material, &dispatch, Schemas::shapes)?;
+        let has_platform = material.resources.iter().any(|it| !it.has_target());
+        let broken = |error: ExtractError| ControlError::new(WireCode::InternalError, error.to_string());
+        if has_platform {
+            packages.push(platform::shapes().map_err(broken)?);
+        }
+        let parents = self.parents_of(&material);
+        refer_to_parents(&mut material.resources, &parents, &packages, &self.project);
+        if self.request.format == ExtractFormat::Pkl {
+            return self.pkl(&material, &packages);
+        }
+        let mut types = self.read(&material, &dispatch, Schemas::types)?;
+        if has_platform {
+            types.extend(platform::types().map_err(broken)?);
+        }
+        let mut reports = Vec::new();
+        material.resources = declarable(material.resources, &types, &mut reports);
+        let written = if self.request.format == ExtractFormat::Formation {
+            template::of(&material, &*self.catalog, &mut reports)
+        } else {
+            document(&self.to_write(&material, &packages), &types, &mut reports)
+        };
+        one_file(self.request.format, &written, reports)
+    }
+
+    fn pkl(&self, material: &Material, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
+        let packages: Vec<String> = shapes
+            .iter()
+            .map(|package| package.name.clone())
+            .filter(|name| name != platform::PACKAGE)
+            .collect();
+        let mut published = BTreeMap::new();
+        if let (Some(schemas), SchemaLocation::Remote) = (&self.schemas, self.request.location) {
+            for name in &packages {
+                published.insert(name.clone(), schemas.published(name).map_err(ControlError::validation)?);
+            }
+        }
+        Ok(ExtractedForma { forma: write(&self.to_write(material, shapes)), packages, published })
+    }
+
+    fn to_write<'a>(&'a self, material: &'a Material, packages: &'a [PackageShapes]) -> ExtractRequest<'a> {
+        ExtractRequest {
+            packages,
+            formae: "@formae/",
+            stacks: &material.stacks,
+            targets: &material.targets,
+            policies: &material.policies,
+            resources: &material.resources,
+            new_stack: &self.request.new_stack,
+            secrets: self.request.secrets,
+            split: self.request.split,
+        }
+    }
+
+    /// The types of what was found that are part of others.
+    fn parents_of(&self, material: &Material) -> Parents {
+        let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
+        let parent = |name: &TypeName| Some((name.clone(), self.catalog.get(name)?.parent()?.clone()));
+        types.into_iter().filter_map(parent).collect()
+    }
+
+    /// Reads the schema packages of what was found, each as far as its modules count (seed 2).
+    fn read<T>(
+        &self,
+        material: &Material,
+        dispatch: &Dispatch,
+        read: impl Fn(&(dyn Schemas + 'static), &str, &Narrowing) -> Result<Vec<T>, String>,
+    ) -> Result<Vec<T>, ControlError> {
+        let Some(schemas) = self.schemas.as_deref() else { return Ok(Vec::new()) };
+        let of_type = material.resources.iter().filter_map(|it| it.type_name.as_str().split_once("::"));
+        let of_target = material.targets.iter().map(|target| &*target.namespace);
+        let namespaces: BTreeSet<&str> = of_type.map(|(namespace, _)| namespace).chain(of_target).collect();
+        let mut all = Vec::new();
+        for namespace in namespaces {
+            all.extend(
+                read(schemas, namespace, &dispatch.narrowing(namespace)).map_err(ControlError::validation)?,
+            );
+        }
+        Ok(all)
+    }
+}
+
+/// A document or a template as the one file of an extract.
+pub(super) fn one_file(
+    format: ExtractFormat,
+    written: &Json,
+    reports: Vec<Report>,
+) -> Result<ExtractedForma, ControlError> {
+    let (path, text) = match format {
+        ExtractFormat::Formation => ("template.yaml", wire::yaml(written)),
+        ExtractFormat::Yaml => ("main.yaml", wire::yaml(written)),
+        ExtractFormat::Json | ExtractFormat::Pkl => ("main.json", Ok(format!("{written:#}\n"))),
+    };
+    let files = vec![ExtractedFile { path: path.to_owned(), text: text.map_err(ControlError::validation)? }];
+    Ok(ExtractedForma {
+        forma: Extracted { files, reports },
+        packages: Vec::new(),
+        published: BTreeMap::new(),
+    })
+}

@@ -1,0 +1,252 @@
+//! Resources as the template of a formation: what nobody is in charge of is imported, and secrets are parameters.
+
+use super::Material;
+use formwork_forma::extract::write::{
+    FoundResource, FoundTarget, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED,
+};
+use formwork_formation::{attributes, is_required, literal};
+use formwork_model::{Catalog, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree};
+use serde_json::{Map, json};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::convert::Infallible;
+
+/// The most characters of a label that are kept in a name, which leaves room for a number.
+const LONGEST: usize = 200;
+
+/// The logical ids and parameter names of a template.
+pub(super) struct Names {
+    taken: HashSet<String>,
+    /// The last number of each name that was taken already.
+    numbers: HashMap<String, u64>,
+}
+
+impl Names {
+    pub(super) fn beside(taken: impl Iterator<Item = String>) -> Self {
+        Self { taken: taken.collect(), numbers: HashMap::new() }
+    }
+
+    /// A name like the label that nothing else has and that can stand in every expression.
+    pub(super) fn free(&mut self, label: &str) -> String {
+        let words = label.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '-');
+        let mut base = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("_");
+        base.truncate(LONGEST);
+        if base.is_empty() {
+            base.push_str("resource");
+        }
+        let mut name = base.clone();
+        while !self.taken.insert(name.clone()) {
+            let number = self.numbers.entry(base.clone()).or_insert(1);
+            *number += 1;
+            name = format!("{base}_{number}");
+        }
+        name
+    }
+}
+
+/// The declaration of a parameter that stands for a secret.
+pub(super) fn secret_parameter() -> Json {
+    json!({ "type": "string", "no_echo": true, "use_previous_value": true })
+}
+
+/// The template of targets and resources.
+pub(super) fn of(material: &Material, catalog: &dyn Catalog, reports: &mut Vec<Report>) -> Json {
+    let (mut resources, homeless): (Vec<_>, Vec<_>) = material
+        .resources
+        .iter()
+        .partition(|it| !it.has_target() || material.targets.iter().any(|target| target.label == it.target));
+    let why = "a template declares its targets, and this one can't be read";
+    reports.extend(homeless.iter().map(|it| it.report(String::new(), Loss::LeftOut, why)));
+    resources.sort_by_key(|it| (key_of(it), &it.target));
+    let mut targets: Vec<FoundResource> = material.targets.iter().map(as_resource).collect();
+    targets.sort_by(|left, right| left.label.cmp(&right.label));
+    // Targets keep their labels: an import is read at the project's target of the same name.
+    let mut names = Names::beside(targets.iter().map(|it| it.label.to_string()));
+    let mut all: Vec<_> = targets.iter().map(|it| (it.label.to_string(), it)).collect();
+    all.extend(resources.into_iter().map(|it| (names.free(it.label.as_str()), it)));
+    let mut ids = HashMap::new();
+    for (id, resource) in &all {
+        ids.entry(key_of(resource))
+            .and_modify(|taken| *taken = None)
+            .or_insert(Some((id.as_str(), *resource)));
+    }
+    let mut writer = Writer { catalog, ids, names, parameters: Map::new(), reports };
+    let resources: Map<_, _> = all.iter().map(|(id, it)| (id.clone(), writer.resource(it))).collect();
+    if writer.parameters.is_empty() {
+        return json!({ "resources": resources });
+    }
+    json!({ "parameters": writer.parameters, "resources": resources })
+}
+
+/// Stack, type and label.
+type Key<'a> = [&'a str; 3];
+
+fn key_of(resource: &FoundResource) -> Key<'_> {
+    [resource.managed_stack().unwrap_or(UNMANAGED), resource.type_name.as_str(), resource.label.as_str()]
+}
+
+/// In a template a target is a resource.
+fn as_resource(target: &FoundTarget) -> FoundResource {
+    let namespace = Observed::Plain(json!(target.namespace));
+    FoundResource {
+        label: target.label.as_str().into(),
+        type_name: TARGET_TYPE.into(),
+        stack: None,
+        target: "".into(),
+        version: None,
+        native_id: None,
+        group: None,
+        alias: None,
+        replace_order: None,
+        properties: Observed::object(
+            [("namespace".into(), namespace), ("config".into(), target.config.clone())].into(),
+        ),
+    }
+}
+
+/// Data with the expressions of a template as its leaves.
+type Value = Tree<Json>;
+
+struct Writer<'a> {
+    catalog: &'a dyn Catalog,
+    /// The resources with their logical ids. A key that several resources have names none.
+    ids: HashMap<Key<'a>, Option<(&'a str, &'a FoundResource)>>,
+    names: Names,
+    parameters: Map<String, Json>,
+    reports: &'a mut Vec<Report>,
+}
+
+/// A resource while it is written.
+struct Declaration<'a> {
+    resource: &'a FoundResource,
+    /// What it referred to where it now has a literal.
+    depends_on: BTreeSet<String>,
+}
+
+impl Writer<'_> {
+    fn resource(&mut self, resource: &FoundResource) -> Json {
+        let mut declaration = Declaration { resource, depends_on: BTreeSet::new() };
+        let members =
+            self.value(&resource.properties, &Path::root(), &mut declaration).and_then(|it| it.members());
+        let mut properties: Map<_, _> =
+            members.into_iter().flatten().map(|(name, value)| (name.to_string(), spelled(value))).collect();
+        let rules = self.catalog.get(&resource.type_name);
+        for (name, property) in rules.iter().flat_map(|rules| &rules.schema().properties) {
+            let is_unread = property.hint.write_only || property.hint.opaque;
+            if is_unread && is_required(property) && !properties.contains_key(&**name) {
+                properties.insert(name.to_string(), self.parameter(resource, &Path::of([name])));
+            }
+        }
+        let mut written = json!({ "type": resource.type_name });
+        if resource.has_target() {
+            written["target"] = json!(resource.target);
+        }
+        if let (Some(id), None) = (&resource.native_id, resource.managed_stack()) {
+            written["import"] = json!(id);
+        }
+        if !declaration.depends_on.is_empty() {
+            written["depends_on"] = json!(declaration.depends_on);
+        }
+        written["properties"] = properties.into();
+        written
+    }
+
+    fn value(&mut self, value: &Observed, at: &Path, of: &mut Declaration<'_>) -> Option<Value> {
+        let Ok(value) =
+            value.try_map(&mut |path, leaf| Ok::<_, Infallible>(self.leaf(leaf, &at.join(path), of)));
+        value
+    }
+
+    fn leaf(&mut self, leaf: &ObservedLeaf, at: &Path, of: &mut Declaration<'_>) -> Option<Value> {
+        let gave = match leaf {
+            ObservedLeaf::Once(inner) => return self.value(inner, at, of),
+            ObservedLeaf::Secret => &None,
+            ObservedLeaf::Reference { to, gave } => {
+                if let Some(expression) = self.reference(to, gave.as_ref(), of.resource) {
+                    return Some(Value::Leaf(expression));
+                }
+                of.depends_on.extend(self.id(to, of.resource));
+                gave
+            }
+            ObservedLeaf::Template { parts, gave } => {
+                of.depends_on.extend(parts.iter().filter_map(|part| match part {
+                    ObservedPart::Reference(to) => self.id(to, of.resource),
+                    ObservedPart::Text(_) => None,
+                }));
+                gave
+            }
+        };
+        let Some(gave) = gave else { return Some(Value::Leaf(self.parameter(of.resource, at))) };
+        let why = "the template can't say what it refers to, so its value is there";
+        self.reports.push(of.resource.report(at.to_string(), Loss::Untyped, why));
+        Some(Value::Plain(gave.clone()))
+    }
+
+    /// What is referred to, with its logical id, if it is in the template.
+    fn find<'s>(
+        &'s self,
+        reference: &'s Ref,
+        from: &'s FoundResource,
+    ) -> Option<(&'s str, &'s FoundResource)> {
+        let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
+        let stack = stack.as_ref().map_or(key_of(from)[0], |stack| &stack.name);
+        *self.ids.get(&[stack, type_name.as_ref()?.as_str(), label.as_str()])?
+    }
+
+    fn id(&self, reference: &Ref, from: &FoundResource) -> Option<String> {
+        self.find(reference, from).map(|(id, _)| id.to_owned())
+    }
+
+    /// A reference as a `ref_attr`, or as a `ref` where it gave the provider's id; `None` if it can be neither.
+    fn reference(&self, reference: &Ref, gave: Option<&Json>, from: &FoundResource) -> Option<Json> {
+        let (id, to) = self.find(reference, from).filter(|_| reference.json.is_none())?;
+        if let RefPath::Property(path) = &reference.path
+            && let [Segment::Key(name)] = path.segments()
+            && from.has_target()
+            && attributes(&*self.catalog.get(&to.type_name)?).any(|known| *known == **name)
+        {
+            return Some(json!({ "ref_attr": format!("{id}.{name}") }));
+        }
+        (gave?.as_str()? == to.native_id.as_ref()?.as_str()).then(|| json!({ "ref": id }))
+    }
+
+    /// Declares a parameter for a secret, and answers the expression that uses it.
+    fn parameter(&mut self, resource: &FoundResource, at: &Path) -> Json {
+        let name = self.names.free(&format!("{}_{at}", resource.label));
+        self.parameters.insert(name.clone(), secret_parameter());
+        let why = format!("it is a secret: give it as the parameter `{name}`");
+        self.reports.push(resource.report(at.to_string(), Loss::Secret { flag: Some(name.clone()) }, why));
+        json!({ "param": name })
+    }
+}
+
+/// A value as a template spells it.
+fn spelled(value: Value) -> Json {
+    match value {
+        Value::Plain(data) => literal(data),
+        Value::Leaf(expression) => expression,
+        Value::Array(items) => items.into_iter().map(spelled).collect(),
+        Value::Object(members) => {
+            members.into_iter().map(|(key, it)| (key.to_string(), spelled(it))).collect()
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_label_makes_a_name_of_its_own() {
+        let mut names = Names::beside(["here".to_owned()].into_iter());
+        let made = ["here", "a.b", "a b", "a_b_2", "", "😀", "${x}"].map(|label| names.free(label));
+        assert_eq!(made, ["here_2", "a_b", "a_b_2", "a_b_2_2", "resource", "resource_2", "x"]);
+        assert_eq!(names.free(&"x".repeat(1000)).len(), LONGEST);
+    }
+
+    #[test]
+    fn data_that_looks_like_an_expression_stays_data() {
+        let value =
+            Value::array(vec![Value::Plain(json!({ "ref": "x" })), Value::Leaf(json!({ "param": "y" }))]);
+        assert_eq!(spelled(value), json!([{ "literal": { "ref": "x" } }, { "param": "y" }]));
+    }
+}

@@ -1,0 +1,230 @@
+//! What a declaration says that the values sent do not: kept as the metadata of its row, so that `extract` can say it again.
+//!
+//! Nothing is kept here that the row does not hold in the clear anyway: the literal parts of a secret text are secret.
+
+use crate::extract::write::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
+use crate::lower::references;
+use formwork_model::{
+    Expr, ExprLeaf, Json, Part, Path, ProjectId, ReplaceOrder, Row, Schema, Segment, Stored, Visibility,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The metadata of a row that a forma declares.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Annotations {
+    /// A name that groups resources as their author likes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub group: Option<Arc<str>>,
+    /// What comes first in a replacement, if the declaration says so.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub replace_order: Option<ReplaceOrder>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) values: Vec<(Vec<Step>, Form)>,
+}
+
+/// How a value was declared.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Form {
+    SetOnce,
+    /// A text with references, as on the wire.
+    Embed(String),
+}
+
+/// One step towards a value.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Step {
+    Key(Arc<str>),
+    /// An index, and the element's scalar members. A set that is only reordered is not sent again, so that the index
+    /// alone may mean another element of what was sent.
+    Element(usize, BTreeMap<Arc<str>, Json>),
+}
+
+impl Annotations {
+    /// Those of a row; none if its metadata is of another shape.
+    pub fn of_row(row: &Row) -> Self {
+        row.metadata.as_ref().and_then(|metadata| Self::deserialize(metadata).ok()).unwrap_or_default()
+    }
+
+    /// Those of declared properties, whose type has this schema.
+    pub(crate) fn of_properties(properties: &Expr, schema: Option<&Schema>) -> Self {
+        let mut values = BTreeMap::new();
+        properties.for_each_leaf(&mut |path, leaf| {
+            let is_public = || schema.is_some_and(|schema| !is_private(schema, path));
+            let form = match leaf {
+                ExprLeaf::Once(_) => Form::SetOnce,
+                ExprLeaf::Template(parts) if is_public() && parts.iter().all(is_clear) => {
+                    Form::Embed(references::template(parts))
+                }
+                _ => return,
+            };
+            values.insert(path.clone(), (steps(is_public().then_some(properties), path), form));
+        });
+        Self { values: values.into_values().collect(), ..Self::default() }
+    }
+
+    /// As a row keeps them.
+    pub(crate) fn into_metadata(self) -> Option<Json> {
+        (self != Self::default()).then(|| serde_json::json!(self))
+    }
+
+    /// What was sent, in the form in which it was declared.
+    pub fn restored(&self, sent: &Stored, project: &ProjectId) -> Observed {
+        let mut properties = from_stored(sent);
+        for (steps, form) in &self.values {
+            restore(&mut properties, steps, form, project);
+        }
+        properties
+    }
+}
+
+fn is_private(schema: &Schema, path: &Path) -> bool {
+    let Some(Segment::Key(name)) = path.segments().first() else { return true };
+    schema.property(name).is_some_and(|property| property.hint.opaque || property.hint.write_only)
+}
+
+fn is_clear(part: &Part) -> bool {
+    match part {
+        Part::Text(_) => true,
+        Part::Ref(reference) => reference.visibility == Visibility::Clear,
+        Part::Secret(_) => false,
+    }
+}
+
+/// The steps of a path. Without the properties, elements are known by their index alone.
+fn steps(mut within: Option<&Expr>, path: &Path) -> Vec<Step> {
+    let step = |segment: &Segment| {
+        within = match (within, segment) {
+            (Some(Expr::Object(members)), Segment::Key(key)) => members.get(key),
+            (Some(Expr::Array(items)), Segment::Index(index)) => items.get(*index),
+            _ => None,
+        };
+        match segment {
+            Segment::Key(key) => Step::Key(Arc::clone(key)),
+            Segment::Index(index) => Step::Element(*index, within.map(scalars).unwrap_or_default()),
+        }
+    };
+    path.segments().iter().map(step).collect()
+}
+
+fn scalars(element: &Expr) -> BTreeMap<Arc<str>, Json> {
+    let members = element.members().unwrap_or_default().into_iter();
+    let plain = members.filter_map(|(key, member)| Some((key, member.into_plain()?)));
+    plain.filter(|(_, value)| !value.is_array() && !value.is_object()).collect()
+}
+
+/// Gives a value its form again, and answers whether one was there that can have had it.
+fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectId) -> bool {
+    let restored = match steps {
+        [] => form.of(value, project).map(Observed::Leaf),
+        [Step::Key(key), rest @ ..] => value.members().and_then(|mut members| {
+            let (_, member) = members.iter_mut().find(|(name, _)| name == key)?;
+            restore(member, rest, form, project).then(|| Observed::object(members.into_iter().collect()))
+        }),
+        [Step::Element(index, scalars), rest @ ..] => {
+            let mut items = crate::extract::write::elements(value).unwrap_or_default();
+            let is_restored = std::iter::once(*index).chain(0..items.len()).any(|at| {
+                items.get_mut(at).is_some_and(|item| has(item, scalars) && restore(item, rest, form, project))
+            });
+            is_restored.then(|| Observed::array(items))
+        }
+    };
+    restored.map(|restored| *value = restored).is_some()
+}
+
+fn has(element: &Observed, scalars: &BTreeMap<Arc<str>, Json>) -> bool {
+    scalars.iter().all(|(key, value)| {
+        element.child(&Segment::Key(Arc::clone(key))).is_some_and(|it| it.as_plain() == Some(value))
+    })
+}
+
+impl Form {
+    /// A value that was sent, in this form; `None` if it can't have had it.
+    fn of(&self, sent: &Observed, project: &ProjectId) -> Option<ObservedLeaf> {
+        let Self::Embed(template) = self else { return Some(ObservedLeaf::Once(Box::new(sent.clone()))) };
+        let text = sent.as_plain()?.as_str()?;
+        let declared = references::parts(template, &mut |envelope| envelope.resolved(project)).ok()?;
+        let Observed::Leaf(ObservedLeaf::Template { parts, .. }) = from_declared(&declared) else {
+            return None;
+        };
+        parts.iter().try_fold(text, |rest, part| match part {
+            ObservedPart::Text(literal) => rest.split_once(&**literal).map(|(_, rest)| rest),
+            ObservedPart::Reference(_) => Some(rest),
+        })?;
+        Some(ObservedLeaf::Template { parts, gave: Some(text.into()) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{Kind, PropertySchema, Ref, RefPath, RefTarget, StackKey};
+    use serde_json::json;
+
+    fn embed(literal: &str, label: &str, visibility: Visibility) -> Expr {
+        let stack = Some(StackKey::new("p".into(), "main"));
+        let to = RefTarget::Resource { stack, type_name: Some("A::B::C".into()), label: label.into() };
+        let reference = Ref { to, path: RefPath::Property(Path::of(["id"])), json: None, visibility };
+        Expr::Leaf(ExprLeaf::Template(vec![Part::Text(literal.into()), Part::Ref(reference)]))
+    }
+
+    fn object<const N: usize>(members: [(&str, Expr); N]) -> Expr {
+        Expr::object(members.into_iter().map(|(key, value)| (key.into(), value)).collect())
+    }
+
+    fn metadata(properties: &Expr) -> Option<Json> {
+        let mut hidden = PropertySchema::new(Kind::Any, "");
+        hidden.hint.write_only = true;
+        let schema = Schema {
+            type_name: "A::B::C".into(),
+            doc: "".into(),
+            properties: [("hidden".into(), hidden)].into(),
+        };
+        Annotations::of_properties(properties, Some(&schema)).into_metadata()
+    }
+
+    /// Where references are restored, and to what.
+    fn restored(properties: &Expr, sent: Json) -> Vec<String> {
+        let annotations = Annotations::deserialize(metadata(properties).unwrap()).unwrap();
+        let mut found = Vec::new();
+        annotations.restored(&Stored::Plain(sent), &"p".into()).for_each_leaf(&mut |path, leaf| {
+            if let ObservedLeaf::Template { parts, .. } = leaf
+                && let ObservedPart::Reference(to) = &parts[1]
+            {
+                found.push(format!("{path}: {to}"));
+            }
+        });
+        found
+    }
+
+    #[test]
+    fn an_embed_finds_its_element_in_a_set_that_was_reordered() {
+        let rule =
+            |id: u8, to| object([("id", json!(id).into()), ("to", embed("x:", to, Visibility::Clear))]);
+        let declared = object([("rules", Expr::array(vec![rule(1, "a"), rule(2, "b")]))]);
+        let sent = json!({ "rules": [{ "id": 2, "to": "x:B" }, { "id": 1, "to": "x:A" }] });
+        assert_eq!(restored(&declared, sent), ["rules[0].to: main/b.id", "rules[1].to: main/a.id"]);
+    }
+
+    #[test]
+    fn a_value_that_an_embed_cannot_have_given_stays() {
+        let declared = object([("to", embed("x:", "a", Visibility::Clear))]);
+        for sent in [json!({ "to": "y:A" }), json!({ "to": 1 }), json!({}), json!([])] {
+            assert_eq!(restored(&declared, sent), [""; 0]);
+        }
+    }
+
+    /// INV-9.
+    #[test]
+    fn no_part_of_a_secret_is_kept() {
+        assert_eq!(metadata(&object([("hidden", embed("canary", "a", Visibility::Clear))])), None);
+        assert_eq!(metadata(&object([("to", embed("canary", "a", Visibility::Opaque))])), None);
+        let once = Expr::Leaf(ExprLeaf::Once(Box::new(json!("canary").into())));
+        let element = object([("beside", json!("canary").into()), ("once", once)]);
+        let kept = metadata(&object([("hidden", Expr::array(vec![element]))]));
+        assert_eq!(kept, Some(json!({ "Values": [[["hidden", [0, {}], "once"], "SetOnce"]] })));
+    }
+}

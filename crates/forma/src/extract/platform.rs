@@ -1,0 +1,51 @@
+//! The agent platform's types as a schema package: one module of `@formae`, with the names that the ledger has.
+
+use super::write::PackageShapes;
+use super::{
+    ClassShape, DeclaredClass, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, looking_with,
+    with_objects,
+};
+use crate::package::PackageReader;
+use crate::platform::type_name;
+use pkl_core::{Evaluator, ModuleSource};
+
+/// The name that the package is imported by. Every project of formae has it.
+pub const PACKAGE: &str = "formae";
+
+/// What its classes are made of.
+///
+/// # Errors
+/// The module can't be evaluated.
+pub fn shapes() -> Result<PackageShapes, ExtractError> {
+    let evaluator = evaluator();
+    let declared: Vec<DeclaredClass> = evaluated(&evaluator, &program("writer"), "Declared")?;
+    let mut classes: Vec<ClassShape> =
+        evaluated(&evaluator, &with_objects(&package(), &declared), "Classes")?;
+    for class in &mut classes {
+        class.type_name = class.type_name.as_deref().map(|name| type_name(name).to_owned());
+    }
+    Ok(PackageShapes { name: PACKAGE.to_owned(), prefix: format!("@{PACKAGE}/"), classes })
+}
+
+/// The types that it declares.
+///
+/// # Errors
+/// The module can't be evaluated.
+pub fn types() -> Result<Vec<ResourceDescriptor>, ExtractError> {
+    let types: Vec<ResourceDescriptor> = evaluated(&evaluator(), &program("extractor"), "Resources")?;
+    let renamed =
+        |it: ResourceDescriptor| ResourceDescriptor { type_name: type_name(&it.type_name).to_owned(), ..it };
+    Ok(types.into_iter().map(renamed).collect())
+}
+
+fn evaluator() -> Evaluator {
+    crate::library::add_to(Evaluator::builder().module_reader(PackageReader)).build()
+}
+
+fn package() -> SchemaPackage {
+    SchemaPackage { directory: "formae:/".to_owned(), formae: "formae:/".to_owned() }
+}
+
+fn program(module: &str) -> ModuleSource {
+    looking_with(&package(), module, "", r#"modules { ["platform.pkl"] = import("platform.pkl") }"#)
+}

@@ -1,0 +1,203 @@
+//! What exists, as the document that an evaluated forma is (`forma-behaviour.md` §2.1).
+
+use super::labels::{Resource, labelled};
+use super::resources::{NOT_EXTRACTABLE, about, no_schema};
+use super::{
+    ExtractRequest, FoundResource, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED, elements,
+};
+use crate::extract::{Fields, ResourceDescriptor};
+use crate::{Forma, Named, Policy, Stack, Target, TypeSchema, wire};
+use formwork_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, TypeName};
+use indexmap::IndexMap;
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::convert::Infallible;
+use std::sync::Arc;
+
+/// The resources whose types are extracted, each with the properties that can be set. The others are reported.
+pub fn declarable(
+    resources: Vec<FoundResource>,
+    types: &[ResourceDescriptor],
+    reports: &mut Vec<Report>,
+) -> Vec<FoundResource> {
+    let fields = ByType::new(types, |it| it.schema.extractable.then(|| Fields::of(&it.schema)));
+    let mut kept = Vec::with_capacity(resources.len());
+    for resource in resources {
+        match fields.get(&resource) {
+            None => reports.push(about(&resource, no_schema(&resource))),
+            Some(None) => reports.push(about(&resource, NOT_EXTRACTABLE.to_owned())),
+            Some(Some(_)) if resource.managed_stack().is_some() => kept.push(resource),
+            Some(Some(fields)) => {
+                kept.push(FoundResource {
+                    properties: settable(&resource.properties, "", fields),
+                    ..resource
+                });
+            }
+        }
+    }
+    kept
+}
+
+/// A value without what only its provider says.
+fn settable(value: &Observed, field: &str, fields: &Fields) -> Observed {
+    if let Some(items) = elements(value) {
+        return Observed::array(items.iter().map(|item| settable(item, field, fields)).collect());
+    }
+    let Some(members) = value.members().filter(|_| fields.is_object(field)) else { return value.clone() };
+    let kept = members.into_iter().filter_map(|(name, member)| {
+        let field = Fields::within(field, &name);
+        let is_set = fields.contains(&field) && member.as_plain() != Some(&Json::Null);
+        is_set.then(|| (name, settable(&member, &field, fields)))
+    });
+    Observed::object(kept.collect())
+}
+
+/// Something for each version of each type.
+struct ByType<'a, T>(HashMap<&'a str, Vec<(Option<&'a str>, T)>>);
+
+impl<'a, T> ByType<'a, T> {
+    fn new(types: &'a [ResourceDescriptor], of: impl Fn(&ResourceDescriptor) -> T) -> Self {
+        let mut all: HashMap<&str, Vec<_>> = HashMap::new();
+        for it in types {
+            all.entry(&it.type_name).or_default().push((it.version.as_deref(), of(it)));
+        }
+        Self(all)
+    }
+
+    fn get(&self, resource: &FoundResource) -> Option<&T> {
+        let versions = self.0.get(resource.type_name.as_str())?;
+        versions.iter().find(|(version, _)| resource.is_of(*version)).map(|(_, it)| it)
+    }
+}
+
+/// The document of a request whose resources are [`declarable`]. A document can't ask for a secret: each stands as the
+/// one that is there already.
+pub fn document(
+    request: &ExtractRequest<'_>,
+    types: &[ResourceDescriptor],
+    reports: &mut Vec<Report>,
+) -> Json {
+    let schemas = ByType::new(types, |it| {
+        let (type_name, schema) = (it.type_name.as_str().into(), it.schema.clone());
+        Arc::new(TypeSchema { type_name, schema, member_hints: IndexMap::new(), names: IndexMap::new() })
+    });
+    let resources = labelled(request.resources.iter(), request.new_stack, reports);
+    let adopted = Adopted::of(&resources);
+    let mut forma = places(request, &resources, &adopted);
+    for Resource { found, stack, label, alias } in &resources {
+        report_secrets(found, reports);
+        forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
+            label: label.as_str().into(),
+            type_name: found.type_name.clone(),
+            stack: Arc::clone(stack),
+            target: found.target.clone(),
+            group: found.group.clone(),
+            alias: alias.as_deref().map(Into::into),
+            replace_order: found.replace_order,
+            properties: adopted.declared(&found.properties),
+            schema: Arc::clone(schema),
+            path: Path::root(),
+        }));
+    }
+    wire::masked(&forma)
+}
+
+fn report_secrets(resource: &FoundResource, reports: &mut Vec<Report>) {
+    resource.properties.for_each_leaf(&mut |path, leaf| {
+        let is_secret = match leaf {
+            ObservedLeaf::Once(inner) => **inner == Observed::Leaf(ObservedLeaf::Secret),
+            leaf => *leaf == ObservedLeaf::Secret,
+        };
+        if is_secret {
+            let message = "it is a secret: the resource keeps the one that it has";
+            reports.push(resource.report(path.to_string(), Loss::Secret { flag: None }, message));
+        }
+    });
+}
+
+/// A forma with all but its resources.
+fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Adopted<'_>) -> Forma {
+    let mut stacks: BTreeMap<_, _> = resources.iter().map(|it| (&it.stack, None)).collect();
+    stacks.extend(request.stacks.iter().map(|it| (&it.label, Some(it))));
+    let stacks = stacks.into_iter().map(|(label, found)| Stack {
+        label: Arc::clone(label),
+        description: found.and_then(|it| it.description.clone()),
+        policies: found.and_then(|it| it.policies.clone()),
+        path: Path::root(),
+    });
+    let targets: BTreeMap<_, _> = request.targets.iter().map(|it| (&it.label, it)).collect();
+    let named: BTreeSet<_> = resources
+        .iter()
+        .filter(|it| it.found.has_target())
+        .map(|it| &it.found.target)
+        .filter(|it| !targets.contains_key(it))
+        .collect();
+    let named = named.into_iter().map(|it| Named { label: it.as_str().into(), path: Path::root() });
+    let targets = targets.values().map(|it| Target {
+        label: it.label.clone(),
+        namespace: Arc::clone(&it.namespace),
+        config: adopted.declared(&it.config),
+        config_schema: None,
+        discoverable: it.discoverable,
+        reaping: it.reaping.clone(),
+        path: Path::root(),
+    });
+    let policies = request.policies.iter().map(|it| Policy {
+        label: Arc::clone(&it.label),
+        config: it.config.clone(),
+        path: Path::root(),
+    });
+    Forma {
+        stacks: stacks.collect(),
+        targets: targets.collect(),
+        policies: policies.collect(),
+        known_targets: named.collect(),
+        ..Forma::default()
+    }
+}
+
+/// What nobody was in charge of, by the type and label that it was found with. What several have names nothing.
+struct Adopted<'a>(HashMap<(&'a TypeName, &'a str), Option<&'a Resource<'a>>>);
+
+impl<'a> Adopted<'a> {
+    fn of(resources: &'a [Resource<'a>]) -> Self {
+        let mut all = HashMap::new();
+        for it in resources.iter().filter(|it| it.found.managed_stack().is_none()) {
+            let key = (&it.found.type_name, it.found.label.as_str());
+            all.entry(key).and_modify(|taken| *taken = None).or_insert(Some(it));
+        }
+        Self(all)
+    }
+
+    /// A reference as the forma says it; `None` if it is to something that stays unmanaged.
+    fn reference(&self, reference: &Ref) -> Option<Ref> {
+        let mut reference = reference.clone();
+        if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
+            && *stack.name == *UNMANAGED
+        {
+            let resource = (*self.0.get(&(type_name.as_ref()?, label.as_str()))?)?;
+            (stack.name, *label) = (Arc::clone(&resource.stack), resource.label.as_str().into());
+        }
+        Some(reference)
+    }
+
+    fn declared(&self, value: &Observed) -> Expr {
+        let Ok(declared) = value.try_map(&mut |_, leaf| Ok::<_, Infallible>(self.leaf(leaf)));
+        declared.unwrap_or_default()
+    }
+
+    fn leaf(&self, leaf: &ObservedLeaf) -> Option<Expr> {
+        let part = |part: &ObservedPart| match part {
+            ObservedPart::Text(text) => Some(Part::Text(Arc::clone(text))),
+            ObservedPart::Reference(to) => self.reference(to).map(Part::Ref),
+        };
+        let (leaf, gave) = match leaf {
+            ObservedLeaf::Reference { to, gave } => (self.reference(to).map(ExprLeaf::Ref), gave),
+            ObservedLeaf::Template { parts, gave } => {
+                (parts.iter().map(part).collect::<Option<_>>().map(ExprLeaf::Template), gave)
+            }
+            ObservedLeaf::Secret => (Some(ExprLeaf::KeepPrevious), &None),
+            ObservedLeaf::Once(inner) => (Some(ExprLeaf::Once(Box::new(self.declared(inner)))), &None),
+        };
+        leaf.map(Expr::Leaf).or_else(|| gave.clone().map(Expr::Plain))
+    }
+}

@@ -1,0 +1,177 @@
+//! Whether what a forma declares is there in the version of the API that its target speaks.
+
+use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionError, speaks};
+use crate::desire::properties_path;
+use crate::extract::Fields;
+use crate::{Forma, Resource, Schemas};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Path, Segment, TargetName};
+use std::collections::BTreeMap;
+
+/// Finds the types and fields that the version of a resource's target does not have, and versions without a schema, each
+/// at its place. `existing` has the targets that are known besides the forma's own; a resource at any other is passed over.
+///
+/// # Errors
+/// Why a schema can't be read, in words.
+pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<Diagnostics, String> {
+    let manifests = schemas.versions();
+    let mut configs = existing;
+    configs.retain(|target, _| forma.resources.iter().any(|resource| resource.target == *target));
+    let declared = forma.targets.iter();
+    configs.extend(declared.map(|it| (it.label.clone(), (it.namespace.to_string(), it.config.clone()))));
+    let mut known = Known { schemas, fields: BTreeMap::new() };
+    let mut found = Vec::new();
+    for (target, (namespace, config)) in &configs {
+        match speaks(&Speaker { target, namespace, config }, &manifests) {
+            Ok(Some((manifest, version))) => {
+                let api = Api { namespace, manifest, version };
+                for resource in forma.resources.iter().filter(|it| it.target == *target) {
+                    found.extend(known.lacking(&api, resource)?);
+                }
+            }
+            Ok(None) => {}
+            Err(error) => found.push(unknown(forma, target, &error)),
+        }
+    }
+    let mut placed = Diagnostics::default();
+    for diagnostic in found {
+        let place = forma.source_map.place(&diagnostic.path);
+        placed.push(diagnostic.at(place));
+    }
+    Ok(placed)
+}
+
+/// That a target speaks a version for which there is no schema.
+fn unknown(forma: &Forma, target: &TargetName, error: &VersionError) -> Diagnostic {
+    let path = forma.targets.iter().find(|it| it.label == *target).and_then(|target| {
+        let key = VERSION_KEYS.into_iter().find(|key| target.config.at(&Path::of([key])).is_some())?;
+        Some(target.path.key("Config").key(key))
+    });
+    Diagnostic::error(DiagnosticCode::InvalidValue, path.unwrap_or_default(), error.to_string())
+        .hint(error.hint())
+}
+
+/// An API as one target speaks it.
+struct Api<'a> {
+    namespace: &'a str,
+    manifest: &'a SchemaManifest,
+    version: String,
+}
+
+/// What the types of each namespace and version have, as far as somebody asked.
+struct Known<'s> {
+    schemas: &'s dyn Schemas,
+    fields: BTreeMap<(String, String), BTreeMap<String, Fields>>,
+}
+
+impl Known<'_> {
+    fn fields(&mut self, namespace: &str, version: &str, type_name: &str) -> Result<Option<&Fields>, String> {
+        let key = (namespace.to_owned(), version.to_owned());
+        if !self.fields.contains_key(&key) {
+            let types = self.schemas.types(namespace, &Narrowing::to(version))?.into_iter();
+            self.fields.insert(key.clone(), types.map(|it| (it.type_name, Fields::of(&it.schema))).collect());
+        }
+        Ok(self.fields[&key].get(type_name))
+    }
+
+    /// What a resource says that only other versions have.
+    fn lacking(&mut self, api: &Api<'_>, resource: &Resource) -> Result<Vec<Diagnostic>, String> {
+        let type_name = resource.type_name.as_str();
+        let placed = |(field, path)| (Some(field), properties_path(&resource.path).join(&path));
+        let strange = match self.fields(api.namespace, &api.version, type_name)? {
+            Some(fields) => used(&resource.properties, fields).into_iter().map(placed).collect(),
+            None => vec![(None, resource.path.clone())],
+        };
+        let mut found = Vec::new();
+        for (field, path) in strange {
+            let with = self.versions_with(api, type_name, field.as_deref())?;
+            if !with.is_empty() {
+                let (what, when) =
+                    (field.as_deref().unwrap_or(type_name), in_words(&with, &api.manifest.versions));
+                let message = format!("`{what}` {when}; target `{}` speaks {}", resource.target, api.version);
+                let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message);
+                found.push(lacking.hint("let the target speak such a version, or leave it out"));
+            }
+        }
+        Ok(found)
+    }
+
+    /// The versions, lowest first, in which a type has a field; or the type itself, if none is given.
+    fn versions_with(
+        &mut self,
+        api: &Api<'_>,
+        type_name: &str,
+        field: Option<&str>,
+    ) -> Result<Vec<String>, String> {
+        let mut with = Vec::new();
+        for version in &api.manifest.versions {
+            let fields = self.fields(api.namespace, version, type_name)?;
+            if fields.is_some_and(|fields| field.is_none_or(|field| fields.contains(field))) {
+                with.push(version.clone());
+            }
+        }
+        Ok(with)
+    }
+}
+
+/// The versions that have something, in words.
+fn in_words(with: &[String], all: &[String]) -> String {
+    let (Some(first), Some(last)) = (with.first(), with.last()) else { return "is in no version".to_owned() };
+    let position = |version: &String| all.iter().position(|it| it == version).unwrap_or_default();
+    let (from, to) = (position(first), position(last));
+    match (with.len() == to - from + 1, from, to + 1 == all.len()) {
+        (true, _, true) => format!("needs {first} or later"),
+        (true, 0, false) => format!("is there up to {last} only"),
+        _ => format!("is in {} only", with.join(", ")),
+    }
+}
+
+/// The fields that a resource sets and that are not among those of its type: outermost ones, in nested objects too.
+fn used(properties: &Expr, fields: &Fields) -> BTreeMap<String, Path> {
+    let mut strange = BTreeMap::new();
+    let mut waiting = vec![(properties.clone(), String::new(), Path::root())];
+    while let Some((value, outer, path)) = waiting.pop() {
+        for (name, member) in value.members().unwrap_or_default() {
+            let field = Fields::within(&outer, &name);
+            let path = path.key(name.clone());
+            if fields.contains(&field) {
+                waiting.push((member, field, path));
+            } else if fields.is_object(&outer) {
+                strange.entry(field).or_insert(path);
+            }
+        }
+        let elements = (0..).map_while(|at| Some((at, value.child(&Segment::Index(at))?)));
+        let elements: Vec<_> = match &value {
+            Expr::Array(_) | Expr::Plain(Json::Array(_)) => elements.collect(),
+            _ => Vec::new(),
+        };
+        waiting.extend(elements.into_iter().map(|(at, element)| (element, outer.clone(), path.index(at))));
+    }
+    strange
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn versions_are_told_in_few_words() {
+        let all = ["v1.9", "v1.10", "v1.11"].map(str::to_owned);
+        assert_eq!(in_words(&all[1..], &all), "needs v1.10 or later");
+        assert_eq!(in_words(&all[..2], &all), "is there up to v1.10 only");
+        assert_eq!(in_words(&[all[0].clone(), all[2].clone()], &all), "is in v1.9, v1.11 only");
+        assert_eq!(in_words(&all[1..2], &all), "is in v1.10 only");
+    }
+
+    #[test]
+    fn what_a_type_has_not_is_found_in_nested_objects_and_lists_and_in_no_mapping() {
+        let fields = ["name", "labels", "spec", "spec.size", "rules", "rules.id"].map(str::to_owned).into();
+        let properties = Expr::Plain(json!({
+            "name": "n", "labels": { "spec.mode": "x" }, "spec": { "size": 1, "mode": 2 },
+            "rules": [{ "id": 1 }, { "id": 2, "port": { "from": 1 } }], "policy": { "deep": 1 },
+        }));
+        let strange = used(&properties, &Fields(fields));
+        let told: Vec<String> = strange.iter().map(|(field, path)| format!("{field} at {path}")).collect();
+        assert_eq!(told, ["policy at policy", "rules.port at rules[1].port", "spec.mode at spec.mode"]);
+    }
+}

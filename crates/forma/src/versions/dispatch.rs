@@ -1,0 +1,65 @@
+//! Which modules an extract reads, and with which of them it writes each target's resources.
+
+use super::{Narrowing, SchemaManifest, Speaker, VersionError, Versions, resolve, speaks};
+use formwork_model::{Expr, TargetName};
+use std::collections::BTreeMap;
+
+/// The namespace and the configuration of each target.
+pub type Configs = BTreeMap<TargetName, (String, Expr)>;
+
+/// Where the project of an extracted forma takes its schema packages from.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SchemaLocation {
+    /// From the plugins that are installed, each narrowed to one version.
+    #[default]
+    Local,
+    /// From where they are published. Nothing is narrowed (seed 2, "Local-only versioning today").
+    Remote,
+}
+
+/// The versions of one extract.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Dispatch {
+    namespaces: Versions,
+    targets: BTreeMap<TargetName, String>,
+}
+
+impl Dispatch {
+    /// The versions for resources at these targets. `manifests` has the packages that are versioned, by namespace.
+    ///
+    /// # Errors
+    /// A target says a version that its package does not have, or two say different ones of a local package.
+    pub fn of(
+        configs: &Configs,
+        manifests: &BTreeMap<String, SchemaManifest>,
+        location: SchemaLocation,
+    ) -> Result<Self, VersionError> {
+        let speakers: Vec<Speaker<'_>> = configs
+            .iter()
+            .map(|(target, (namespace, config))| Speaker { target, namespace, config })
+            .collect();
+        let mut namespaces = match location {
+            SchemaLocation::Local => resolve(&speakers, manifests)?,
+            SchemaLocation::Remote => Versions::new(),
+        };
+        let mut targets = BTreeMap::new();
+        for speaker in &speakers {
+            let Some((_, spoken)) = speaks(speaker, manifests)? else { continue };
+            // A target that says nothing conflicts with no other, but still needs the modules of the default.
+            namespaces
+                .retain(|name, version| *version == spoken || !name.eq_ignore_ascii_case(speaker.namespace));
+            targets.insert(speaker.target.clone(), spoken);
+        }
+        Ok(Self { namespaces, targets })
+    }
+
+    /// The modules of a namespace's package that are read.
+    pub fn narrowing(&self, namespace: &str) -> Narrowing {
+        self.namespaces.get(&namespace.to_uppercase()).map_or_else(Narrowing::none, Narrowing::to)
+    }
+
+    /// The version that a target speaks, if its package has several.
+    pub fn version(&self, target: &TargetName) -> Option<&str> {
+        self.targets.get(target).map(String::as_str)
+    }
+}

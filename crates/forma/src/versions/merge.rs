@@ -1,0 +1,49 @@
+//! One description of a type for all versions of its API.
+
+use super::version_order;
+use crate::extract::ResourceDescriptor;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+
+/// Each type once, by name, as it is planned at a target of any version: with every field that some version has, treated
+/// as the newest of those says, and required only where all versions require it.
+pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
+    types.sort_by(|left, right| match (&left.version, &right.version) {
+        (Some(left), Some(right)) => version_order(right, left),
+        (left, right) => right.is_some().cmp(&left.is_some()),
+    });
+    let mut by_name = BTreeMap::new();
+    for descriptor in types {
+        match by_name.entry(descriptor.type_name.clone()) {
+            Entry::Vacant(entry) => _ = entry.insert(descriptor),
+            Entry::Occupied(entry) if entry.get().version == descriptor.version => {}
+            Entry::Occupied(entry) => add_older(entry.into_mut(), descriptor),
+        }
+    }
+    by_name.into_values().collect()
+}
+
+fn add_older(newer: &mut ResourceDescriptor, older: ResourceDescriptor) {
+    let gone = older.schema.fields.into_iter().filter(|field| !newer.schema.fields.contains(field));
+    let gone: Vec<String> = gone.collect();
+    newer.schema.fields.extend(gone);
+    for (hints, older) in
+        [(&mut newer.schema.hints, older.schema.hints), (&mut newer.member_hints, older.member_hints)]
+    {
+        let in_newer = hints.len();
+        for (key, hint) in &older {
+            hints.entry(key.clone()).or_insert_with(|| hint.clone());
+        }
+        for (position, (key, hint)) in hints.iter_mut().enumerate() {
+            let in_both = older.get(key).filter(|_| position < in_newer);
+            hint.required &= in_both.is_some_and(|it| it.required);
+            hint.required_on_create &= in_both.is_some_and(|it| it.required_on_create);
+            hint.required_on_update &= in_both.is_some_and(|it| it.required_on_update);
+        }
+    }
+    for (texts, older) in [(&mut newer.names, older.names), (&mut newer.descriptions, older.descriptions)] {
+        for (key, text) in older {
+            texts.entry(key).or_insert(text);
+        }
+    }
+}
