@@ -4,6 +4,8 @@
 
 #[path = "extract/cases.rs"]
 mod cases;
+#[path = "extract/random.rs"]
+mod random;
 mod schemas;
 #[path = "extract/world.rs"]
 mod world;
@@ -18,7 +20,13 @@ use serde_json::json;
 use world::{World, reference, resource};
 
 fn config() -> ProptestConfig {
-    ProptestConfig { cases: 12, failure_persistence: None, max_shrink_iters: 60, ..ProptestConfig::default() }
+    ProptestConfig {
+        rng_seed: prop::test_runner::RngSeed::Fixed(8),
+        cases: 12,
+        failure_persistence: None,
+        max_shrink_iters: 60,
+        ..ProptestConfig::default()
+    }
 }
 
 /// The world of a package's own forma, in each kind of layout, comes back as it is.
@@ -233,6 +241,22 @@ fn things_that_nobody_is_in_charge_of_come_into_a_new_stack_with_labels_of_their
     assert!(text.contains("// Nobody was in charge of the resources in this stack"), "{text}");
     assert!(written.reports.iter().any(|it| it.loss == Loss::Renamed));
     assert_eq!(world.lowered(&written).resources.len(), 2);
+}
+
+#[test]
+fn what_must_be_renamed_is_adopted_by_its_id_and_takes_no_other_label() {
+    let mut world = World::empty("cloud");
+    for (label, id, stack) in [("a", "i-1", None), ("a", "i-2", Some("my-stack")), ("a_2", "i-3", None)] {
+        let found = resource(label, "CLOUD::STORAGE::Thing1", json!({}));
+        world.resources.push(FoundResource {
+            native_id: Some(id.into()),
+            stack: stack.map(Into::into),
+            ..found
+        });
+    }
+    let lowered = world.lowered(&world.written(Split::None));
+    let names: Vec<_> = lowered.resources.iter().map(|it| (it.label.as_str(), it.alias.clone())).collect();
+    assert_eq!(names, [("a", None), ("a_3", Some("i-1".into())), ("a_2", None)]);
 }
 
 #[test]

@@ -97,6 +97,12 @@ fn notes() {
 
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
+fn queues() {
+    serve("queues", formwork_plugin_queues::QueuesPlugin);
+}
+
+#[test]
+#[ignore = "it is the process of a plugin, which the other tests start"]
 fn garbage() {
     let socket = std::env::var_os("FORMWORK_PLUGIN_SOCKET").expect("the host gives it");
     let listener = std::os::unix::net::UnixListener::bind(socket).expect("it can be bound");

@@ -22,7 +22,11 @@ pub(crate) fn world() -> (Home, PathBuf) {
 
 /// Installs a plugin of this repository, whose process is this program.
 pub(crate) fn install(home: &Home, name: &str) {
-    let source = repository(&format!("plugins/{name}"));
+    install_from(home, &repository(&format!("plugins/{name}")), name);
+}
+
+/// The same for a plugin whose source is anywhere.
+pub(crate) fn install_from(home: &Home, source: &Path, name: &str) {
     let place = home.data().join(format!("plugins/{name}/v0.1.0"));
     let process = name.replace('-', "_");
     copy(&source.join("schema"), &place.join("schema"));
