@@ -9,6 +9,7 @@
 //! - [`absorb()`]: drift, written into the modules of a forma.
 
 mod absorb;
+mod annotations;
 mod conceal;
 mod desire;
 pub mod extract;
@@ -18,11 +19,14 @@ mod lower;
 pub mod mirror;
 pub mod package;
 pub mod platform;
+mod schemas;
 pub mod tfvars;
 pub mod versions;
 pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb};
+pub use annotations::Annotations;
 pub use desire::{DesireRequest, desired, is_forma_stack, stack_id};
 pub use forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};
+pub use schemas::Schemas;

@@ -33,9 +33,10 @@ mod walk;
 mod yaml;
 
 pub use absorb::absorb;
-pub use check::{Checked, check};
+pub use check::{Checked, attributes, check, is_required};
 pub use constraint::{Constraints, Pattern};
 pub use document::{Document, document_from_json, parse, text_only};
+pub use expression::{expression_kind, literal};
 pub use fill::fill_references;
 pub use limits::Limits;
 pub use lower::{LowerRequest, lower};

@@ -23,8 +23,8 @@ pub(crate) use drift::Drift;
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
-    Consumer, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput, FormaSync,
-    Inventory, Machine, Parameter, SplitBy,
+    Consumer, ExtractAs, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput,
+    FormaSync, Inventory, Machine, Parameter,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,

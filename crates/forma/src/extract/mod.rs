@@ -1,9 +1,12 @@
 //! What a plugin's schema package declares, found out by evaluating and reflecting it.
 
 mod descriptor;
+mod fields;
+pub mod platform;
 mod shape;
 pub mod write;
 
+pub(crate) use fields::Fields;
 pub use shape::{
     Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
 };
@@ -95,7 +98,17 @@ pub fn shapes(
     package: &SchemaPackage,
     narrowing: &Narrowing,
 ) -> Result<Vec<ClassShape>, ExtractError> {
-    classes(evaluator, &writer_program(evaluator, package, narrowing)?)
+    evaluated(evaluator, &writer_program(evaluator, package, narrowing)?, "Classes")
+}
+
+/// One member of a program.
+fn evaluated<T: DeserializeOwned + Send>(
+    evaluator: &Evaluator,
+    program: &ModuleSource,
+    name: &'static str,
+) -> Result<T, ExtractError> {
+    let read = evaluator.session(program, |session| member(session, name));
+    shaped(name, read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
 }
 
 /// The same of some modules, by the URIs that a module in the package's directory imports them by.
@@ -106,12 +119,7 @@ pub(crate) fn shapes_of(
 ) -> Result<Vec<ClassShape>, ExtractError> {
     let listed: Vec<String> = modules.iter().map(|uri| format!("[\"{uri}\"] = import(\"{uri}\")")).collect();
     let program = looking_with(package, "writer", "", &format!("modules {{ {} }}", listed.join("; ")));
-    classes(evaluator, &instantiated(evaluator, package, &program)?)
-}
-
-fn classes(evaluator: &Evaluator, program: &ModuleSource) -> Result<Vec<ClassShape>, ExtractError> {
-    let read = evaluator.session(program, |session| member(session, "Classes"));
-    shaped("Classes", read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
+    evaluated(evaluator, &instantiated(evaluator, package, &program)?, "Classes")
 }
 
 /// The program that tells what the classes of a package are made of, as far as its modules count.
@@ -132,9 +140,7 @@ fn instantiated(
     package: &SchemaPackage,
     program: &ModuleSource,
 ) -> Result<ModuleSource, ExtractError> {
-    let declared = evaluator.session(program, |session| member(session, "Declared"));
-    let declared = declared.map_err(|error| ExtractError::Evaluate(Box::new(error)))?;
-    Ok(with_objects(package, &shaped::<Vec<DeclaredClass>>("Declared", declared)?))
+    Ok(with_objects(package, &evaluated::<Vec<DeclaredClass>>(evaluator, program, "Declared")?))
 }
 
 /// The program that tells what classes are made of, with an object of each.

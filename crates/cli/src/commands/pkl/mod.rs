@@ -28,7 +28,7 @@ mod trees;
 
 pub(crate) use error::PklError;
 pub(crate) use output::replace;
-pub(crate) use project::lock;
+pub(crate) use project::{dependencies, lock};
 
 use super::CommandError;
 use crate::args::{Pkl, PklAnalyze, PklProjects};

@@ -7,9 +7,11 @@
 mod aliases;
 mod config;
 mod declare;
+mod document;
 mod files;
 pub(crate) mod fragment;
 mod index;
+mod labels;
 mod names;
 mod objects;
 mod observed;
@@ -23,6 +25,8 @@ mod symbols;
 mod tree;
 mod values;
 
+pub use document::{declarable, document};
+pub(crate) use observed::elements;
 pub use observed::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
 pub use parents::{Parents, refer_to_parents};
 pub use request::{
