@@ -130,7 +130,7 @@ fn parse_entry(
             "discoveryFilters" => parsed.discovery_filters = discovery::filters(value).map_err(wrong)?,
             "labelConfig" => parsed.label_config = discovery::labels(value).map_err(wrong)?,
             "resourceTypesToDiscover" => {
-                parsed.types_to_discover = serde_json::from_value(value).map_err(wrong)?
+                parsed.types_to_discover = serde_json::from_value(value).map_err(wrong)?;
             }
             "enabled" => {
                 let enabled = value.as_bool().ok_or_else(|| invalid(path, place(), "true or false"))?;

@@ -26,7 +26,7 @@ async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
-    let store = SqliteStore::open(&directory.path().join("ledger"), &SqliteOptions::default())?;
+    let store = SqliteStore::open(directory.path().join("ledger"), &SqliteOptions::default())?;
     let store = Arc::new(store);
     let world = World::over(store.clone(), Arc::new(SystemClock), Cloud::default()).await;
     let plan = async |forma| world.control.plan_forma(&world.admin, &world.request(forma)).await;

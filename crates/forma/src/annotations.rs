@@ -5,7 +5,8 @@
 use crate::extract::write::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
 use crate::lower::references;
 use formwork_model::{
-    Expr, ExprLeaf, Json, Part, Path, ProjectId, ReplaceOrder, Row, Schema, Segment, Stored, Visibility,
+    Expr, ExprLeaf, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema, Segment, Stored,
+    Visibility,
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -64,6 +65,17 @@ impl Annotations {
             values.insert(path.clone(), (steps(is_public().then_some(properties), path), form));
         });
         Self { values: values.into_values().collect(), ..Self::default() }
+    }
+
+    /// Gives a patch of the row what these say of all that it does not name.
+    pub fn patch(mut self, patch: &mut ResourceDesired) {
+        let own = patch.metadata.as_ref().and_then(|it| Self::deserialize(it).ok()).unwrap_or_default();
+        let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
+        self.values.retain(|(steps, _)| !matches!(steps.first(), Some(Step::Key(key)) if is_named(key)));
+        self.values.extend(own.values);
+        let (group, replace_order) = (own.group.or(self.group), own.replace_order.or(self.replace_order));
+        patch.handling.order = replace_order;
+        patch.metadata = Self { group, replace_order, values: self.values }.into_metadata();
     }
 
     /// As a row keeps them.

@@ -4,7 +4,7 @@ use formwork_model::{SourceFile, SourceMap};
 use std::ops::Range;
 
 /// What says that the text before or after it is a secret.
-const SECRETS: [&str; 2] = [".opaque", "SecretValue"];
+const SECRETS: [&str; 5] = [".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
 const FENCE: &str = "\"\"\"";
 
 /// Files of which nobody knows what they mean, since something is wrong with them: what stands between quotes on a line

@@ -5,7 +5,7 @@ use crate::forma::{Forma, Resource, Target};
 use formwork_model::{
     Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Handling, Json, Matching, Mode, OnFailure, Ownership,
     Path, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey, TARGET_STACK, TARGET_TYPE,
-    sha256_hex, target_stack,
+    TypeRules, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -155,10 +155,26 @@ fn guarded(
 ) -> (Expr, Annotations) {
     let rules = catalog.get(type_name);
     if let Some(rules) = &rules {
-        for place in rules.sensitive(&properties) {
-            properties.replace_plain(&place, |value| ExprLeaf::Secret(Secret::new(value)));
-        }
+        guard(&mut properties, &**rules);
     }
     let annotations = Annotations::of_properties(&properties, rules.as_ref().map(|rules| &**rules.schema()));
     (properties, annotations)
+}
+
+fn guard(properties: &mut Expr, rules: &dyn TypeRules) {
+    for place in rules.sensitive(properties) {
+        properties.replace_plain(&place, |value| ExprLeaf::Secret(Secret::new(value)));
+    }
+}
+
+impl Forma {
+    /// Makes a secret of what is a credential by its place, such as a tool's header, so that it is not shown or drawn.
+    /// No schema says that of the platform's types; `catalog` is asked for only if there are any.
+    pub fn guard_credentials<C: Catalog>(&mut self, catalog: impl Fn() -> Arc<C>) {
+        for resource in self.resources.iter_mut().filter(|it| crate::platform::has(it.type_name.as_str())) {
+            if let Some(rules) = catalog().get(&resource.type_name) {
+                guard(&mut resource.properties, &*rules);
+            }
+        }
+    }
 }

@@ -87,6 +87,19 @@ pub struct PluginOptions {
 impl PluginOptions {
     /// What a plugin says of its discovery, with what the operator adds.
     pub(crate) fn amend(&self, mut said: Announcement) -> Announcement {
+        let filtered = self.discovery_filters.iter().flat_map(|filter| &filter.resource_types);
+        let served = || said.types.iter().map(|served| served.name.as_str());
+        for name in filtered.chain(&self.types_to_discover).chain(self.label_config.resource_overrides.keys())
+        {
+            if served().all(|served| served != name) {
+                let hint = formwork_model::Suggest::default().hint(name, served());
+                tracing::warn!(
+                    name,
+                    hint,
+                    "the settings of a plugin's discovery name a type that it does not serve"
+                );
+            }
+        }
         said.discovery_filters.extend(self.discovery_filters.iter().cloned());
         if !self.types_to_discover.is_empty() {
             let names = said.types.iter().map(|served| served.name.to_string());

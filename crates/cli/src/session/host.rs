@@ -200,7 +200,7 @@ impl Host {
     pub(crate) async fn serve_until(self, settings: &Settings, stop: &mut StopRequest) {
         tokio::select! {
             () = self.recover_until(stop) => {}
-            () = keep_up(&self.control, settings) => {}
+            () = Box::pin(keep_up(&self.control, settings)) => {}
         }
         self.stop().await;
     }

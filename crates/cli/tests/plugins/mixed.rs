@@ -115,3 +115,26 @@ fn what_breaks_the_rules_of_its_type_or_is_at_a_target_of_another_is_refused_at_
     crate::golden!("against the rules of types", world.apply("main.pkl", &[]).exits(1).shown());
     assert!(world.effects("a").is_empty());
 }
+
+#[test]
+fn a_credential_of_the_platform_is_not_shown_and_its_type_is_found_by_either_name() {
+    let world = World::new();
+    let tool = |url: &str| {
+        format!(
+            "  new platform.Tool {{ label = \"t\"; name = \"t\"; execute {{ url = {url}; headers {{ Authorization = \"canary\" }} }} }}\n"
+        )
+    };
+    write(&world, &tool("3"));
+    let refused = world.apply("main.pkl", &[]).exits(1);
+    write(&world, &tool("\"https://example.org\""));
+    for ran in [refused, world.home.run(&["eval", "main.pkl"]).ok(), world.apply("main.pkl", &[]).ok()] {
+        assert!(!ran.shown().contains("canary"), "{}", ran.shown());
+    }
+    for query in ["type:tool", "type:Formwork::Platform::tool"] {
+        assert_eq!(
+            world.home.json(&["inventory", "resources", "--query", query, "--output-consumer", "machine"])[0]
+                ["Label"],
+            "t"
+        );
+    }
+}

@@ -5,7 +5,7 @@ use super::apply::APPLY;
 use super::begin::CarryingOut;
 use super::destroy::{DESTROY, DestroyForma};
 use super::due::{PolicyTimers, effective, end, interval};
-use super::reach::{Named, demand_asked_for, following};
+use super::reach::{Named, demand_asked_for};
 use super::ready::{Making, stack_question};
 use super::stacks::StackRecord;
 use crate::authorise::Permits;
@@ -14,15 +14,15 @@ use crate::query::Query;
 use crate::{Control, ControlError, Decisions, Principal, Role};
 use formwork_iam::{Layer, Subject};
 use formwork_model::{
-    ActorId, Desired, Json, Matching, Mode, OnFailure, OperationId, OperationKind, Ownership, ProjectId, Row,
-    StackDesired, StackKey, Timestamp, WireCode,
+    ActorId, Desired, Diagnostic, DiagnosticCode, Json, Matching, Mode, OnFailure, OperationId,
+    OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
 use formwork_planner::Planning;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// Who ends stacks whose time is up.
-const EXPIRER: &str = "policy:ttl";
+pub(super) const EXPIRER: &str = "policy:ttl";
 /// Who makes stacks as they were declared.
 const RECONCILER: &str = "policy:auto-reconcile";
 /// Who gives up targets that are out of reach.
@@ -217,7 +217,14 @@ impl Control {
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
         let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
-        self.redeclare(p, permits, as_declared(project, stack, &rows), &rows, &own).await
+        self.redeclare(
+            p,
+            permits,
+            as_declared(project, stack, self.all_following(project, &rows).await?),
+            &rows,
+            &own,
+        )
+        .await
     }
 
     /// Applies what was made from rows instead of from a forma, and changes nothing but what is named.
@@ -238,7 +245,10 @@ impl Control {
         making.reach.following = made_from.iter().map(|row| row.id.clone()).collect();
         self.load(p, &mut making).await?;
         demand_unchanged(made_from, &making.rows)?;
-        let planning = self.forma_plan(&making)?;
+        let planning = match self.forma_plan(&making) {
+            Err(error) if leave_out_lost(&mut making.desired, &error) => self.forma_plan(&making),
+            planned => planned,
+        }?;
         let planning = self.with_reach(p, &mut making, planning, OnFailure::Continue).await?;
         let Planning { plan, mut secrets, warnings } = planning;
         // What is reached is loaded anew, and these with it.
@@ -257,6 +267,20 @@ impl Control {
     }
 }
 
+/// Leaves out the resources that need a secret which nobody holds, so that they do not keep the others from being
+/// restored. Answers whether there are any.
+fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
+    let lost: Vec<&Diagnostic> =
+        error.diagnostics.iter().filter(|it| it.code == DiagnosticCode::SecretUnavailable).collect();
+    for one in &lost {
+        tracing::warn!(reason = one.message, "only its forma can restore a resource");
+    }
+    for stack in &mut desired.stacks {
+        stack.resources.retain(|resource| lost.iter().all(|one| !resource.path.contains(&one.path)));
+    }
+    !lost.is_empty()
+}
+
 /// Refuses unless rows are still of the revisions that they were read in.
 fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
     let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
@@ -268,7 +292,7 @@ fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
 }
 
 /// The stack as its rows have it. A patch, which takes nothing away.
-fn as_declared(project: &ProjectId, stack: &StackRecord, rows: &[Row]) -> Desired {
+fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<ResourceDesired>) -> Desired {
     let stack = StackDesired {
         id: stack.id.clone(),
         key: StackKey::new(project.clone(), stack.doc.label.as_str()),
@@ -276,7 +300,7 @@ fn as_declared(project: &ProjectId, stack: &StackRecord, rows: &[Row]) -> Desire
         ownership: Ownership::DeclaredOnly,
         matching: Matching::TypeLabelTarget,
         on_failure: OnFailure::Continue,
-        resources: rows.iter().filter(|row| row.is_live()).filter_map(following).collect(),
+        resources,
         outputs: indexmap::IndexMap::new(),
         metadata: None,
     };

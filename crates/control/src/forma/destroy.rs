@@ -1,5 +1,6 @@
 //! Destroying what a forma declares, or what a query finds.
 
+use super::acting::EXPIRER;
 use super::begin::CarryingOut;
 use super::inventory::Listed;
 use super::ready::{each_ref, stack_labels};
@@ -183,6 +184,12 @@ impl Control {
         let permits = self.permit_stacks(p, DESTROY, &project, &named).await?;
         if !along.is_empty() && !may_go_along {
             return Err(still_referenced(&request.what, &along));
+        }
+        if p.actor.as_str() == EXPIRER {
+            // What is at a reaped target may still exist: only a person says that it is to be forgotten.
+            let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| doomed.contains(&row.id));
+            let targets: Vec<_> = rows.filter_map(Row::target).collect();
+            self.reaped(&project).await?.demand_none_of(targets)?;
         }
         let ready = self.teardown(&project, &all, &doomed).await?;
         let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;

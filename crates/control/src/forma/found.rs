@@ -2,6 +2,7 @@
 
 use super::acting::acting;
 use super::ready::{Making, stack_question};
+use super::reap::Reaped;
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discovered, Undiscovered};
 use formwork_model::{
@@ -71,7 +72,7 @@ impl Control {
     /// found in place of what was found before.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist.
+    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
     pub async fn discover_found(
         &self,
         p: &Principal,
@@ -82,6 +83,7 @@ impl Control {
         let project = self.project_to_write(p, project, ACTION).await?;
         Self::demand(p, &stack_question(ACTION, &project, "*"))?;
         let rows = self.reader.rows(&target_stack(&project)).await?;
+        Reaped::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
         let wanted = |row: &&Row| {
             row.current.is_some()
                 && !row.is_reaped()

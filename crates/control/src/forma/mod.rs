@@ -7,6 +7,7 @@ mod acting;
 mod apply;
 mod begin;
 mod cadence;
+mod declared;
 mod destroy;
 mod drift;
 mod due;

@@ -1,59 +1,95 @@
 //! A patch names only what it changes, and a provider is sent the whole object: what a patch leaves out of a resource is
 //! filled in from what is there, so that nothing is taken away (`forma-behaviour.md` §4.4).
 
-use super::reach::declared;
+use super::declared::{Rows, expression};
 use super::ready::Making;
-use formwork_model::{Catalog, Expr, Observation, Ownership, Row, Schema, Segment, Stored};
+use crate::{Control, ControlError};
+use formwork_forma::Annotations;
+use formwork_model::{
+    Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Observation, Ownership, ResourceDesired, Row,
+    Segment, Stored,
+};
 use formwork_planner::Import;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-/// Completes the patched resources that have an object, or adopt one. Answers whether anything was filled in: that may
-/// refer to stacks which are not loaded yet.
-pub(super) fn complete(making: &mut Making, catalog: &dyn Catalog) -> bool {
-    let Making { desired, rows, observed, imports, .. } = making;
-    let mut has_filled = false;
-    for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
-        let own = rows.iter().filter(|row| row.stack == stack.id && row.current.is_some());
-        let own: BTreeMap<_, _> = own.map(|row| ((&row.type_name, &row.label), row)).collect();
-        for resource in &mut stack.resources {
-            let import =
-                resource.import.clone().and_then(|id| imports.get(&(resource.type_name.clone(), id)));
-            let mut labels = std::iter::once(&resource.label).chain(&resource.alias);
-            let row = match import {
-                Some(Import::Free(row)) => Some(&**row),
-                _ => labels.find_map(|label| own.get(&(&resource.type_name, label)).copied()),
-            };
-            let (Some(row), Some(rules)) = (row, catalog.get(&resource.type_name)) else { continue };
-            if let Some(whole) = whole(&resource.properties, rules.schema(), row, observed.get(&row.id)) {
-                (resource.properties, has_filled) = (whole, true);
+impl Control {
+    /// Completes the patched resources that have an object, or, once there are imports, those that adopt one. What is
+    /// filled in may refer to stacks that are not loaded yet. Answers with a warning for each change by hand that is kept.
+    pub(super) async fn complete_patch(&self, making: &mut Making) -> Result<Vec<Diagnostic>, ControlError> {
+        let Making { desired, rows, observed, imports, .. } = making;
+        let (mut known, mut warnings) = (Rows::new(), Vec::new());
+        let mut own = BTreeMap::new();
+        for row in rows.iter().filter(|row| row.current.is_some() && imports.is_empty()) {
+            own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
+        }
+        for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
+            for resource in &mut stack.resources {
+                let type_name = resource.type_name.clone();
+                let row = match resource.import.clone().and_then(|id| imports.get(&(type_name.clone(), id))) {
+                    Some(Import::Free(row)) => Some(&**row),
+                    _ => (std::iter::once(&resource.label).chain(&resource.alias)).find_map(|label| {
+                        own.get(&(stack.id.clone(), type_name.clone(), label.clone())).copied()
+                    }),
+                };
+                let Some(row) = row else { continue };
+                let before = expression(&self.properties_of(&desired.project, row, &mut known).await?);
+                for name in self.fill_in(resource, row, &before, observed.get(&row.id)) {
+                    warnings.push(kept_by_hand(resource, &name).at(desired.source_map.place(&resource.path)));
+                }
             }
         }
+        Ok(warnings)
     }
-    has_filled
+
+    /// Adds the properties that a patch leaves out: as they were declared `before`, or as somebody has changed them
+    /// since. Answers with the names of the latter.
+    fn fill_in(
+        &self,
+        patch: &mut ResourceDesired,
+        row: &Row,
+        before: &Expr,
+        seen: Option<&Observation>,
+    ) -> Vec<Arc<str>> {
+        let mut by_hand = Vec::new();
+        let (Some(rules), Some(named)) = (self.catalog.get(&patch.type_name), patch.properties.members())
+        else {
+            return by_hand;
+        };
+        Annotations::of_row(row).patch(patch);
+        let mut members: IndexMap<_, _> = named.into_iter().collect();
+        for (name, property) in &rules.schema().properties {
+            let key = Segment::Key(name.clone());
+            let Some(declared) = before.child(&key).filter(|_| !members.contains_key(name)) else { continue };
+            // A reference stays one, and a secret is never taken from an answer, which hides it.
+            let is_literal = declared.as_plain().is_some() && !property.hint.write_only;
+            match changed(row, seen, &key).filter(|_| is_literal) {
+                None => drop(members.insert(name.clone(), declared)),
+                Some(now) => {
+                    members.extend((!now.is_null()).then(|| (name.clone(), Expr::Plain(now))));
+                    by_hand.push(name.clone());
+                }
+            }
+        }
+        patch.properties = Expr::object(members);
+        by_hand
+    }
 }
 
-/// A patch with the properties that it leaves out: as they were declared, or as somebody has changed them since. `None`
-/// if there are none.
-fn whole(patch: &Expr, schema: &Schema, row: &Row, seen: Option<&Observation>) -> Option<Expr> {
-    let object = row.current.as_ref()?;
-    let seen = match seen {
-        Some(Observation::Present { properties, .. }) => properties,
-        _ => &object.echo,
-    };
-    let mut members: IndexMap<_, _> = patch.members()?.into_iter().collect();
-    let given = members.len();
-    for (name, property) in &schema.properties {
-        if members.contains_key(name) {
-            continue;
-        }
-        let [sent, echo, now] =
-            [&object.sent, &object.echo, seen].map(|of| of.child(&Segment::Key(name.clone())));
-        // A secret is never taken from an answer, which hides it.
-        let is_plain = |value: &Option<Stored>| value.as_ref().is_none_or(|value| value.as_plain().is_some());
-        let was_changed = !property.hint.write_only && is_plain(&sent) && is_plain(&now) && now != echo;
-        let value = if was_changed { now } else { sent };
-        members.extend(value.map(|value| (name.clone(), declared(&value))));
-    }
-    (members.len() > given).then(|| Expr::object(members))
+/// What a property is seen as, if that is not what the provider last answered; null if it is gone.
+fn changed(row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json> {
+    let Observation::Present { properties, .. } = seen? else { return None };
+    let now = properties.child(key);
+    (now != row.current.as_ref()?.echo.child(key))
+        .then(|| now.map_or(Some(Json::Null), Stored::into_plain))?
+}
+
+fn kept_by_hand(resource: &ResourceDesired, name: &str) -> Diagnostic {
+    let message = format!(
+        "`{}.{name}` was changed out of band; this patch keeps the change, which then is no drift any more",
+        resource.label
+    );
+    Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message)
+        .hint("to set it back, name it in the patch")
 }

@@ -1,6 +1,7 @@
 //! What a forma's plan reaches beyond what the forma declares: what lives at a target that becomes another one, and
 //! what refers to what is replaced or goes. It follows as its rows have it, or goes along.
 
+use super::declared::Rows;
 use super::ready::{Making, stack_labels};
 use super::stacks::StackDoc;
 use super::targets::Becoming;
@@ -8,14 +9,12 @@ use crate::becoming::{cannot_move, last_key, leaving};
 use crate::{Control, ControlError};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Handling, Json, Matching, Mode,
-    OnFailure, Ownership, Path, Plan, ProjectId, Ref, ResourceDesired, Row, RowId, RowRef, StackDesired,
-    StackId, StackKey, Step, Stored, StoredLeaf, TARGET_STACK, TargetRev, Visibility, WireCode,
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
+    Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step, TARGET_STACK, WireCode,
     is_target_stack, target_stack,
 };
 use formwork_planner::KnownStacks;
 use std::collections::{BTreeMap, BTreeSet};
-use std::convert::Infallible;
 
 /// What a plan reaches beyond what is declared.
 #[derive(Debug, Default)]
@@ -87,17 +86,19 @@ impl Control {
         let Making { desired, reach, rows, .. } = making;
         let reached = self.reached(plan, rows, reach).await?;
         let mut found = Diagnostics::default();
+        let mut known = Rows::new();
         for Reached { row, goes } in &reached {
             let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
                 found.push(of_a_formation(row));
                 continue;
             };
+            let resource = self.following(&desired.project, row, &mut known).await?;
             let stack = stack_in(desired, &row.stack, key, on_failure);
             if *goes {
                 reach.going.insert(row.id.clone());
                 continue;
             }
-            let Some(resource) = following(row) else {
+            let Some(resource) = resource else {
                 found.push(unsettled(row));
                 continue;
             };
@@ -311,44 +312,6 @@ fn stack_in<'d>(
         desired.stacks.len() - 1
     });
     &mut desired.stacks[at]
-}
-
-/// A resource as its row has it; `None` if it has no object.
-pub(super) fn following(row: &Row) -> Option<ResourceDesired> {
-    let object = row.current.as_ref()?;
-    let has_target = object.target != TargetRev::default();
-    let path = Path::of(["rows", row.id.as_str()]);
-    Some(ResourceDesired {
-        label: row.label.clone(),
-        alias: None,
-        type_name: object.type_name.clone(),
-        target: has_target.then(|| object.target.name.clone()),
-        properties: declared(&object.sent),
-        import: None,
-        depends_on: Vec::new(),
-        deletion_policy: object.deletion_policy,
-        metadata: row.metadata.clone(),
-        properties_path: path.key("properties"),
-        path,
-        handling: Handling { follows: Some(row.id.clone()), ..Handling::default() },
-    })
-}
-
-/// What was sent, as it may have been declared: references again, secrets as they are kept. A secret that nobody
-/// holds any more is a mistake only if it has to be sent.
-pub(super) fn declared(sent: &Stored) -> Expr {
-    let declared: Result<_, Infallible> = sent.try_map(&mut |_, leaf| {
-        Ok(Some(Expr::Leaf(match leaf {
-            StoredLeaf::Resolved { reference, .. } => ExprLeaf::Ref(reference.clone()),
-            StoredLeaf::Held { reference, .. } => {
-                ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..reference.clone() })
-            }
-            StoredLeaf::Sealed { .. } => ExprLeaf::KeepPrevious,
-            StoredLeaf::Digest(_) => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
-        })))
-    });
-    let Ok(declared) = declared;
-    declared.unwrap_or_else(Expr::empty_object)
 }
 
 fn of_a_formation(row: &Row) -> Diagnostic {

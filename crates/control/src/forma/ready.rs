@@ -1,6 +1,5 @@
 //! Planning a forma: from what it declares, over the rows of all its stacks, to one plan.
 
-use super::patch;
 use super::reach::{Beyond, Named, Reach};
 use super::reap::Reaped;
 use super::stacks::Known;
@@ -166,13 +165,15 @@ impl Control {
         }
         let mut making = Making::new(desired);
         self.load(p, &mut making).await?;
-        if patch::complete(&mut making, &*self.catalog) {
+        let mut kept = Vec::new();
+        if request.mode == Mode::Patch {
+            kept = self.complete_patch(&mut making).await?;
             self.load(p, &mut making).await?;
         }
         let mut planning = self.forma_plan(&making)?;
         self.demand_portable(&request.forma, &becoming, &planning.plan, &making.rows).await?;
         if self.adopt_found(p, &mut making, &planning.plan).await? {
-            patch::complete(&mut making, &*self.catalog);
+            self.complete_patch(&mut making).await?;
             planning = self.forma_plan(&making)?;
         }
         if making.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
@@ -190,7 +191,7 @@ impl Control {
         let drift = self.drift_under(&plan, &rows, &observed);
         let beyond = self.beyond(&plan, &Named::of(&request.forma, project)).await?;
         let hash = plan.hash();
-        let warnings = warnings.iter().cloned().chain(super::reach::warning(&beyond)).collect();
+        let warnings = warnings.iter().cloned().chain(kept).chain(super::reach::warning(&beyond)).collect();
         let ready = Ready { plan, hash, secrets, rows, observed, warnings };
         Ok(ReadyForma { ready, stacks, drift, beyond })
     }

@@ -6,14 +6,14 @@
 use super::acting::{REAPER, acting};
 use super::destroy::DESTROY;
 use super::health::HealthState;
-use super::reach::{Named, following};
+use super::reach::Named;
 use super::ready::stack_question;
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{Reachability, Share};
 use formwork_forma::{Forma, is_forma_stack};
 use formwork_model::{
-    Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, Row, StackDesired,
-    StackKey, TARGET_STACK, TargetName, WireCode, target_stack,
+    Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
+    StackDesired, StackKey, TARGET_STACK, TargetName, WireCode, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -48,6 +48,18 @@ impl Reaped {
             forma.targets.iter().all(|target| target.label != *name)
                 && forma.resources.iter().any(|resource| resource.target == *name)
         });
+        self.demand_none()
+    }
+
+    /// Refuses unless none of them is among these.
+    pub(super) fn demand_none_of<'t>(
+        self,
+        targets: impl IntoIterator<Item = &'t TargetName>,
+    ) -> Result<(), ControlError> {
+        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).demand_none()
+    }
+
+    fn demand_none(self) -> Result<(), ControlError> {
         let Some(first) = self.0.first() else { return Ok(()) };
         let message = format!(
             "The target '{first}' was reaped: it was out of reach for too long. Apply a forma that declares it to get its resources back."
@@ -84,7 +96,7 @@ impl Control {
             match self.reap(&acting(REAPER, &project), Some(&project)).await {
                 Ok(reaping) => all.extend(reaping),
                 Err(error) => {
-                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "cannot reap")
+                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "cannot reap");
                 }
             }
         }
@@ -116,7 +128,9 @@ impl Control {
         let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
         let permits = self.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
         let named = Named { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
-        let operation = self.redeclare(p, permits, marked(&project, &due), &due, &named).await?;
+        let operation = self
+            .redeclare(p, permits, marked(&project, self.all_following(&project, &due).await?), &due, &named)
+            .await?;
         Ok(operation.map(|operation| Reaping { project, targets, operation }))
     }
 
@@ -146,8 +160,8 @@ impl Control {
 }
 
 /// Targets as they are, and reaped.
-fn marked(project: &ProjectId, targets: &[Row]) -> Desired {
-    let marked = targets.iter().filter_map(following).map(|mut target| {
+fn marked(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
+    let marked = targets.into_iter().map(|mut target| {
         let mark = (Arc::from(REAPED), Expr::Plain(Json::Bool(true)));
         target.properties =
             Expr::object(target.properties.members().into_iter().flatten().chain([mark]).collect());

@@ -231,7 +231,9 @@ impl Control {
             unseen.remove(row);
             if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
         }
-        unseen.iter().for_each(|row| timers.failed(row, now));
+        for row in &unseen {
+            timers.failed(row, now);
+        }
         Ok(Some(round.sorted()))
     }
 

@@ -62,7 +62,8 @@ impl Control {
         let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Vec::new() };
         let lives_there = |name: &TypeName| {
             self.catalog.get(name).is_some_and(|rules| {
-                rules.discovery().is_some() && rules.target_namespace() == Some(namespace.as_str())
+                rules.discovery().is_some()
+                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
             })
         };
         self.catalog.names().into_iter().filter(lives_there).collect()

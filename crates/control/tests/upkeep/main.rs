@@ -174,10 +174,14 @@ async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_at_a_reaped_target_is_destroyed_without_a_call() {
-    let world = World::with(Cloud::default(), forma("a", 2)).await;
+async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_by_no_policy() {
+    let mut declared = forma("a", 2);
+    declared["Stacks"][0]["Policies"] = json!([{ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "abort" }]);
+    let world = World::with(Cloud::default(), declared).await;
     assert_eq!(world.refusing(DOWN, 25).await, HealthState::Reaped);
     world.cloud().calls = 0;
+    let expired = world.control.check_ttl(&world.admin, None).await.unwrap().remove(0);
+    assert_eq!(expired.outcome.unwrap_err().code, WireCode::TargetReaped);
     world.destroy(Doomed::Found("target:here".to_owned())).await;
     assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 0);
     assert_eq!(world.cloud().calls, 0);

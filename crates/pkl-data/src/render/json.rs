@@ -162,10 +162,8 @@ impl<'a> Writer<'a> {
 /// line ends.
 pub(super) fn push_string(out: &mut String, text: &str) {
     out.push('"');
-    // Most strings need no escapes, which is seen many bytes at a time.
-    if text.bytes().fold(true, |is_plain, byte| {
-        is_plain & matches!(byte, b' '..=b'~') & (byte != b'"') & (byte != b'\\')
-    }) {
+    // Most strings need no escapes, which is seen without decoding them.
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\') {
         out.extend([text, "\""]);
         return;
     }

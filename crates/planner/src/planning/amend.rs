@@ -27,7 +27,7 @@ impl Draft<'_, '_> {
     }
 
     /// The row that a resource was taken from, if nobody declares it. It knows more of what is depended on than the
-    /// properties tell: a text that was made of references is kept as a text.
+    /// properties tell: of a secret text that was made of references only a digest is kept.
     fn taken_from(&self, node: u32) -> Option<&Row> {
         let node = self.world.node(node);
         node.row.filter(|_| node.resource.handling.follows.is_some()).map(|row| &self.world.request.rows[row])

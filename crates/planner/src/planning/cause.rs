@@ -5,7 +5,8 @@ use super::draft::Draft;
 use super::world::{Found, World};
 use crate::change::{hint, is_always_sent};
 use formwork_model::{
-    Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, Ref, ResourceDesired,
+    Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref, ResourceDesired,
+    Row,
 };
 
 /// How many links of another step's cause a cause repeats: causes stay readable, and a long chain of
@@ -44,7 +45,10 @@ impl Draft<'_, '_> {
         for operation in patch {
             let name = operation.path.to_string();
             let waits = unknown_refs(operation);
-            let text = if operation.after.is_none() {
+            let text = if operation.after.is_none() && name == REAPED && case.row.is_some_and(Row::is_reaped)
+            {
+                format!("`{label}` was reaped: its resources are managed again")
+            } else if operation.after.is_none() {
                 format!("`{label}.{name}` is no longer declared")
             } else if is_always_sent(hint(case.schema, &name), case.capabilities) {
                 format!("`{label}.{name}` must always be sent")

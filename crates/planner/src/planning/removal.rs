@@ -199,6 +199,9 @@ impl Draft<'_, '_> {
 
     fn removal_cause(&self, row: &Row) -> Cause {
         let text = match self.world.request.kind {
+            OperationKind::Delete if self.world.request.going.contains(&row.id) => {
+                format!("`{}` is destroyed", row.label)
+            }
             OperationKind::Delete => "the stack is deleted".to_owned(),
             _ if self.world.request.going.contains(&row.id) => {
                 format!("`{}` refers to what goes", row.label)

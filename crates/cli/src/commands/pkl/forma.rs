@@ -56,7 +56,9 @@ impl FormaHost {
         };
         let evaluated = evaluate(&self.host.evaluator, &request);
         self.host.keep_trees();
-        evaluated
+        let (mut forma, warnings) = evaluated?;
+        forma.guard_credentials(formwork_platform::Platform::catalog);
+        Ok((forma, warnings))
     }
 
     /// Edits the forma's modules to say what drifted. From then on it evaluates as edited, though no file is written.

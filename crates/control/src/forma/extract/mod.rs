@@ -2,9 +2,9 @@
 
 mod formation;
 mod output;
-mod renamed;
 mod template;
 
+use super::declared::{Rows, by_id};
 use super::found::FoundDoc;
 use super::inventory::Listed;
 use super::ready::stack_question;
@@ -19,7 +19,6 @@ use formwork_forma::extract::write::{
 use formwork_forma::versions::{Configs, SchemaLocation};
 use formwork_model::{Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack};
 use output::Output;
-use renamed::Rows;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -136,13 +135,14 @@ impl Control {
         query: &Query,
         material: &mut Material,
     ) -> Result<(), ControlError> {
+        let reaped = self.reaped(project).await?;
         for stack in self.visible_stacks(p, project, query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = material.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
-            let mut known: Rows<'_> = rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect();
+            let mut known = by_id(&rows);
             for row in &rows {
-                if row.is_live() && query.passes(&Listed { stack: &label, row }) {
+                if row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack: &label, row }) {
                     let properties = self.properties_of(project, row, &mut known).await?;
                     material.resources.extend(managed(&label, row, properties));
                 }
