@@ -369,3 +369,42 @@ fn a_clear_value_that_is_a_secret_elsewhere_can_be_referred_to_after_a_crash() {
         vec![Declared { stack: 1, ..declared(key(Sort::Resource, 0)) }, named(0), service(runs_on)],
     );
 }
+
+/// What our own cut off update wrote was seen only by its digest, and taken for somebody else's change.
+#[test]
+fn what_a_cut_off_update_wrote_where_a_secret_stood_is_no_drift() {
+    let r0 = key(Sort::Resource, 0);
+    let resource = || Declared { version: 2, ..declared(r0) };
+    let child = |value| Declared {
+        target: 1,
+        version: 2,
+        value: Some(value),
+        parent: Some(r0),
+        ..declared(key(Sort::Child, 1))
+    };
+    let teller = |text, renamed| Declared {
+        stack: 1,
+        version: 2,
+        renamed,
+        ..service(0, Service { text, ..Service::default() })
+    };
+    holds_of(
+        10_804,
+        [0, 0],
+        vec![resource(), child(Text::Plain(3)), teller(Some(Text::Plain(3)), false)],
+        vec![resource(), child(Text::Id(r0)), teller(None, true)],
+    );
+}
+
+/// The new one waited for the new parent, that for the old parent to go, and the old one was still in that.
+#[test]
+fn what_needs_the_replacement_of_the_parent_that_it_leaves_goes_first() {
+    let (r0, c0, c1) = (key(Sort::Resource, 0), key(Sort::Child, 0), key(Sort::Child, 1));
+    let child = |of, version| Declared { version, parent: Some(r0), ..declared(of) };
+    let within = |parent| Declared { parent: Some(parent), ..declared(key(Sort::GrandChild, 1)) };
+    let before = || vec![declared(r0), child(c1, 1), within(c1)];
+    let moved = |value| Declared { version: 1, create_first: true, value, ..within(c0) };
+    let after = |other, moved| vec![declared(r0), child(c1, 0), other, moved];
+    holds(before(), after(child(c0, 0), moved(Some(Text::Name(c1)))));
+    holds(before(), after(Declared { value: Some(Text::Id(c1)), ..child(c0, 0) }, moved(None)));
+}

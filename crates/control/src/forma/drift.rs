@@ -5,7 +5,7 @@ use crate::{Control, ControlError, DriftChange, DriftFound, Principal, ResourceD
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, ProjectId, Row, RowId,
-    RowRef, StackId, Step, Unabsorbed, WireCode, as_text,
+    RowRef, StackId, Step, Stored, StoredLeaf, Unabsorbed, WireCode, as_text, digest_of,
 };
 use std::collections::BTreeMap;
 
@@ -84,8 +84,14 @@ impl Control {
     /// Whether a step leaves a property as it was found. What can't be told, such as of a secret, it does not.
     fn says(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
         let Some(after) = &step.after else { return false };
-        if after.at(&change.path).is_none() {
+        let Some(declared) = after.at(&change.path) else {
             return change.is.as_ref().is_none_or(Json::is_null);
+        };
+        // Where a secret stood once, a clear value too is seen only by its digest.
+        if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
+            && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
+        {
+            return digest == digest_of(&self.key, declared);
         }
         let Some(Unabsorbed::Changed(open)) = self.unabsorbed(step, row, seen) else { return true };
         open.iter().all(|property| Path::of([&property.name]) != change.path)

@@ -11,6 +11,7 @@ use formwork_model::{
     Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
     ImmutableRule, NativeId, Object, Patch, PatchOp, ReplaceOrder, Row, RowId, Step, StepId,
 };
+use rustc_hash::FxHashSet;
 
 impl<'a> Draft<'_, 'a> {
     /// Replaces an object of another type, or at another place, than declared.
@@ -313,7 +314,24 @@ impl<'a> Draft<'_, 'a> {
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
                 self.refers_for_good(case, patch, |fate| fate.goes_first)
+                    || handling.order.is_some() && self.blocks_what_it_awaits(case, patch)
             }
         }
+    }
+
+    /// Whether the old object names for good one that goes first, and the new one waits, however indirectly, for what
+    /// comes in that one's place. Then the new one can't come first.
+    fn blocks_what_it_awaits(&self, case: &Case<'_, '_>, patch: &[PatchOp]) -> bool {
+        let fixed = patch.iter().filter(|operation| operation.immutable);
+        let named: Vec<&str> = fixed.filter_map(|it| it.before.as_ref()?.as_plain()?.as_str()).collect();
+        let is_blocked = |node: u32| {
+            self.fates[node as usize].is_some_and(|fate| fate.goes_first)
+                && self.world.object_of(node).is_some_and(|(it, _)| named.contains(&it.native_id.as_str()))
+        };
+        let (mut seen, mut open) = (FxHashSet::default(), vec![case.index]);
+        while let Some(node) = open.pop() {
+            open.extend(self.links.nodes.of(node as usize).iter().filter(|on| seen.insert(**on)));
+        }
+        seen.into_iter().any(is_blocked)
     }
 }
