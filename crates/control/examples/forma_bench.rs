@@ -45,7 +45,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         world.put(&format!("stray{at}"), "one label for all");
     }
     for what in ["discover as many again", "discover, nothing new"] {
-        let all = timed(what, world.control.discover_found(&world.admin, None, None)).await?;
+        let all = timed(what, Box::pin(world.control.discover_found(&world.admin, None, None))).await?;
         assert_eq!(all.found.len(), RESOURCES);
     }
     Ok(())

@@ -281,18 +281,31 @@ fn what_depends_on_what_is_replaced_follows_beyond_the_named_stacks_only_if_aske
     assert_eq!(world.names("a"), ["new"]);
 }
 
-#[test]
-fn what_is_made_of_a_text_does_not_follow_by_itself() {
+/// A stack with a reference in a text, and the forma of another that replaces what it refers to.
+fn embedding(reference: &str) -> World {
     let world = World::new();
     world.write("net.pkl", "net", &world.target("a", "t"), &resource("one", ""));
     world.apply("net.pkl", &[]).ok();
-    let text = format!("formae.embed(\"of \\({})\")", one());
+    let text = format!("formae.embed(\"of \\({reference})\")");
     let two = format!("  new cloud.Texted {{ label = \"two\"; name = \"two\"; value = {text} }}\n");
     world.write("app.pkl", "app", ELSEWHERE, &two);
     world.apply("app.pkl", &[]).ok();
     assert_eq!(world.value("a", "two", "value"), json!("of one"));
     let renamed = "  new generic.Resource { label = \"one\"; name = \"other\" }\n";
     world.write("net.pkl", "net", &world.target("a", "t"), renamed);
+    world
+}
+
+#[test]
+fn a_reference_in_a_text_follows() {
+    let world = embedding(&one());
+    world.apply("net.pkl", &["--on-dependents", "cascade"]).ok();
+    assert_eq!(world.value("a", "two", "value"), json!("of other"));
+}
+
+#[test]
+fn what_is_made_of_a_secret_text_does_not_follow_by_itself() {
+    let world = embedding(&format!("{}.opaque", one()));
     let refused = world.apply("net.pkl", &["--on-dependents", "cascade"]).exits(1);
     let told = refused.stderr.contains("dependent-not-declared") && refused.stderr.contains("`two`");
     assert!(told, "{}", refused.stderr);

@@ -98,7 +98,7 @@ fn defect_6_unknown_terms_are_refused_with_the_known_ones() {
     let (message, at, hint, note) = mistake("label:a discoverble:true", &TARGETS);
     assert_eq!(message, "there is no field `discoverble` of targets");
     assert_eq!((&*at, &*hint), ("discoverble", "did you mean `discoverable`?"));
-    assert_eq!(note, "fields: label, namespace, discoverable");
+    assert_eq!(note, "fields: label, namespace, discoverable, health");
 }
 
 #[test]
