@@ -33,8 +33,13 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut declared = forma("many", RESOURCES);
     timed("plan, nothing there", plan(declared.clone())).await?;
     timed("plan and apply", world.apply(declared.clone())).await?;
-    let blind =
-        World::over(store, Arc::new(SystemClock), Cloud { is_write_only: true, ..Cloud::default() }).await;
+    let blind = World::in_project(
+        "other",
+        store,
+        Arc::new(SystemClock),
+        Cloud { is_write_only: true, ..Cloud::default() },
+    )
+    .await;
     let unobserved = async |forma| blind.control.plan_forma(&world.admin, &world.request(forma)).await;
     timed("read rows and plan, no observation: nothing changed", unobserved(declared.clone())).await?;
     timed("read rows and objects, and plan: nothing changed", plan(declared.clone())).await?;

@@ -185,6 +185,16 @@ pub(crate) struct World {
 
 impl World {
     pub(crate) async fn over(store: Arc<dyn Store>, clock: Arc<dyn Clock>, cloud: Cloud) -> Self {
+        Self::in_project("things", store, clock, cloud).await
+    }
+
+    /// Worlds that share a store need a project each.
+    pub(crate) async fn in_project(
+        name: &str,
+        store: Arc<dyn Store>,
+        clock: Arc<dyn Clock>,
+        cloud: Cloud,
+    ) -> Self {
         let provider = Arc::new(Provider(Mutex::new(cloud)));
         let plugins = PluginTypes {
             catalog: Some(Arc::new(Types::new(!provider.cloud().is_write_only))),
@@ -208,7 +218,7 @@ impl World {
             default_project: None,
             trace: None,
         };
-        let project = control.create_project(&admin, "things").await.expect("it is made").id;
+        let project = control.create_project(&admin, name).await.expect("it is made").id;
         admin.default_project = Some(project.clone());
         Self { control, admin, project, provider }
     }
