@@ -1,7 +1,7 @@
 //! What random formae found once, as small as it could be made, each with the law that it broke.
 
 use formwork_metamorphic::{
-    Declaration, Declared, Key, Pair, Service, Sort, Stage, Text, Value, declared, run,
+    Declaration, Declared, Key, Pair, Service, Sort, Stage, Text, Value, declared, pair, run,
 };
 use tokio::runtime::{Builder, Runtime};
 
@@ -407,4 +407,23 @@ fn what_needs_the_replacement_of_the_parent_that_it_leaves_goes_first() {
     let after = |other, moved| vec![declared(r0), child(c1, 0), other, moved];
     holds(before(), after(child(c0, 0), moved(Some(Text::Name(c1)))));
     holds(before(), after(Declared { value: Some(Text::Id(c1)), ..child(c0, 0) }, moved(None)));
+}
+
+/// The same of all that a seed generates.
+fn holds_as_generated(seed: u64) {
+    if let Err(broken) = run(&Stage::set(life).expect("a stage"), &pair(seed)) {
+        panic!("{broken}");
+    }
+}
+
+/// Its replacement came first and waited for another parent's, so it stayed in its own when that went.
+#[test]
+fn what_awaits_another_replacement_still_goes_before_its_parent() {
+    holds_as_generated(14_433);
+}
+
+/// One removal could not be moved ahead, and with it all order among the other deletions was given up.
+#[test]
+fn a_removal_that_cannot_go_ahead_leaves_children_before_parents() {
+    holds_as_generated(14_752);
 }

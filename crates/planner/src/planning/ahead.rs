@@ -12,17 +12,31 @@ use std::collections::BinaryHeap;
 /// Moves deletions ahead of those of what they refer to. Where that is impossible, which only a damaged ledger can
 /// bring about, the steps stay as they are.
 pub(crate) fn referrers_first(steps: Vec<Step>, bases: &mut [BaseRow], rows: &[Row]) -> Vec<Step> {
-    let Some(ahead) = Ahead::new(&steps, rows) else { return steps };
-    for careful in [true, false] {
-        let changed = ahead.applied(&steps, careful);
-        if let Some(order) = order(&changed) {
-            return renumbered(changed, &order, bases);
+    for moved in [Moved::All, Moved::NotBehind, Moved::Single, Moved::Nothing] {
+        let Some(ahead) = Ahead::new(&steps, rows, moved) else { return steps };
+        for careful in [true, false] {
+            let changed = ahead.applied(&steps, careful);
+            if let Some(order) = order(&changed) {
+                return renumbered(changed, &order, bases);
+            }
         }
     }
     match order(&steps) {
         Some(order) => renumbered(steps, &order, bases),
         None => steps,
     }
+}
+
+/// Which of the deletions that would come at the end are moved. Where more would wait for each other in a circle, fewer
+/// are: that must not cost the order of the rest.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Moved {
+    All,
+    /// Not those of objects whose replacements wait for anything to go first.
+    NotBehind,
+    /// Nor those that wait for other deletions at the end.
+    Single,
+    Nothing,
 }
 
 /// The deletions to be moved, as indices of steps.
@@ -39,7 +53,7 @@ struct Ahead {
 
 impl Ahead {
     /// `None` if nothing is to be moved.
-    fn new(steps: &[Step], rows: &[Row]) -> Option<Self> {
+    fn new(steps: &[Step], rows: &[Row], moved: Moved) -> Option<Self> {
         let (mut replaced, mut last) = (FxHashMap::default(), FxHashMap::default());
         for (at, step) in steps.iter().enumerate() {
             let RowRef::Existing(row) = &step.row else { continue };
@@ -54,14 +68,20 @@ impl Ahead {
         }
         let behind = behind(steps);
         let users = users(steps, rows, &last);
-        let mut movable = Movable { steps, behind: &behind, known: FxHashMap::default() };
+        let mut movable = Movable { steps, moved, behind: &behind, known: FxHashMap::default() };
         let mut referrers: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
         let mut late = FxHashSet::default();
         for row in rows {
             let at_end = last.get(&row.id).copied();
             let Some(own) = replaced.get(&row.id).copied().or(at_end) else { continue };
             let named = row.references.iter().filter(|named| **named != row.id);
-            let named: Vec<usize> = named.filter_map(|named: &RowId| replaced.get(named).copied()).collect();
+            let mut named: Vec<usize> =
+                named.filter_map(|named: &RowId| replaced.get(named).copied()).collect();
+            if !named.is_empty() && behind[own] && matches!(steps[own].action, Action::Cleanup { .. }) {
+                // It can't go before what its own replacement waits for.
+                let awaited = awaited(steps, own);
+                named.retain(|named| !awaited.contains(named));
+            }
             if named.is_empty() || at_end == Some(own) && !movable.is(own) {
                 continue;
             }
@@ -113,7 +133,7 @@ impl Ahead {
                 // changed once the replacement is there: what something is in counts for more than what it names.
                 let is_changed = || is_deletion(&steps[on.index()]) || !self.behind[on.index()];
                 let kept = if removed { is_changed() } else { stays(&steps[on.index()]) };
-                !own.contains(on) || kept
+                !own.contains(on) || kept || steps[*referrer].when == Condition::Replaced(*on)
             });
             if careful {
                 step.after_steps.extend(inherited(steps, &above, *referrer));
@@ -145,10 +165,10 @@ fn stays(on: &Step) -> bool {
         || on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace
 }
 
-/// Which deletions can be moved: those that wait for nothing that comes at the end but others that can. Those of objects
-/// whose replacements came first can't where these wait for what is to go.
+/// Which deletions can be moved: those that wait for nothing that comes at the end but others that can.
 struct Movable<'s> {
     steps: &'s [Step],
+    moved: Moved,
     behind: &'s [bool],
     known: FxHashMap<usize, bool>,
 }
@@ -159,6 +179,9 @@ impl Movable<'_> {
     fn is(&mut self, at: usize) -> bool {
         let mut needed = FxHashSet::default();
         with_all_before(self.steps, at, &mut needed);
+        if self.moved == Moved::Nothing || self.moved == Moved::Single && needed.len() > 1 {
+            return false;
+        }
         let mut needed: Vec<usize> = needed.into_iter().collect();
         needed.sort_unstable();
         for one in needed {
@@ -168,7 +191,7 @@ impl Movable<'_> {
                 let known = self.known.get(&on.index()).copied();
                 if is_late(step) { known.unwrap_or(false) } else { step.wave == 0 }
             });
-            if matches!(step.action, Action::Cleanup { .. }) {
+            if self.moved != Moved::All && matches!(step.action, Action::Cleanup { .. }) {
                 fits &= !self.behind[one];
             }
             self.known.insert(one, fits);
@@ -225,6 +248,15 @@ fn is_late(step: &Step) -> bool {
 
 fn is_deletion(step: &Step) -> bool {
     matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+}
+
+/// All that a step waits for, however indirectly.
+fn awaited(steps: &[Step], at: usize) -> FxHashSet<usize> {
+    let (mut found, mut open) = (FxHashSet::default(), vec![at]);
+    while let Some(at) = open.pop() {
+        open.extend(steps[at].after_steps.iter().map(|on| on.index()).filter(|on| found.insert(*on)));
+    }
+    found
 }
 
 /// A deletion, and all the deletions that it waits for.
