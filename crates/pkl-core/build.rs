@@ -53,5 +53,5 @@ fn tree_of(path: &Path, interner: &Interner) -> Vec<u8> {
     if let Some(first) = parsed.diagnostics.first() {
         panic!("{}: {first}", path.display());
     }
-    postcard::to_stdvec(&(parsed.ast, parsed.root)).expect("a tree can be written")
+    bitcode::encode(&(parsed.ast, parsed.root))
 }

@@ -68,6 +68,12 @@ impl Converters {
         Ok(Some(converters))
     }
 
+    /// Whether a value that is no object may be rendered as another one.
+    pub(crate) fn may_convert(&self, vm: &Vm<'_>, value: Value) -> bool {
+        !self.by_path.is_empty()
+            || vm.made_class_of(value).is_some_and(|class| self.by_class.contains_key(&class))
+    }
+
     /// The value that is rendered in the place of `value`.
     pub(crate) fn convert(&self, vm: &mut Vm<'_>, value: Value, path: &[Step]) -> Result<Value> {
         let class_first = mutant!(ConverterClassFirst) && self.by_class.contains_key(&vm.class_of(value)?);
@@ -83,11 +89,8 @@ impl Converters {
         // Subclasses count for instances of classes only.
         let typed = matches!(value, Value::Object(_)) && vm.object_kind(class)? == ObjectKind::Typed;
         let most_specific = if typed {
-            let mut lineage = vm.heap.class(class).display.clone();
-            if mutant!(ConverterLeastSpecific) {
-                lineage = lineage.iter().rev().copied().collect();
-            }
-            lineage.iter().rev().find_map(|class| self.by_class.get(class))
+            let mut found = vm.heap.class(class).display.iter().filter_map(|class| self.by_class.get(class));
+            if mutant!(ConverterLeastSpecific) { found.next() } else { found.next_back() }
         } else {
             self.by_class.get(&class)
         };

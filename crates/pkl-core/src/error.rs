@@ -232,6 +232,7 @@ pub(crate) type Result<T> = std::result::Result<T, Failure>;
 const MAX_FRAMES: usize = 200;
 
 impl Raised {
+    #[cold]
     pub(crate) fn new(code: ErrorCode, message: impl Into<String>) -> Failure {
         Box::new(Self {
             code,
@@ -251,6 +252,7 @@ impl Raised {
     }
 
     /// Notes where in the current frame it happened, unless that is known more exactly.
+    #[cold]
     pub(crate) fn locate(mut self: Box<Self>, module: IrId, span: Span) -> Failure {
         if self.pending.is_none() {
             self.pending = Some((module, span));
@@ -259,6 +261,7 @@ impl Raised {
     }
 
     /// Notes that the frame of `member` is left.
+    #[cold]
     pub(crate) fn leave(mut self: Box<Self>, member: impl FnOnce() -> String) -> Failure {
         if let Some((module, span)) = self.pending.take() {
             if self.frames.len() < MAX_FRAMES {

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::evaluator::{resolve_error, source_place};
+use crate::heap::Heap;
 use crate::value::{ObjectId, Value};
 use crate::vm::Vm;
 use crate::vm::amend::ObjectKind;
@@ -149,7 +150,7 @@ impl<'r> Exporter<'r> {
     fn check_mixed(&mut self, vm: &mut Vm<'_>, object: ObjectId, listed: &[MemberKey]) -> Result<()> {
         let Some(format) = self.refusal.as_ref().and_then(|refusal| refusal.mixed) else { return Ok(()) };
         let shown = listed.iter().filter(|key| matches!(key, MemberKey::Element(_))).count();
-        let marker = vm.store.symbol("_isXmlElement");
+        let marker = vm.words.xml_marker;
         let is_element = listed.iter().any(|key| matches!(key, MemberKey::Property(name) if *name == marker));
         // Elements that are shown as entries count too.
         if vm.element_count(object) == 0 || shown == listed.len() || is_element {
@@ -192,6 +193,21 @@ impl<'r> Exporter<'r> {
         tree
     }
 
+    /// The tree of a member that nothing can go wrong with and that no converter is for: its path does not matter.
+    #[inline]
+    fn plain(&self, vm: &Vm<'_>, value: Value) -> Option<Tree> {
+        if self.depth >= MAX_DEPTH || self.converters.as_ref().is_some_and(|all| all.may_convert(vm, value)) {
+            return None;
+        }
+        match value {
+            Value::Null(_) => Some(Tree::Null),
+            Value::False | Value::True => Some(Tree::Bool(value.is_true())),
+            Value::Int(value) => Some(Tree::Int(value)),
+            Value::String(id) => Some(Tree::String(vm.heap.shared_text(id))),
+            _ => None,
+        }
+    }
+
     /// A member of an object, or of a collection.
     fn member(
         &mut self,
@@ -200,6 +216,11 @@ impl<'r> Exporter<'r> {
         step: Step,
         value: Result<Value>,
     ) -> Result<Tree> {
+        if let Ok(value) = value
+            && let Some(tree) = self.plain(vm, value)
+        {
+            return Ok(tree);
+        }
         self.path.push(step);
         let converted = value.and_then(|value| self.converted(vm, value));
         self.converted_member(vm, owner, converted)
@@ -263,7 +284,7 @@ impl<'r> Exporter<'r> {
         }
         Ok(match value {
             Value::Null(_) => Tree::Null,
-            Value::Bool(value) => Tree::Bool(value),
+            Value::False | Value::True => Tree::Bool(value.is_true()),
             Value::Int(value) => Tree::Int(value),
             Value::Float(value) => Tree::Float(value),
             Value::String(id) => Tree::String(vm.heap.shared_text(id)),
@@ -281,39 +302,40 @@ impl<'r> Exporter<'r> {
                 let second = self.member(vm, None, Step::Element(1), Ok(second))?;
                 Tree::Pair(Box::new((first, second)))
             }
-            Value::List(id) => {
-                let items = vm.heap.list(id).to_vec();
-                Tree::List(self.items(vm, &items)?)
-            }
-            Value::Set(id) => {
-                let items = vm.heap.set(id).to_vec();
-                Tree::Set(self.items(vm, &items)?)
-            }
+            Value::List(id) => Tree::List(self.items(vm, |heap| heap.list(id))?),
+            Value::Set(id) => Tree::Set(self.items(vm, |heap| heap.set(id))?),
             Value::Map(id) => {
-                let keys = vm.heap.map_keys(id).to_vec();
-                let values = vm.heap.map_values(id).to_vec();
-                let entries =
-                    keys.into_iter().zip(values).map(|(key, member)| self.entry(vm, value, key, Ok(member)));
-                Tree::Map(entries.collect::<Result<_>>()?)
+                let mut entries = Vec::with_capacity(vm.heap.map_keys(id).len());
+                while let Some(&key) = vm.heap.map_keys(id).get(entries.len()) {
+                    let member = vm.heap.map_values(id)[entries.len()];
+                    entries.push(self.entry(vm, value, key, Ok(member))?);
+                }
+                Tree::Map(entries)
             }
             Value::Class(id) => Tree::Class(vm.class_name_of(id)),
             Value::TypeAlias(id) => {
                 let alias = vm.heap.alias(id);
                 let ir = vm.module(alias.module).ir;
                 let name = ClassName::new(Arc::clone(&ir.name), vm.text_of(alias.name));
-                Tree::TypeAlias(name.at(Arc::clone(&ir.uri)))
+                Tree::TypeAlias(name.at(Arc::clone(&ir.uri)).into())
             }
             Value::Function(id) => Tree::Function { parameters: vm.heap.function(id).arity },
             Value::Object(object) => self.object(vm, object)?,
         })
     }
 
-    fn items(&mut self, vm: &mut Vm<'_>, items: &[Value]) -> Result<Vec<Tree>> {
-        items
-            .iter()
-            .zip(0..)
-            .map(|(&item, index)| self.member(vm, None, Step::Element(index), Ok(item)))
-            .collect()
+    fn items(
+        &mut self,
+        vm: &mut Vm<'_>,
+        items: impl for<'h> Fn(&'h Heap<'_>) -> &'h [Value],
+    ) -> Result<Vec<Tree>> {
+        let count = items(&vm.heap).len();
+        let mut trees = Vec::with_capacity(count);
+        for index in (0..).take(count) {
+            let item = items(&vm.heap)[index as usize];
+            trees.push(self.member(vm, None, Step::Element(index), Ok(item))?);
+        }
+        Ok(trees)
     }
 
     /// An entry of an object or map. Key and value are converted before any of them is refused.
@@ -324,6 +346,13 @@ impl<'r> Exporter<'r> {
         key: Value,
         value: Result<Value>,
     ) -> Result<(Tree, Tree)> {
+        let object = match owner {
+            Value::Object(object) => Some(object),
+            _ => None,
+        };
+        if let Some(text @ Tree::String(_)) = self.plain(vm, key) {
+            return Ok((text, self.member(vm, object, Step::Entry(key), value)?));
+        }
         // A key is converted by its class only.
         let converted_key = match &self.converters {
             Some(converters) => converters.convert(vm, key, &[])?,
@@ -334,10 +363,6 @@ impl<'r> Exporter<'r> {
         let exported = match converted {
             Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
             _ => self.key(vm, owner, converted_key),
-        };
-        let object = match owner {
-            Value::Object(object) => Some(object),
-            _ => None,
         };
         match exported {
             Ok(exported) => Ok((exported, self.converted_member(vm, object, converted)?)),
@@ -368,13 +393,14 @@ impl<'r> Exporter<'r> {
         }
         let class = vm.heap.object(object).class;
         let kind = vm.object_kind(class)?;
-        let mut properties = Vec::new();
-        let mut entries = Vec::new();
-        let mut elements = Vec::new();
-        let mut members = Vec::new();
         let listed = vm.members_of(object);
+        let room = |wanted| if kind == wanted { listed.len() } else { 0 };
+        let mut properties = Vec::with_capacity(room(ObjectKind::Typed));
+        let mut entries = Vec::with_capacity(room(ObjectKind::Mapping));
+        let mut elements = Vec::with_capacity(room(ObjectKind::Listing));
+        let mut members = Vec::with_capacity(room(ObjectKind::Dynamic));
         // All members are evaluated before any of them is gone into.
-        let ordered = vm.are_waiting(&listed).then(|| vm.in_definition_order(object, listed.clone()));
+        let ordered = vm.are_waiting(&listed).then(|| vm.reordered(object, &listed)).flatten();
         let to_force = match (self.mode, &ordered) {
             (Export::Collecting, _) => &[],
             (Export::Strict, Some(ordered)) => &ordered[..],
@@ -393,7 +419,7 @@ impl<'r> Exporter<'r> {
         if kind == ObjectKind::Listing && self.refuses_lists {
             self.check_value(vm, Value::Object(object))?;
         }
-        if kind == ObjectKind::Dynamic {
+        if kind == ObjectKind::Dynamic && vm.element_count(object) > 0 {
             let keys: Vec<_> = listed.iter().map(|&(key, _)| key).collect();
             self.check_mixed(vm, object, &keys)?;
             // One that has nothing but elements is rendered like a listing.
@@ -406,7 +432,8 @@ impl<'r> Exporter<'r> {
             let value = vm.force(object, place);
             match key {
                 MemberKey::Property(symbol) => {
-                    let name = vm.text_of(symbol);
+                    let name = vm.name_string(symbol);
+                    let name = vm.heap.shared_text(name);
                     let tree = self.member(vm, Some(object), Step::Property(symbol), value)?;
                     if kind == ObjectKind::Dynamic {
                         members.push(Member::Property(name, tree));
@@ -446,7 +473,8 @@ impl<'r> Exporter<'r> {
 fn may_be_refused(value: Value) -> bool {
     match value {
         Value::Null(_)
-        | Value::Bool(_)
+        | Value::False
+        | Value::True
         | Value::Int(_)
         | Value::String(_)
         | Value::Bytes(_)

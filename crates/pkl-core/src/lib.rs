@@ -2,6 +2,10 @@
 //!
 //! [`Evaluator`] is the way in. How it works inside is described in `ARCHITECTURE.md`.
 
+#![expect(
+    clippy::inline_always,
+    reason = "measured: in the machine's loop a call costs more than these bodies"
+)]
 #![allow(clippy::unnecessary_box_returns, reason = "errors travel boxed, so that every result is small")]
 #![allow(clippy::single_match_else, reason = "both cases of a value stand side by side")]
 

@@ -1,6 +1,7 @@
 //! One evaluation seen from outside: values as handles, read when they are asked for.
 
 use pkl_data::tree::{ClassName, Tree};
+use std::sync::Arc;
 
 use crate::error::{Error, ErrorCode, Failure, Raised, SourcePlace};
 use crate::evaluator::{resolve_error, source_place};
@@ -74,7 +75,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     ///
     /// # Errors
     /// If the library's declarations can't be evaluated.
-    pub fn class_of(&mut self, value: Handle) -> Result<ClassName, Error> {
+    pub fn class_of(&mut self, value: Handle) -> Result<Arc<ClassName>, Error> {
         self.attempt(|vm| {
             let class = vm.class_of(value.0)?;
             Ok(vm.class_name_of(class))
@@ -237,7 +238,7 @@ impl Vm<'_> {
     }
 
     /// The name of a class outside of the evaluation.
-    pub(crate) fn class_name_of(&self, class: crate::value::ClassId) -> ClassName {
+    pub(crate) fn class_name_of(&self, class: crate::value::ClassId) -> Arc<ClassName> {
         self.heap.class(class).full_name.clone()
     }
 }

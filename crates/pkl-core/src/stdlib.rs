@@ -33,7 +33,7 @@ pub(crate) fn source(name: &str) -> Option<&'static str> {
 /// of an interner that starts with [`fixed_names`].
 pub(crate) fn tree(uri: &str, source: &str) -> Option<Parsed<ast::Module>> {
     let module = module(uri.strip_prefix("pkl:")?).filter(|module| module.source == source)?;
-    let (ast, root): (Ast, _) = postcard::from_bytes(module.tree).expect("the tree was written by the build");
+    let (ast, root): (Ast, _) = bitcode::decode(module.tree).expect("the tree was written by the build");
     Some(Parsed { ast, root, diagnostics: Vec::new() })
 }
 

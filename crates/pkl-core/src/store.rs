@@ -271,7 +271,7 @@ impl Store {
     }
 
     pub(crate) fn method_code<'a>(&self, method: &'a Method) -> &'a MethodCode {
-        method.code.get_or_init(|| lower::lower_method(self.context(method.module), method))
+        method.code.get_or_init(|| Box::new(lower::lower_method(self.context(method.module), method)))
     }
 
     pub(crate) fn lambda_code<'a>(&self, lambda: &'a Lambda) -> &'a (Box<[Parameter]>, Code) {

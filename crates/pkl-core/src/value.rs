@@ -1,18 +1,23 @@
 //! A value while a program runs: sixteen bytes, `Copy`, its contents in the [`Heap`](crate::heap::Heap).
 
+use std::num::NonZeroU32;
+
+/// Positions in arenas. An `Option` of one is as small.
 macro_rules! ids {
     ($($(#[$doc:meta])* $name:ident),* $(,)?) => {$(
         $(#[$doc])*
         #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, PartialOrd, Ord)]
-        pub(crate) struct $name(pub(crate) u32);
+        pub(crate) struct $name(NonZeroU32);
 
         impl $name {
-            pub(crate) fn at(index: usize) -> Self {
-                Self(u32::try_from(index).expect("the memory limit is reached before u32 numbers run out"))
+            #[expect(clippy::cast_possible_truncation, reason = "it is checked")]
+            pub(crate) const fn at(index: usize) -> Self {
+                assert!(index < u32::MAX as usize, "the memory limit is reached before u32 numbers run out");
+                Self(NonZeroU32::MIN.saturating_add(index as u32))
             }
 
             pub(crate) const fn index(self) -> usize {
-                self.0 as usize
+                self.0.get() as usize - 1
             }
         }
     )*};
@@ -62,12 +67,18 @@ ids! {
 }
 
 /// A Pkl value. Ids name contents in the heap of the evaluation that made the value.
+///
+/// It is three fields that never overlap: kind, id and number. So each is read at the width that it was written with; any
+/// other read makes the processor wait for the write. That is why a `Boolean` is two kinds, and has no byte of its own.
 #[derive(Clone, Copy, Debug)]
+#[repr(u32)]
 pub(crate) enum Value {
     /// `null`, with the default that amending it amends (`Null(x)`).
     Null(Option<NullId>),
-    /// A `Boolean`.
-    Bool(bool),
+    /// `false`
+    False,
+    /// `true`
+    True,
     /// An `Int`.
     Int(i64),
     /// A `Float`.
@@ -105,6 +116,16 @@ pub(crate) enum Value {
 impl Value {
     /// The predefined `null`.
     pub(crate) const NULL: Self = Self::Null(None);
+
+    /// A `Boolean`.
+    pub(crate) const fn boolean(value: bool) -> Self {
+        if value { Self::True } else { Self::False }
+    }
+
+    /// Whether it is `true`.
+    pub(crate) const fn is_true(self) -> bool {
+        matches!(self, Self::True)
+    }
 
     /// Whether it is null.
     pub(crate) const fn is_null(self) -> bool {

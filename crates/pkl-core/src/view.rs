@@ -114,7 +114,8 @@ impl Session<'_, '_> {
         let vm = self.vm();
         Ok(match value.0 {
             Value::Null(_) => View::Null,
-            Value::Bool(value) => View::Bool(value),
+            Value::False => View::Bool(false),
+            Value::True => View::Bool(true),
             Value::Int(value) => View::Int(value),
             Value::Float(value) => View::Float(value),
             Value::String(id) => View::String(vm.heap.shared_text(id)),

@@ -38,9 +38,9 @@ fn classes_are_named_with_their_module() {
         let (a, b) = (session.property(session.module(), "a")?, session.property(session.module(), "b")?);
         Ok((session.class_of(a)?, session.class_of(b)?, session.class_of(session.module())?))
     });
-    assert_eq!(classes.0, ClassName::new("birds", "Bird"));
-    assert_eq!(classes.1, ClassName::new("pkl.base", "Int"));
-    assert_eq!(classes.2, ClassName::module("birds"));
+    assert_eq!(classes.0, ClassName::new("birds", "Bird").into());
+    assert_eq!(classes.1, ClassName::new("pkl.base", "Int").into());
+    assert_eq!(classes.2, ClassName::module("birds").into());
 }
 
 #[test]

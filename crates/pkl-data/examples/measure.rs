@@ -17,7 +17,7 @@ fn objects(count: i64) -> Tree {
             ("share".into(), Tree::Float(f64::from(u32::try_from(number).unwrap_or(0)) / 7.0)),
             ("tags".into(), Tree::Listing(vec![Tree::from("a"), Tree::from("b: c")])),
         ];
-        Tree::Typed(Box::new(Typed { class: ClassName::new("example", "Thing"), properties }))
+        Tree::Typed(Box::new(Typed { class: ClassName::new("example", "Thing").into(), properties }))
     };
     Tree::Listing((0..count).map(object).collect())
 }

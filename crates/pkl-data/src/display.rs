@@ -256,7 +256,7 @@ mod tests {
     fn objects_and_collections_stand_on_one_line() {
         let listing = Tree::Listing(vec![Tree::Int(1), Tree::from("a\"b\n")]);
         let typed = Tree::Typed(Box::new(Typed {
-            class: ClassName::new("birds", "Parrot"),
+            class: ClassName::new("birds", "Parrot").into(),
             properties: vec![("a b".into(), Tree::Int(1)), ("f".into(), listing.clone())],
         }));
         assert_eq!(one_line(&typed), r#"new Parrot { `a b` = 1; f { 1; "a\"b\n" } }"#);

@@ -51,9 +51,9 @@ pub enum Tree {
     /// An instance of a subclass of `Typed`, a module included.
     Typed(Box<Typed>),
     /// A `Class`.
-    Class(ClassName),
+    Class(Arc<ClassName>),
     /// A `TypeAlias`.
-    TypeAlias(ClassName),
+    TypeAlias(Arc<ClassName>),
     /// A function of so many parameters: nothing of it can be exported.
     Function {
         /// How many parameters it takes.
@@ -108,7 +108,7 @@ impl Member {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Typed {
     /// Its class.
-    pub class: ClassName,
+    pub class: Arc<ClassName>,
     /// The properties in the order of declaration, the superclass's first; neither hidden nor local ones.
     pub properties: Vec<(Arc<str>, Tree)>,
 }

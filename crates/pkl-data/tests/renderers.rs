@@ -170,7 +170,7 @@ fn xml_value(random: &mut Random, depth: usize) -> Tree {
         if class == "Comment" {
             properties.push(("isBlockFormat".into(), Tree::Bool(true)));
         }
-        Tree::Typed(Box::new(Typed { class: ClassName::new("pkl.xml", class), properties }))
+        Tree::Typed(Box::new(Typed { class: ClassName::new("pkl.xml", class).into(), properties }))
     };
     if depth == 0 || random.below(4) == 0 {
         return match random.below(8) {

@@ -38,7 +38,7 @@ fn messages_render_as_in_the_oracle() {
                 ),
                 ("x".into(), Tree::from("b")),
             ];
-            Tree::Typed(Box::new(Typed { class: ClassName::new(values::MODULE, "U"), properties }))
+            Tree::Typed(Box::new(Typed { class: ClassName::new(values::MODULE, "U").into(), properties }))
         } else {
             values::value(&mut random, Shape { depth: 4, odd: false })
         };

@@ -8,7 +8,7 @@ use crate::FixedNames;
 
 /// A name known to an [`Interner`]. Two symbols of one interner are equal exactly if their texts are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Symbol(u32);
 
 impl Symbol {

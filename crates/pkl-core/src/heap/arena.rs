@@ -1,6 +1,8 @@
 //! Arenas that grow piece by piece. A vector that grows is copied into new memory, and the kernel clears all of it:
 //! for an evaluation that makes many small values that is most of the work.
 
+use std::ops::Range;
+
 /// About how many bytes a piece holds.
 const PIECE_BYTES: usize = 1 << 13;
 
@@ -25,12 +27,40 @@ impl<T> Arena<T> {
         self.len
     }
 
+    #[inline(always)]
     pub(super) fn push(&mut self, item: T) {
         if self.len & Self::MASK == 0 {
-            self.pieces.push(Vec::with_capacity(1 << Self::SHIFT));
+            self.grow();
         }
         self.pieces[self.len >> Self::SHIFT].push(item);
         self.len += 1;
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        self.pieces.push(Vec::with_capacity(1 << Self::SHIFT));
+    }
+
+    /// Adds copies of some of its items, each of them changed.
+    pub(super) fn extend_from_within(&mut self, mut from: Range<usize>, change: impl Fn(&mut T))
+    where
+        T: Copy,
+    {
+        while !from.is_empty() {
+            let (start, filled) = (from.start & Self::MASK, self.len & Self::MASK);
+            if filled == 0 {
+                self.grow();
+            }
+            let count = from.len().min(Self::MASK + 1 - start.max(filled));
+            let (last, full) = self.pieces.split_last_mut().expect("it has grown");
+            match full.get(from.start >> Self::SHIFT) {
+                Some(piece) => last.extend_from_slice(&piece[start..start + count]),
+                None => last.extend_from_within(start..start + count),
+            }
+            last[filled..].iter_mut().for_each(&change);
+            self.len += count;
+            from.start += count;
+        }
     }
 
     #[inline]
@@ -100,6 +130,19 @@ mod tests {
             let expected = if number == 70_000 { 7 } else { number };
             *arena.get(usize::try_from(number).unwrap()) == [expected; 3]
         }));
+    }
+
+    #[test]
+    fn items_are_copied_across_the_ends_of_pieces() {
+        let (mut arena, mut expected) = (Arena::default(), vec![0_u64]);
+        arena.push(0);
+        let doubling = (0..11).map(|power| 0..1 << power);
+        for from in doubling.chain([5..5, 1_000..1_030, 3..2_060, 4_100..4_130]) {
+            arena.extend_from_within(from.clone(), |item| *item = *item * 3 + 1);
+            let copies: Vec<u64> = expected[from].iter().map(|item| item * 3 + 1).collect();
+            expected.extend(copies);
+        }
+        assert_eq!((0..arena.len()).map(|index| *arena.get(index)).collect::<Vec<_>>(), expected);
     }
 
     #[test]

@@ -65,6 +65,9 @@ impl MapBuffer {
     }
 
     fn prefix(&self, len: usize) -> Self {
+        if len == self.len() {
+            return self.clone();
+        }
         let mut copy = Self::default();
         for position in 0..len {
             copy.push(self.hashes[position], self.keys[position], self.values.get(position).copied());

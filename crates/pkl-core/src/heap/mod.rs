@@ -239,11 +239,7 @@ impl<'ir> Heap<'ir> {
 
     fn copy_slots(&mut self, start: u32, len: usize, forget: impl Fn(&mut Slot<'ir>)) -> u32 {
         let new_start = self.slots.len();
-        for index in start as usize..start as usize + len {
-            let mut slot = *self.slots.get(index);
-            forget(&mut slot);
-            self.slots.push(slot);
-        }
+        self.slots.extend_from_within(start as usize..start as usize + len, forget);
         self.bytes += len * size_of::<Slot<'_>>();
         u32::try_from(new_start).expect("the memory limit is reached before u32 numbers run out")
     }

@@ -3,6 +3,7 @@
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::shapes::PropertyKey;
@@ -313,11 +314,12 @@ pub(crate) struct Class<'ir> {
     pub(crate) modifiers: ir::Modifiers,
     pub(crate) prototype: ObjectId,
     pub(crate) properties: FxHashMap<Symbol, ClassProperty<'ir>>,
-    pub(crate) methods: FxHashMap<Symbol, ClassMethod<'ir>>,
+    /// Shared with the superclass, unless it declares any.
+    pub(crate) methods: Rc<FxHashMap<Symbol, ClassMethod<'ir>>>,
     /// The name as messages show it.
     pub(crate) display_name: Arc<str>,
     /// The name outside of the evaluation.
-    pub(crate) full_name: ClassName,
+    pub(crate) full_name: Arc<ClassName>,
 }
 
 impl Class<'_> {

@@ -3,17 +3,26 @@
 use hashbrown::HashTable;
 use pkl_parser::Symbol;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
-use std::hash::BuildHasher;
+use std::hash::{BuildHasher, Hash, Hasher};
 
 use crate::value::ShapeId;
 
 /// What a property is found by: its name, or for a local one its declaration.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum PropertyKey {
     /// By name.
     Named(Symbol),
     /// A `local` declaration.
     Local(u32),
+}
+
+impl Hash for PropertyKey {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        state.write_usize(match *self {
+            Self::Named(name) => name.index(),
+            Self::Local(number) => number as usize,
+        });
+    }
 }
 
 const SMALL: usize = 8;
@@ -53,7 +62,7 @@ impl Shape {
 /// All shapes of one evaluation; equal key lists are one shape.
 pub(crate) struct Shapes {
     all: Vec<Shape>,
-    by_keys: HashTable<u32>,
+    by_keys: HashTable<ShapeId>,
     /// (shape, body) → shape, for bodies whose properties are known statically.
     grown: FxHashMap<(ShapeId, usize), ShapeId>,
 }
@@ -68,7 +77,7 @@ impl Default for Shapes {
 
 impl Shapes {
     /// The shape without properties.
-    pub(crate) const EMPTY: ShapeId = ShapeId(0);
+    pub(crate) const EMPTY: ShapeId = ShapeId::at(0);
 
     pub(crate) fn get(&self, id: ShapeId) -> &Shape {
         &self.all[id.index()]
@@ -78,13 +87,13 @@ impl Shapes {
     pub(crate) fn intern(&mut self, keys: Vec<PropertyKey>) -> ShapeId {
         let hash = FxBuildHasher.hash_one(&keys[..]);
         let shapes = &self.all;
-        if let Some(found) = self.by_keys.find(hash, |&id| *shapes[id as usize].keys == keys[..]) {
-            return ShapeId(*found);
+        if let Some(found) = self.by_keys.find(hash, |&id| *shapes[id.index()].keys == keys[..]) {
+            return *found;
         }
         let id = ShapeId::at(self.all.len());
         self.all.push(Shape::new(keys.into_boxed_slice()));
         let shapes = &self.all;
-        self.by_keys.insert_unique(hash, id.0, |&id| FxBuildHasher.hash_one(&*shapes[id as usize].keys));
+        self.by_keys.insert_unique(hash, id, |&id| FxBuildHasher.hash_one(&*shapes[id.index()].keys));
         id
     }
 
@@ -106,7 +115,9 @@ impl Shapes {
     pub(crate) fn grow_once(&mut self, base: ShapeId, keys: impl Iterator<Item = PropertyKey>) -> ShapeId {
         let mut all = self.get(base).keys.to_vec();
         let before = all.len();
-        let mut added = FxHashSet::default();
+        let most = keys.size_hint().1.unwrap_or_default();
+        all.reserve_exact(most);
+        let mut added = FxHashSet::with_capacity_and_hasher(most, FxBuildHasher);
         for key in keys {
             if self.get(base).position(key).is_none() && added.insert(key) {
                 all.push(key);

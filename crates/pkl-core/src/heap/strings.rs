@@ -38,6 +38,7 @@ const SHORT: usize = 128;
 const PAGE: usize = 8 << 10;
 
 impl Strings {
+    #[inline(always)]
     fn add_short(&mut self, text: &str) -> Text {
         match self.pages.last() {
             Some(page) if page.len() + text.len() <= PAGE => {}
@@ -84,6 +85,13 @@ impl Heap<'_> {
         let text =
             if len <= SHORT { self.strings.add_short(text.as_ref()) } else { Text::Whole(text.into()) };
         self.strings.texts.push(text);
+        StringId::at(self.strings.texts.len() - 1)
+    }
+
+    /// A text that is shared already, as a name or a literal is: it is never copied, in or out.
+    pub(crate) fn add_shared_string(&mut self, text: Arc<str>) -> StringId {
+        self.bytes += size_of::<Text>();
+        self.strings.texts.push(Text::Whole(text));
         StringId::at(self.strings.texts.len() - 1)
     }
 

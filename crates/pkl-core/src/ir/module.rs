@@ -169,7 +169,7 @@ pub(crate) struct Method {
     /// Whether it has annotations, and so may be deprecated.
     pub(crate) annotated: bool,
     pub(crate) scope: OnceLock<Arc<Scope>>,
-    pub(crate) code: OnceLock<MethodCode>,
+    pub(crate) code: OnceLock<Box<MethodCode>>,
     /// For native methods, a place to remember the implementation.
     pub(crate) site: super::Site,
     /// The class it belongs to, for the name of a native.

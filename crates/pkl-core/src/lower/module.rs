@@ -193,7 +193,10 @@ pub(crate) fn lower_class(cx: Context<'_>, module: &ModuleIr, class: &ClassIr) -
 
 fn lower_declared_class(cx: Context<'_>, class: &ClassIr, id: ast::ClassId) -> ClassMembers {
     let members = cx.ast[id].body.map(|body| &cx.ast[body.members]).unwrap_or_default();
+    let count = members.iter().filter(|member| matches!(member, ast::ClassMember::Property(_))).count();
     let mut names = Names::default();
+    names.properties.reserve(count);
+    names.methods.reserve(members.len() - count);
     for member in members {
         match *member {
             ast::ClassMember::Property(id) => {
@@ -217,13 +220,11 @@ fn lower_declared_class(cx: Context<'_>, class: &ClassIr, id: ast::ClassId) -> C
         class.scope.inside(ScopeKind::TypeParameters { names: class.type_parameters.clone(), alias: false })
     };
     let scope = outer.inside(ScopeKind::Object(Arc::clone(&names)));
-    let properties = members
-        .iter()
-        .filter_map(|member| match *member {
-            ast::ClassMember::Property(id) => Some(property(cx, id, &names, &scope)),
-            ast::ClassMember::Method(_) => None,
-        })
-        .collect();
+    let mut properties = Vec::with_capacity(count);
+    properties.extend(members.iter().filter_map(|member| match *member {
+        ast::ClassMember::Property(id) => Some(property(cx, id, &names, &scope)),
+        ast::ClassMember::Method(_) => None,
+    }));
     let methods = members.iter().filter_map(|member| match *member {
         ast::ClassMember::Method(id) => Some(id),
         ast::ClassMember::Property(_) => None,

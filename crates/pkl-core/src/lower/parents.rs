@@ -19,10 +19,7 @@ pub(super) fn orphan(ast: &Ast, root: ast::Module) -> Option<Span> {
     if orphans.is_empty() {
         return None;
     }
-    let told = placed_values(ast);
-    for expr in told {
-        adopt(ast, expr, &mut orphans);
-    }
+    adopt(ast, placed_values(ast), &mut orphans);
     let first = orphans.into_iter().min_by_key(|&start| (rank(ast, root, start), start))?;
     Some(Span::new(first, first + NEW_LENGTH))
 }
@@ -44,8 +41,7 @@ fn placed_values(ast: &Ast) -> Vec<ast::ExprId> {
 }
 
 /// Takes out each `new` that is the value of an expression in a place that tells its parent.
-fn adopt(ast: &Ast, expr: ast::ExprId, orphans: &mut FxHashSet<u32>) {
-    let mut pending = vec![expr];
+fn adopt(ast: &Ast, mut pending: Vec<ast::ExprId>, orphans: &mut FxHashSet<u32>) {
     while let Some(expr) = pending.pop() {
         match ast[expr].kind {
             ExprKind::New { ty: None, .. } => {

@@ -20,8 +20,6 @@ macro_rules! take {
 }
 
 take! {
-    /// A `Boolean`.
-    boolean: Bool => bool,
     /// An `Int`.
     int: Int => i64,
     /// A `List`.
@@ -92,14 +90,18 @@ pub(crate) fn not_positive(number: i64) -> crate::error::Failure {
 }
 
 /// The texts of values with a separator between them.
-pub(crate) fn join(vm: &mut Vm<'_>, items: &[Value], separator: &str) -> Result<Value> {
+pub(crate) fn join(vm: &mut Vm<'_>, items: &[Value], separator: Value) -> Result<Value> {
     let mut joined = String::new();
     for (position, &item) in items.iter().enumerate() {
         vm.tick()?;
         if position > 0 {
-            joined.push_str(separator);
+            joined.push_str(vm.str(separator));
         }
-        joined.push_str(&vm.library_text(item)?);
+        match item {
+            Value::String(id) => joined.push_str(vm.heap.text(id)),
+            other if position == 0 => joined = vm.library_text(other)?,
+            other => joined.push_str(&vm.library_text(other)?),
+        }
         vm.check_count(joined.len() / size_of::<Value>())?;
     }
     Ok(vm.heap.string(joined))
@@ -156,7 +158,8 @@ impl Vm<'_> {
     /// A condition that a function gave.
     pub(crate) fn holds(&mut self, function: Value, args: &[Value]) -> Result<bool> {
         match self.apply(function, args)? {
-            Value::Bool(holds) => Ok(holds),
+            Value::False => Ok(false),
+            Value::True => Ok(true),
             other => {
                 let class = self.known(crate::vm::Known::Boolean)?;
                 Err(self.mismatch(class, other)?)

@@ -88,7 +88,7 @@ fn measure<'ir>(
         panic!("a benchmark's iteration time is a duration")
     };
     let time = vm.heap.duration(time).value_in(DurationUnit::Nanos);
-    let is_verbose = matches!(vm.read_property(benchmark, verbose)?, Value::Bool(true));
+    let is_verbose = matches!(vm.read_property(benchmark, verbose)?, Value::True);
     let once = nanoseconds(vm, 1, &mut work)?;
     let repetitions = repetitions(time, once);
     let mut samples = Vec::new();

@@ -25,11 +25,11 @@ fn apply_to_list(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> 
 }
 
 fn xor(_: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(args::boolean(this) != args::boolean(args[0])))
+    Ok(Value::boolean(this.is_true() != args[0].is_true()))
 }
 
 fn implies(_: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(!args::boolean(this) || args::boolean(args[0])))
+    Ok(Value::boolean(!this.is_true() || args[0].is_true()))
 }
 
 fn first(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

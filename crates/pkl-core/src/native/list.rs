@@ -45,13 +45,13 @@ fn last_index(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn is_distinct(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let items = vm.heap.list(args::list(this)).to_vec();
-    args::is_distinct(vm, &items).map(Value::Bool)
+    args::is_distinct(vm, &items).map(Value::boolean)
 }
 
 fn is_distinct_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let items = vm.heap.list(args::list(this)).to_vec();
     let keys = args::applied(vm, &items, args[0])?;
-    args::is_distinct(vm, &keys).map(Value::Bool)
+    args::is_distinct(vm, &keys).map(Value::boolean)
 }
 
 fn distinct_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -47,7 +47,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(len(vm, this) == 0))
+    Ok(Value::boolean(len(vm, this) == 0))
 }
 
 fn last_index(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -56,7 +56,7 @@ fn last_index(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn is_distinct(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let elements = vm.elements(args::object(this))?;
-    args::is_distinct(vm, &elements).map(Value::Bool)
+    args::is_distinct(vm, &elements).map(Value::boolean)
 }
 
 fn distinct(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -69,7 +69,7 @@ fn distinct(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 fn is_distinct_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let elements = vm.elements(args::object(this))?;
     let keys = args::applied(vm, &elements, args[0])?;
-    args::is_distinct(vm, &keys).map(Value::Bool)
+    args::is_distinct(vm, &keys).map(Value::boolean)
 }
 
 fn distinct_by(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -129,10 +129,10 @@ fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let element = element(vm, this, index)?;
         if !vm.holds(args[0], &[element])? {
-            return Ok(Value::Bool(false));
+            return Ok(Value::False);
         }
     }
-    Ok(Value::Bool(true))
+    Ok(Value::True)
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -140,10 +140,10 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let element = element(vm, this, index)?;
         if vm.holds(args[0], &[element])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -151,10 +151,10 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let element = element(vm, this, index)?;
         if vm.same(element, args[0])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -177,8 +177,7 @@ fn fold_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 
 fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let elements = vm.elements(args::object(this))?;
-    let separator = vm.str(args[0]).to_owned();
-    args::join(vm, &elements, &separator)
+    args::join(vm, &elements, args[0])
 }
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -45,7 +45,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(vm.heap.map_keys(args::map(this)).is_empty()))
+    Ok(Value::boolean(vm.heap.map_keys(args::map(this)).is_empty()))
 }
 
 fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -69,17 +69,17 @@ fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn contains_key(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(vm.map_get(args::map(this), args[0])?.is_some()))
+    Ok(Value::boolean(vm.map_get(args::map(this), args[0])?.is_some()))
 }
 
 fn contains_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     for value in vm.heap.map_values(args::map(this)).to_vec() {
         vm.tick()?;
         if vm.same(value, args[0])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn put(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -140,12 +140,11 @@ fn map_keys(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn map_values(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut mapped = Vec::new();
-    for (key, value) in pairs(vm, this) {
-        vm.tick()?;
-        mapped.push((key, vm.apply(args[0], &[key, value])?));
+    let mut mapped = vm.heap.copy_map(args::map(this));
+    for (key, value) in mapped.keys.iter().zip(&mut mapped.values) {
+        *value = vm.apply(args[0], &[*key, *value])?;
     }
-    vm.make_map(&mapped)
+    Ok(Value::Map(vm.heap.add_map_buffer(mapped)))
 }
 
 fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -167,20 +166,20 @@ fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     for (key, value) in pairs(vm, this) {
         vm.tick()?;
         if !vm.holds(args[0], &[key, value])? {
-            return Ok(Value::Bool(false));
+            return Ok(Value::False);
         }
     }
-    Ok(Value::Bool(true))
+    Ok(Value::True)
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     for (key, value) in pairs(vm, this) {
         vm.tick()?;
         if vm.holds(args[0], &[key, value])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn to_map(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -33,7 +33,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(places(vm, this).is_empty()))
+    Ok(Value::boolean(places(vm, this).is_empty()))
 }
 
 fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -42,7 +42,7 @@ fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn contains_key(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(vm.find_item(args::object(this), args[0])?.is_some()))
+    Ok(Value::boolean(vm.find_item(args::object(this), args[0])?.is_some()))
 }
 
 fn contains_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -50,10 +50,10 @@ fn contains_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value>
         vm.tick()?;
         let value = vm.force(args::object(this), place)?;
         if vm.same(value, args[0])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -74,10 +74,10 @@ fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let value = vm.force(args::object(this), place)?;
         if !vm.holds(args[0], &[key, value])? {
-            return Ok(Value::Bool(false));
+            return Ok(Value::False);
         }
     }
-    Ok(Value::Bool(true))
+    Ok(Value::True)
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -85,10 +85,10 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         vm.tick()?;
         let value = vm.force(args::object(this), place)?;
         if vm.holds(args[0], &[key, value])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -122,7 +122,7 @@ fn lcm(_: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn is_power_of_two(_: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(match args::number(args[0]) {
+    Ok(Value::boolean(match args::number(args[0]) {
         Number::Int(number) => number > 0 && number.count_ones() == 1,
         Number::Float(number) => float_is_power_of_two(number),
     }))

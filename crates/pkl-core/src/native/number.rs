@@ -126,7 +126,7 @@ fn is_between(_: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
         (Value::Int(this), Value::Int(start), Value::Int(end)) => start <= this && this <= end,
         (this, start, end) => float(start) <= float(this) && float(this) <= float(end),
     };
-    Ok(Value::Bool(is_between))
+    Ok(Value::boolean(is_between))
 }
 
 fn to_char(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -152,31 +152,31 @@ fn inv(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_positive(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(float(this) >= 0.0))
+    Ok(Value::boolean(float(this) >= 0.0))
 }
 
 fn is_finite(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(float(this).is_finite()))
+    Ok(Value::boolean(float(this).is_finite()))
 }
 
 fn is_infinite(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(float(this).is_infinite()))
+    Ok(Value::boolean(float(this).is_infinite()))
 }
 
 fn is_nan(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(float(this).is_nan()))
+    Ok(Value::boolean(float(this).is_nan()))
 }
 
 fn is_even(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(args::int(this) % 2 == 0))
+    Ok(Value::boolean(args::int(this) % 2 == 0))
 }
 
 fn is_odd(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(args::int(this) % 2 != 0))
+    Ok(Value::boolean(args::int(this) % 2 != 0))
 }
 
 fn is_non_zero(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(float(this) != 0.0))
+    Ok(Value::boolean(float(this) != 0.0))
 }
 
 fn round(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -83,7 +83,7 @@ fn value(
     vm.tick()?;
     vm.check_stack()?;
     let made = match tree {
-        Tree::Bool(value) => Value::Bool(value),
+        Tree::Bool(value) => Value::boolean(value),
         Tree::Int(value) => Value::Int(value),
         Tree::Float(value) => Value::Float(value),
         Tree::String(text) => vm.heap.string(text),

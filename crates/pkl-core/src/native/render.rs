@@ -129,7 +129,7 @@ fn declaration<'ir>(vm: &Vm<'ir>, object: ObjectId, step: &PathStep) -> Option<&
 /// An option of a renderer.
 pub(crate) fn flag(vm: &mut Vm<'_>, renderer: Value, name: &str) -> Result<bool> {
     let name = vm.store.symbol(name);
-    Ok(matches!(vm.read_property(renderer, name)?, Value::Bool(true)))
+    Ok(matches!(vm.read_property(renderer, name)?, Value::True))
 }
 
 /// A text option of a renderer; none if it is null.

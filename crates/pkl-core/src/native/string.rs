@@ -97,19 +97,19 @@ fn last_index(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(vm.str(this).is_empty()))
+    Ok(Value::boolean(vm.str(this).is_empty()))
 }
 
 fn is_blank(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(text::is_blank(vm.str(this))))
+    Ok(Value::boolean(text::is_blank(vm.str(this))))
 }
 
 fn is_regex(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(pkl_regex::Regex::new(vm.str(this)).is_ok()))
+    Ok(Value::boolean(pkl_regex::Regex::new(vm.str(this)).is_ok()))
 }
 
 fn is_base64(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(bytes::from_base64(vm.str(this)).is_ok()))
+    Ok(Value::boolean(bytes::from_base64(vm.str(this)).is_ok()))
 }
 
 fn md5(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -317,11 +317,11 @@ fn to_float_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> 
 }
 
 fn to_boolean(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    number::parse_boolean(vm.str(this)).map(Value::Bool).ok_or_else(|| unreadable(vm, this, "Boolean"))
+    number::parse_boolean(vm.str(this)).map(Value::boolean).ok_or_else(|| unreadable(vm, this, "Boolean"))
 }
 
 fn to_boolean_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(number::parse_boolean(vm.str(this)).map_or(Value::NULL, Value::Bool))
+    Ok(number::parse_boolean(vm.str(this)).map_or(Value::NULL, Value::boolean))
 }
 
 fn encode_to_bytes(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

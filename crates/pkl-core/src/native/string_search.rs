@@ -41,24 +41,24 @@ fn pattern<'v>(vm: &'v Vm<'_>, value: Value) -> Pattern<'v> {
 fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let found =
         pattern(vm, args[0]).find_first(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
-    Ok(Value::Bool(found.is_some()))
+    Ok(Value::boolean(found.is_some()))
 }
 
 fn matches(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let Value::Regex(id) = args[0] else { panic!("the declaration says Regex, not {:?}", args[0]) };
     let regex = vm.heap.regex(id).compiled();
     let found = regex.match_entire(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
-    Ok(Value::Bool(found.is_some()))
+    Ok(Value::boolean(found.is_some()))
 }
 
 fn starts_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let starts = pattern(vm, args[0]).starts(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
-    Ok(Value::Bool(starts))
+    Ok(Value::boolean(starts))
 }
 
 fn ends_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let ends = pattern(vm, args[0]).ends(vm.str(this), &mut vm.regex_budget()).map_err(limit_exceeded)?;
-    Ok(Value::Bool(ends))
+    Ok(Value::boolean(ends))
 }
 
 /// The code point index of the first or last match.

@@ -30,7 +30,7 @@ pub(super) fn has_property(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Resu
         ),
         None => vm.class(vm.heap.object(object).class).properties.contains_key(&name),
     };
-    Ok(Value::Bool(declares))
+    Ok(Value::boolean(declares))
 }
 
 pub(super) fn get_property(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -61,12 +61,12 @@ fn duration_unit(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn duration_is_positive(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(duration(vm, this).is_positive()))
+    Ok(Value::boolean(duration(vm, this).is_positive()))
 }
 
 fn duration_is_between(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let (start, end) = (duration(vm, args[0]), duration(vm, args[1]));
-    Ok(Value::Bool(duration(vm, this).is_between(start, end)))
+    Ok(Value::boolean(duration(vm, this).is_between(start, end)))
 }
 
 fn duration_to_unit(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -85,20 +85,20 @@ fn data_size_unit(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn data_size_is_positive(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(data_size(vm, this).is_positive()))
+    Ok(Value::boolean(data_size(vm, this).is_positive()))
 }
 
 fn is_binary_unit(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(data_size(vm, this).unit.is_binary()))
+    Ok(Value::boolean(data_size(vm, this).unit.is_binary()))
 }
 
 fn is_decimal_unit(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(data_size(vm, this).unit.is_decimal()))
+    Ok(Value::boolean(data_size(vm, this).unit.is_decimal()))
 }
 
 fn data_size_is_between(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let (start, end) = (data_size(vm, args[0]), data_size(vm, args[1]));
-    Ok(Value::Bool(data_size(vm, this).is_between(start, end)))
+    Ok(Value::boolean(data_size(vm, this).is_between(start, end)))
 }
 
 fn data_size_to_unit(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

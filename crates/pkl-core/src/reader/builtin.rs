@@ -169,11 +169,10 @@ impl ModuleReader for FileReader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
-        let path = self.path(uri)?;
-        if path.is_dir() {
-            return Err(ReadError::Failed("IOException: Is a directory".to_owned()));
-        }
-        fs::read_to_string(path).map_err(|error| io_error(&error))
+        fs::read_to_string(self.path(uri)?).map_err(|error| match error.kind() {
+            ErrorKind::IsADirectory => ReadError::Failed("IOException: Is a directory".to_owned()),
+            _ => io_error(&error),
+        })
     }
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {

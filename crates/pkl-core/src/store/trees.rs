@@ -2,18 +2,19 @@
 //! to.
 //!
 //! ```text
-//! check sum of the head │ head: what wrote it, names, entries │ trees, one after the other
+//! check sum and length of the head │ head: what wrote it, names, entries │ trees, one after the other
 //! ```
 //!
 //! A tree names names by numbers. Those of the text are interned first of all, in its order, so that its trees
 //! are read as they are. A tree is used only where a module's very source hashes to its key; what is damaged,
 //! or was written by another program, is as good as absent.
 
+use bitcode::{Decode, Encode};
 use pkl_parser::ast::{self, Ast};
 use pkl_parser::{Interner, Parsed};
 use rustc_hash::FxHashMap;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use std::cell::RefCell;
 use std::ops::Range;
 
 use crate::stdlib;
@@ -30,17 +31,16 @@ const GENERATIONS: u32 = 50;
 /// What is kept and was not used is left out from here on.
 const ROOM_FOR_UNUSED: usize = 16 << 20;
 
-#[derive(Serialize, Deserialize)]
+#[derive(Encode, Decode)]
 struct Head<'a> {
     /// The form of trees: that of the library's, which the build has written.
     form: u64,
     generation: u32,
-    #[serde(borrow)]
     names: Vec<&'a str>,
     entries: Vec<Entry>,
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy, Encode, Decode)]
 struct Entry {
     source: SourceHash,
     length: u32,
@@ -78,10 +78,13 @@ impl Trees {
 
     fn parse(text: &[u8], interner: &Interner) -> Option<(FxHashMap<SourceHash, Place>, u32)> {
         let (sum, rest) = text.split_first_chunk()?;
-        let (head, trees) = postcard::take_from_bytes::<Head<'_>>(rest).ok()?;
-        let written = &rest[..rest.len() - trees.len()];
-        let is_sound = u32::from_le_bytes(*sum) == crc32fast::hash(written);
-        if !is_sound || head.form != stdlib::FORM || head.generation >= GENERATIONS {
+        let (length, rest) = rest.split_first_chunk()?;
+        let (written, trees) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        if u32::from_le_bytes(*sum) != crc32fast::hash(written) {
+            return None;
+        }
+        let head: Head<'_> = bitcode::decode(written).ok()?;
+        if head.form != stdlib::FORM || head.generation >= GENERATIONS {
             return None;
         }
         let mut places = FxHashMap::default();
@@ -106,7 +109,12 @@ impl Trees {
 
     /// The tree of a source.
     pub(crate) fn find(&self, source: &SourceHash) -> Option<Parsed<ast::Module>> {
-        let (ast, root) = postcard::from_bytes(self.bytes(source)?).ok()?;
+        thread_local! {
+            /// The room that reading one tree made serves for the next.
+            static ROOM: RefCell<bitcode::Buffer> = RefCell::default();
+        }
+        let bytes = self.bytes(source)?;
+        let (ast, root) = ROOM.with_borrow_mut(|room| room.decode(bytes)).ok()?;
         Some(Parsed { ast, root, diagnostics: Vec::new() })
     }
 
@@ -125,12 +133,12 @@ impl Trees {
             (trees.len() <= LARGEST).then_some(trees.len())
         };
         let mut used = rustc_hash::FxHashSet::default();
-        let mut size = 0;
+        let (mut size, mut room) = (0, bitcode::Buffer::new());
         for (source, ast, root) in modules {
             if used.insert(source) {
                 size = match self.bytes(&source) {
                     Some(bytes) => add(source, bytes)?,
-                    None => add(source, &postcard::to_stdvec(&(ast, root)).ok()?)?,
+                    None => add(source, room.encode(&(ast.clone(), *root)))?,
                 };
             }
         }
@@ -145,8 +153,9 @@ impl Trees {
         let names = interner.names();
         let names = names.iter().skip(stdlib::fixed_names().len()).map(|name| &**name).collect();
         let head = Head { form: stdlib::FORM, generation: self.generation + 1, names, entries };
-        let head = postcard::to_stdvec(&head).ok()?;
-        Some([&crc32fast::hash(&head).to_le_bytes()[..], &head, &trees].concat())
+        let head = bitcode::encode(&head);
+        let length = u32::try_from(head.len()).ok()?.to_le_bytes();
+        Some([&crc32fast::hash(&head).to_le_bytes()[..], &length, &head, &trees].concat())
     }
 }
 

@@ -410,12 +410,12 @@ impl<'ir> Vm<'ir> {
 
     /// Sets the definition of a property, which may be new to the object.
     pub(crate) fn put_property(&mut self, object: ObjectId, key: PropertyKey, slot: Slot<'ir>) {
-        if self.heap.find_property(object, key).is_none() {
+        let position = self.heap.find_property(object, key).unwrap_or_else(|| {
             let shape = self.heap.object(object).shape;
             let grown = self.heap.shapes.grow_once(shape, std::iter::once(key));
             self.regrow(object, grown);
-        }
-        let position = self.heap.find_property(object, key).expect("the object was grown by this key");
+            self.heap.find_property(object, key).expect("the object was grown by this key")
+        });
         *self.heap.slot_mut(position) = slot;
     }
 }

@@ -1,17 +1,22 @@
 //! Calls of methods and functions.
 
 use pkl_parser::Symbol;
+use smallvec::SmallVec;
 
 use super::{Frame, Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{ClassMethod, FunctionKind};
-use crate::ir::{Code, ExprIx, Method, MethodKind, Site};
+use crate::ir::{Code, ExprIx, Lambda, Method, MethodKind, Parameter, Site};
 use crate::mutants::mutant;
 use crate::value::{EnvId, FunctionId, ObjectId, Value};
 
 /// An expression in a program.
 pub(crate) type Place<'ir> = (&'ir Code, ExprIx);
 
+/// Arguments that were taken from the stack.
+type Arguments = SmallVec<[Value; 5]>;
+
+#[cold]
 pub(crate) fn wrong_count(expected: usize, got: usize) -> Failure {
     Raised::new(
         ErrorCode::WrongArgumentCount,
@@ -34,6 +39,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// The method of this name; that there is none is seen before arguments are evaluated.
+    #[inline(always)]
     pub(super) fn method_of(&mut self, receiver: Value, name: Symbol) -> Result<ClassMethod<'ir>> {
         let class = self.class_of(receiver)?;
         match self.heap.class(class).methods.get(&name).copied() {
@@ -43,6 +49,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Calls a method that was found, with the arguments from `base` on.
+    #[inline(always)]
     pub(super) fn call_found(
         &mut self,
         found: ClassMethod<'ir>,
@@ -115,6 +122,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    #[cold]
     fn warn_of_annotated(&mut self, method: &'ir Method, code: &'ir Code, ix: ExprIx) -> Result<()> {
         let place = (code.module, code.spans[ix as usize].start, std::ptr::from_ref(method).addr());
         if !self.checks.warned.insert(place) {
@@ -154,7 +162,8 @@ impl<'ir> Vm<'ir> {
         if let (Value::Function(function), MethodKind::External) = (this, method.kind)
             && method.name == self.words.apply
         {
-            let args = self.stack.split_off(base);
+            let args = Arguments::from_slice(&self.stack[base..]);
+            self.stack.truncate(base);
             return self.apply_function(function, &args);
         }
         if got != method.arity {
@@ -178,31 +187,25 @@ impl<'ir> Vm<'ir> {
     ) -> Result<Value> {
         let lowered = self.store.method_code(method);
         let code = &lowered.code;
-        self.stack.resize(base + code.frame_size as usize, Value::NULL);
+        self.fill_frame(base, code.frame_size);
         let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
         let leave = |vm: &Self, error: Failure| error.leave(|| vm.method_name(method));
-        for (position, param) in lowered.params.iter().enumerate() {
-            if let Some(ty) = param.ty
-                && !mutant!(ArgumentsUnchecked)
-            {
-                let value = self.stack[base + position];
-                match self.check(value, code, ty, &frame) {
-                    Ok(checked) => self.stack[base + position] = checked,
-                    Err(error) => return Err(leave(self, error)),
-                }
-            }
+        if !mutant!(ArgumentsUnchecked) {
+            self.check_arguments(&lowered.params, code, &frame).map_err(|error| leave(self, error))?;
         }
         let result = match method.kind {
             MethodKind::Expr(_) => self.eval(code, code.root, &frame),
+            // A failure inside a library method is shown at the call.
             MethodKind::External => {
-                let mut args = [Value::NULL; 8];
-                let args = &mut args[..method.arity];
-                args.copy_from_slice(&self.stack[base..base + method.arity]);
-                match self.native_method(method, owner) {
-                    // A failure inside a library method is shown at the call.
-                    Ok(native) => return native(self, this, args),
-                    Err(error) => return Err(error),
-                }
+                let native = self.native_method(method, owner)?;
+                return match self.stack[base..base + method.arity] {
+                    [] => native(self, this, &[]),
+                    [only] => native(self, this, &[only]),
+                    ref several => {
+                        let args = Arguments::from_slice(several);
+                        native(self, this, &args)
+                    }
+                };
             }
             MethodKind::Abstract => {
                 let message = format!("Cannot invoke abstract method `{}`.", self.method_name(method));
@@ -210,7 +213,7 @@ impl<'ir> Vm<'ir> {
             }
         };
         let checked = match (result, lowered.result) {
-            (Ok(value), Some(ty)) => self.check(value, code, ty, &frame),
+            (Ok(value), Some(ty)) if !self.admits(value, code, ty) => self.check(value, code, ty, &frame),
             (result, _) => result,
         };
         checked.map_err(|error| leave(self, error))
@@ -220,6 +223,15 @@ impl<'ir> Vm<'ir> {
         if let Memo::Native(native) = self.memo(method.site) {
             return Ok(native);
         }
+        self.find_native_method(method, owner)
+    }
+
+    #[cold]
+    fn find_native_method(
+        &mut self,
+        method: &'ir Method,
+        owner: ObjectId,
+    ) -> Result<crate::native::NativeMethod> {
         let name = self.native_name(owner, method.name);
         match crate::native::method(&name) {
             Some(native) => {
@@ -286,27 +298,25 @@ impl<'ir> Vm<'ir> {
                 _ => error,
             });
         }
-        let kind = function.kind;
         self.enter()?;
-        let result = self.run_function(kind, args);
+        let result = match self.heap.function(id).kind {
+            FunctionKind::Lambda { lambda, this, owner, env } => {
+                self.run_lambda(lambda, this, owner, env, args)
+            }
+            rare => self.run_function(rare, args),
+        };
         self.leave();
         result
     }
 
+    #[inline(never)]
     fn run_function(&mut self, kind: FunctionKind<'ir>, args: &[Value]) -> Result<Value> {
         match kind {
             FunctionKind::Identity(None) => Ok(args[0]),
             FunctionKind::Identity(Some(check)) => self.check_member(check, args[0]),
             FunctionKind::TypeDefault(check) => self.default_of_check(check),
             FunctionKind::Lambda { lambda, this, owner, env } => {
-                let (params, code) = self.store.lambda_code(lambda);
-                let base = self.stack.len();
-                self.stack.extend_from_slice(args);
-                self.stack.resize(base + code.frame_size as usize, Value::NULL);
-                let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
-                let result = self.run_lambda(params, code, &frame);
-                self.stack.truncate(base);
-                result.map_err(|error| error.leave(|| self.function_name(lambda.module)))
+                self.run_lambda(lambda, this, owner, env, args)
             }
             FunctionKind::Amended { base: inner, body, this, owner, env, locals } => {
                 let mut parent = self.apply_function(inner, args)?;
@@ -353,18 +363,38 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    #[inline(always)]
     fn run_lambda(
         &mut self,
-        params: &'ir [crate::ir::Parameter],
-        code: &'ir Code,
-        frame: &Frame<'ir>,
+        lambda: &'ir Lambda,
+        this: Value,
+        owner: ObjectId,
+        env: Option<EnvId>,
+        args: &[Value],
     ) -> Result<Value> {
-        for (position, param) in params.iter().enumerate() {
-            if let Some(ty) = param.ty {
-                let value = self.stack[frame.base + position];
-                self.stack[frame.base + position] = self.check(value, code, ty, frame)?;
+        let (params, code) = self.store.lambda_code(lambda);
+        let base = self.stack.len();
+        for &arg in args {
+            self.stack.push(arg);
+        }
+        self.fill_frame(base, code.frame_size);
+        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+        let result =
+            self.check_arguments(params, code, &frame).and_then(|()| self.eval(code, code.root, &frame));
+        self.stack.truncate(base);
+        result.map_err(|error| error.leave(|| self.function_name(lambda.module)))
+    }
+
+    /// Checks the first variables of a frame to the types of parameters.
+    #[inline(always)]
+    fn check_arguments(&mut self, params: &[Parameter], code: &'ir Code, frame: &Frame<'ir>) -> Result<()> {
+        for (param, position) in params.iter().zip(frame.base..) {
+            if let Some(ty) = param.ty
+                && !self.admits(self.stack[position], code, ty)
+            {
+                self.stack[position] = self.check(self.stack[position], code, ty, frame)?;
             }
         }
-        self.eval(code, code.root, frame)
+        Ok(())
     }
 }

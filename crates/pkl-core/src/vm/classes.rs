@@ -4,6 +4,7 @@ use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashMap;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::amend::slot;
@@ -108,7 +109,7 @@ impl<'ir> Vm<'ir> {
         };
         let id = ClassId::at(self.class_count());
         let (shape, slots, parent, mut properties, mut methods, mut display) = match superclass {
-            None => (Self::EMPTY_SHAPE, 0, None, FxHashMap::default(), FxHashMap::default(), Vec::new()),
+            None => (Self::EMPTY_SHAPE, 0, None, FxHashMap::default(), Rc::default(), Vec::new()),
             Some(superclass) => {
                 let class = self.heap.class(superclass);
                 let prototype = self.heap.object(class.prototype);
@@ -117,18 +118,19 @@ impl<'ir> Vm<'ir> {
                     prototype.slots,
                     Some(class.prototype),
                     class.properties.clone(),
-                    class.methods.clone(),
+                    Rc::clone(&class.methods),
                     class.display.to_vec(),
                 )
             }
         };
         display.push(id);
         self.charge_class(display.len(), properties.len(), methods.len())?;
+        properties.reserve(members.properties.len());
         for method in &members.methods {
             if kind == ClassKind::Declared && method.modifiers.contains(ModifierKind::Local) {
                 continue;
             }
-            methods.insert(method.name, ClassMethod { method, class: id });
+            Rc::make_mut(&mut methods).insert(method.name, ClassMethod { method, class: id });
         }
         for member in &members.properties {
             if let (
@@ -185,7 +187,7 @@ impl<'ir> Vm<'ir> {
             properties,
             methods,
             display_name,
-            full_name,
+            full_name: full_name.into(),
         });
         debug_assert_eq!(made, id);
         self.fill_prototype(prototype, &members.properties);

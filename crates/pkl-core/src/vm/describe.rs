@@ -183,6 +183,7 @@ impl<'ir> Vm<'ir> {
         candidates
     }
 
+    #[cold]
     pub(crate) fn unknown_method(&mut self, class: ClassId, name: Symbol) -> Failure {
         let text = self.text_of(name);
         let class_name = self.class_name(class);

@@ -34,8 +34,9 @@ impl Vm<'_> {
     /// Equality inside of collections and for keys: classes must be the same.
     pub(crate) fn same(&mut self, left: Value, right: Value) -> Result<bool> {
         Ok(match (left, right) {
-            (Value::Null(_), Value::Null(_)) => true,
-            (Value::Bool(a), Value::Bool(b)) => a == b,
+            (Value::Null(_), Value::Null(_)) | (Value::False, Value::False) | (Value::True, Value::True) => {
+                true
+            }
             (Value::Int(a), Value::Int(b)) => a == b,
             (Value::Float(a), Value::Float(b)) => a.to_bits() == b.to_bits() || (a.is_nan() && b.is_nan()),
             (Value::String(a), Value::String(b)) => a == b || self.heap.text(a) == self.heap.text(b),
@@ -202,7 +203,7 @@ impl Vm<'_> {
         std::mem::discriminant(&value).hash(hasher);
         match value {
             Value::Null(_) | Value::Function(_) => {}
-            Value::Bool(value) => value.hash(hasher),
+            Value::False | Value::True => value.is_true().hash(hasher),
             Value::Int(value) => value.hash(hasher),
             Value::Float(value) if value.is_nan() => f64::NAN.to_bits().hash(hasher),
             Value::Float(value) => value.to_bits().hash(hasher),

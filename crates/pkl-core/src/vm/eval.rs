@@ -1,36 +1,37 @@
 //! Expressions.
 
-use std::fmt::Write as _;
-use std::sync::Arc;
-
 use super::{Frame, Known, Memo, Vm};
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::{Function, FunctionKind, MapBuffer, PropertyKey};
+use crate::heap::{Function, FunctionKind, PropertyKey};
 use crate::host::TraceMode;
-use crate::ir::{BinaryOp, Code, Collect, Expr, ExprIx, Inferred, Lambda, Lexical, Part, Site};
+use crate::ir::{BinaryOp, Code, Expr, ExprIx, Inferred, Lambda, Lexical, Site};
 use crate::mutants::mutant;
 use crate::value::{EnvId, ObjectId, Value};
-
-/// How much of the buffer for interpolated strings is kept.
-const MAX_SCRATCH: usize = 1 << 16;
 
 /// How many parameters a function literal may have.
 const MAX_PARAMETERS: usize = 5;
 
 impl<'ir> Vm<'ir> {
     /// Evaluates an expression; an error learns where it happened.
-    #[inline]
+    #[inline(never)]
     pub(crate) fn eval(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
-        match self.eval_inner(code, ix, frame) {
-            Ok(value) => Ok(value),
-            Err(error) => Err(error.locate(code.module, code.spans[ix as usize])),
+        self.eval_inner(code, ix, frame).map_err(|error| error.locate(code.module, code.spans[ix as usize]))
+    }
+
+    /// As [`Vm::eval`], without a call for the leaves that most operands are.
+    #[inline(always)]
+    fn operand(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
+        match code.exprs[ix as usize] {
+            Expr::Local(slot) => Ok(self.stack[frame.base + slot as usize]),
+            Expr::Int(value) => Ok(Value::Int(value)),
+            _ => self.eval(code, ix, frame),
         }
     }
 
     fn eval_inner(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         match &code.exprs[ix as usize] {
             Expr::Null => Ok(Value::NULL),
-            Expr::Bool(value) => Ok(Value::Bool(*value)),
+            Expr::Bool(value) => Ok(Value::boolean(*value)),
             Expr::Int(value) => Ok(Value::Int(*value)),
             Expr::Float(value) => Ok(Value::Float(*value)),
             Expr::String(text, site) => Ok(self.literal(text, *site)),
@@ -39,8 +40,12 @@ impl<'ir> Vm<'ir> {
             Expr::This => Ok(frame.this),
             Expr::Binary { op, left, right } => self.binary(code, *op, *left, *right, frame),
             Expr::If { condition, then, otherwise } => {
-                let chosen = if self.eval_condition(code, *condition, frame)? { then } else { otherwise };
-                self.eval(code, *chosen, frame)
+                // Two calls, so that the processor guesses the way instead of waiting for the condition.
+                if self.eval_condition(code, *condition, frame)? {
+                    self.operand(code, *then, frame)
+                } else {
+                    self.eval(code, *otherwise, frame)
+                }
             }
             Expr::Lexical(lexical) => self.lexical(code, *lexical, frame),
             Expr::CallLexical { level, name, args } => {
@@ -57,7 +62,7 @@ impl<'ir> Vm<'ir> {
                 self.run_method(method, this, owner, env, base)
             }
             Expr::CallMethod { receiver, name, args, null_safe } => {
-                let receiver = self.eval(code, *receiver, frame)?;
+                let receiver = self.operand(code, *receiver, frame)?;
                 if *null_safe && receiver.is_null() {
                     return Ok(Value::NULL);
                 }
@@ -66,7 +71,7 @@ impl<'ir> Vm<'ir> {
                 self.call_found(found, receiver, base, Some((code, ix)))
             }
             Expr::Property { receiver, name, null_safe } => {
-                let receiver = self.eval(code, *receiver, frame)?;
+                let receiver = self.operand(code, *receiver, frame)?;
                 if *null_safe && receiver.is_null() {
                     Ok(Value::NULL)
                 } else {
@@ -80,6 +85,9 @@ impl<'ir> Vm<'ir> {
                 }
                 self.stack[frame.base + *slot as usize] = value;
                 self.eval(code, *body, frame)
+            }
+            Expr::Lambda { lambda, visible } if lambda.arity <= MAX_PARAMETERS => {
+                Ok(self.closure(lambda, *visible, frame))
             }
             other => self.eval_rare(code, other, ix, frame),
         }
@@ -170,17 +178,16 @@ impl<'ir> Vm<'ir> {
             }
             Expr::Is { operand, ty } => {
                 let value = self.eval(code, *operand, frame)?;
-                self.is(value, code, *ty, frame).map(Value::Bool)
+                self.is(value, code, *ty, frame).map(Value::boolean)
             }
             Expr::As { operand, ty } => {
                 let value = self.eval(code, *operand, frame)?;
                 self.check(value, code, *ty, frame)
             }
-            Expr::Lambda { lambda, .. } if lambda.arity > MAX_PARAMETERS => {
+            Expr::Lambda { .. } => {
                 let message = "Function literals can have at most five parameters.";
                 Err(Raised::new(ErrorCode::InvalidDeclaration, message))
             }
-            Expr::Lambda { lambda, visible } => Ok(self.closure(lambda, *visible, frame)),
             Expr::New { ty, body } => {
                 let parent = self.instance_parent(code, *ty, frame)?;
                 let value = match body {
@@ -247,23 +254,16 @@ impl<'ir> Vm<'ir> {
     }
 
     /// A condition, which must be a `Boolean`.
+    #[inline(always)]
     pub(crate) fn eval_condition(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<bool> {
         match self.eval(code, ix, frame)? {
-            Value::Bool(value) => Ok(value),
+            Value::False => Ok(false),
+            Value::True => Ok(true),
             other => {
                 let class = self.known(Known::Boolean)?;
                 Err(self.mismatch(class, other)?.locate(code.module, code.spans[ix as usize]))
             }
         }
-    }
-
-    fn literal(&mut self, text: &Arc<str>, site: Site) -> Value {
-        if let Memo::Value(value) = self.memo(site) {
-            return value;
-        }
-        let value = self.heap.string(Arc::clone(text));
-        self.remember(site, Memo::Value(value));
-        value
     }
 
     #[inline]
@@ -335,10 +335,16 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Puts arguments on the stack and returns where they begin.
-    fn push_args(&mut self, code: &'ir Code, args: &[ExprIx], frame: &Frame<'ir>) -> Result<usize> {
+    #[inline(always)]
+    pub(super) fn push_args(
+        &mut self,
+        code: &'ir Code,
+        args: &[ExprIx],
+        frame: &Frame<'ir>,
+    ) -> Result<usize> {
         let base = self.stack.len();
         for &arg in args {
-            let value = self.eval(code, arg, frame)?;
+            let value = self.operand(code, arg, frame)?;
             self.stack.push(value);
         }
         Ok(base)
@@ -353,126 +359,6 @@ impl<'ir> Vm<'ir> {
         };
         let kind = FunctionKind::Lambda { lambda, this: frame.this, owner: frame.owner, env };
         Value::Function(self.heap.add_function(Function { arity: lambda.arity, kind }))
-    }
-
-    fn interpolate(&mut self, code: &'ir Code, parts: &'ir [Part], frame: &Frame<'ir>) -> Result<Value> {
-        let mut text = std::mem::take(&mut self.scratch);
-        let result = self.interpolate_into(&mut text, code, parts, frame);
-        let value = result.map(|()| self.heap.string(text.as_str()));
-        text.clear();
-        text.shrink_to(MAX_SCRATCH);
-        self.scratch = text;
-        value
-    }
-
-    fn interpolate_into(
-        &mut self,
-        text: &mut String,
-        code: &'ir Code,
-        parts: &'ir [Part],
-        frame: &Frame<'ir>,
-    ) -> Result<()> {
-        for part in parts {
-            self.check_room(text.len())?;
-            match part {
-                Part::Text(part) => text.push_str(part),
-                Part::Expr(expr) => match self.eval(code, *expr, frame)? {
-                    Value::String(id) => text.push_str(self.heap.text(id)),
-                    Value::Int(number) => {
-                        let _infallible = write!(text, "{number}");
-                    }
-                    other => {
-                        let shown = self
-                            .display_text(other)
-                            .map_err(|error| error.locate(code.module, code.spans[*expr as usize]))?;
-                        text.push_str(&shown);
-                    }
-                },
-            }
-        }
-        Ok(())
-    }
-
-    fn collect(
-        &mut self,
-        code: &'ir Code,
-        kind: Collect,
-        args: &[ExprIx],
-        frame: &Frame<'ir>,
-    ) -> Result<Value> {
-        let base = self.push_args(code, args, frame)?;
-        let values = self.stack[base..].to_vec();
-        self.stack.truncate(base);
-        match kind {
-            Collect::List => Ok(Value::List(self.heap.add_list(values))),
-            Collect::Set => self.make_set(&values),
-            Collect::Map => {
-                if !values.len().is_multiple_of(2) {
-                    let message = "Number of `Map()` arguments must be a multiple of two: `Map(key1, value1, key2, value2, ..., keyN, valueN)`";
-                    return Err(Raised::new(ErrorCode::WrongArgumentCount, message));
-                }
-                let pairs: Vec<(Value, Value)> =
-                    values.as_chunks::<2>().0.iter().map(|[key, value]| (*key, *value)).collect();
-                self.make_map(&pairs)
-            }
-            Collect::Bytes => {
-                let mut bytes = Vec::with_capacity(values.len());
-                for (value, arg) in values.into_iter().zip(args) {
-                    match value {
-                        Value::Int(number) if u8::try_from(number).is_ok() => {
-                            bytes.push(u8::try_from(number).unwrap_or_default());
-                        }
-                        Value::Int(_) => {
-                            let shown = self.show(value)?;
-                            let message =
-                                format!("Type constraint `isBetween(0, 255)` violated.\nValue: {shown}");
-                            return Err(Raised::new(ErrorCode::ConstraintViolated, message)
-                                .locate(code.module, code.spans[*arg as usize]));
-                        }
-                        other => {
-                            let class = self.known(Known::Int)?;
-                            return Err(self.mismatch(class, other)?);
-                        }
-                    }
-                }
-                Ok(Value::Bytes(self.heap.add_bytes(bytes.into())))
-            }
-        }
-    }
-
-    /// A set of these items in order, each once.
-    pub(crate) fn make_set(&mut self, values: &[Value]) -> Result<Value> {
-        let mut buffer = MapBuffer::default();
-        for &value in values {
-            let hash = self.hash(value)?;
-            if self.find_in(&buffer, hash, value)?.is_none() || mutant!(SetKeepsRepeated) {
-                buffer.push(hash, value, None);
-            }
-        }
-        Ok(Value::Set(self.heap.add_set_buffer(buffer)))
-    }
-
-    /// A map of these entries in order; a later value of a key replaces an earlier one.
-    pub(crate) fn make_map(&mut self, pairs: &[(Value, Value)]) -> Result<Value> {
-        let mut buffer = MapBuffer::with_room(pairs.len());
-        for &(key, value) in pairs {
-            let hash = self.hash(key)?;
-            match self.find_in(&buffer, hash, key)? {
-                Some(_) if mutant!(MapKeepsFirst) => {}
-                Some(position) => buffer.values[position] = value,
-                None => buffer.push(hash, key, Some(value)),
-            }
-        }
-        Ok(Value::Map(self.heap.add_map_buffer(buffer)))
-    }
-
-    fn find_in(&mut self, buffer: &MapBuffer, hash: u64, key: Value) -> Result<Option<usize>> {
-        for (position, candidate) in buffer.candidates(hash) {
-            if self.same(candidate, key)? {
-                return Ok(Some(position));
-            }
-        }
-        Ok(None)
     }
 
     fn traced(&mut self, code: &'ir Code, value: ExprIx, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
@@ -547,13 +433,13 @@ impl<'ir> Vm<'ir> {
         right: ExprIx,
         frame: &Frame<'ir>,
     ) -> Result<Value> {
-        let left = self.eval(code, left, frame)?;
+        let left = self.operand(code, left, frame)?;
         match op {
             BinaryOp::And | BinaryOp::Or => {
-                let Value::Bool(first) = left else {
+                let (Value::False | Value::True) = left else {
                     return Err(self.invalid_left_operand(op.as_str(), left)?);
                 };
-                if first == (op == BinaryOp::Or) {
+                if left.is_true() == (op == BinaryOp::Or) {
                     if mutant!(LogicIsEager) {
                         self.eval(code, right, frame)?;
                     }
@@ -561,7 +447,7 @@ impl<'ir> Vm<'ir> {
                 }
                 let right = self.eval(code, right, frame)?;
                 match right {
-                    Value::Bool(_) => Ok(right),
+                    Value::False | Value::True => Ok(right),
                     _ => Err(self.invalid_operands(op.as_str(), left, right)?),
                 }
             }
@@ -581,10 +467,10 @@ impl<'ir> Vm<'ir> {
                     _ => Err(self.invalid_operands("|>", left, right)?),
                 }
             }
-            _ => {
-                let right = self.eval(code, right, frame)?;
-                self.operate(op, left, right)
-            }
+            _ => match (left, self.operand(code, right, frame)?) {
+                (Value::Int(left), Value::Int(right)) => self.operate_ints(op, left, right),
+                (_, right) => self.operate(op, left, right),
+            },
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Evaluating members ahead of their use: all of an object's, or those of everything in a value.
 
 use pkl_parser::Span;
+use smallvec::SmallVec;
 
 use super::iterate::MemberKey;
 use super::{MemberRef, Vm};
@@ -59,15 +60,15 @@ impl Vm<'_> {
     }
 
     /// The members in the order of their definition, if they aren't in that order already.
-    fn reordered(
+    pub(crate) fn reordered(
         &self,
         object: ObjectId,
         members: &[(MemberKey, MemberRef)],
     ) -> Option<Vec<(MemberKey, MemberRef)>> {
-        let order = self.definition_order(object, members);
-        if order.is_sorted() {
+        if self.definition_order(object, members).is_sorted() {
             return None;
         }
+        let order: Vec<_> = self.definition_order(object, members).collect();
         let mut positions: Vec<usize> = (0..members.len()).collect();
         positions.sort_by_key(|&position| order[position]);
         Some(positions.into_iter().map(|position| members[position]).collect())
@@ -80,10 +81,10 @@ impl Vm<'_> {
         &self,
         object: ObjectId,
         members: &[(MemberKey, MemberRef)],
-    ) -> Vec<(usize, u8, u32)> {
-        let mut known: Vec<(ObjectId, usize)> = vec![(object, 0)];
+    ) -> impl Iterator<Item = (usize, u8, u32)> {
+        let mut known: SmallVec<[(ObjectId, usize); 4]> = SmallVec::new();
         let mut last = 0;
-        let order = members.iter().map(|(_, place)| {
+        members.iter().map(move |(_, place)| {
             let slot = self.slot_at(*place);
             let distance = match known.iter().find(|(definer, _)| *definer == slot.definer) {
                 Some((_, distance)) => *distance,
@@ -98,14 +99,13 @@ impl Vm<'_> {
                 last = slot.member.span.start;
             }
             (distance, self.rank(slot.definer, *place), last)
-        });
-        order.collect()
+        })
     }
 
     /// Where the body of an object has members of this kind: an element that it overrides is an entry there.
     fn rank(&self, definer: ObjectId, place: MemberRef) -> u8 {
         let definer = self.heap.object(definer);
-        if definer.body.is_none_or(Body::generates) {
+        if matches!(place, MemberRef::Property(_)) || definer.body.is_none_or(Body::generates) {
             return 0;
         }
         let inherited = definer.parent.and_then(|parent| self.heap.object(parent).items);

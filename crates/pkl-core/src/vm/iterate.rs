@@ -7,7 +7,7 @@ use super::amend::ObjectKind;
 use super::spread::Spread;
 use super::{MemberRef, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::heap::{Order, PropertyKey};
+use crate::heap::{Class, Order, PropertyKey};
 use crate::ir::MemberSource;
 use crate::mutants::mutant;
 use crate::value::{ObjectId, Value};
@@ -26,21 +26,17 @@ impl Vm<'_> {
     /// The visible members of an object in order: neither local nor hidden ones.
     pub(crate) fn members_of(&self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
         let record = self.heap.object(object);
-        let property = |key: PropertyKey| -> Option<(MemberKey, MemberRef)> {
+        let class = self.heap.class(record.class);
+        let property = |key: PropertyKey, index: u32| -> Option<(MemberKey, MemberRef)> {
             let PropertyKey::Named(name) = key else { return None };
-            let index = self.heap.find_property(object, key)?;
-            self.is_visible(object, name, index)
+            self.is_visible_in(class, name, index)
                 .then_some((MemberKey::Property(name), MemberRef::Property(index)))
         };
         let Some(id) = record.items else {
-            return self
-                .heap
-                .shapes
-                .get(record.shape)
-                .keys()
-                .iter()
-                .filter_map(|&key| property(key))
-                .collect();
+            let keys = self.heap.shapes.get(record.shape).keys();
+            let mut members = Vec::with_capacity(keys.len());
+            members.extend(keys.iter().zip(record.slots..).filter_map(|(&key, index)| property(key, index)));
+            return members;
         };
         let items = self.heap.items(id);
         let element = |position: u32| (MemberKey::Element(position), MemberRef::Element(id, position));
@@ -51,7 +47,7 @@ impl Vm<'_> {
             return elements.chain((0..).take(items.entries.len()).map(entry)).collect();
         }
         let member = |order: &Order| match *order {
-            Order::Property(key) => property(key),
+            Order::Property(key) => property(key, self.heap.find_property(object, key)?),
             Order::Entry(position) => Some(entry(position)),
             Order::Element(position) => Some(element(position)),
             Order::Indexed(position) => {
@@ -72,13 +68,16 @@ impl Vm<'_> {
 
     /// Whether a property is seen by renderers, comparisons and conversions.
     pub(crate) fn is_visible(&self, object: ObjectId, name: Symbol, index: u32) -> bool {
+        self.is_visible_in(self.heap.class(self.heap.object(object).class), name, index)
+    }
+
+    fn is_visible_in(&self, class: &Class<'_>, name: Symbol, index: u32) -> bool {
         let member = self.heap.slot(index).member;
         if matches!(member.source, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_))
         {
             return false;
         }
-        let class = self.heap.object(object).class;
-        match self.heap.class(class).properties.get(&name) {
+        match class.properties.get(&name) {
             Some(property) => !property.modifiers.contains(ModifierKind::Hidden) || mutant!(HiddenVisible),
             None => !member.modifiers.contains(ModifierKind::Hidden) && name != self.words.default,
         }
@@ -113,10 +112,7 @@ impl Vm<'_> {
                 for (key, place) in members {
                     let value = self.force(object, place)?;
                     let key = match key {
-                        MemberKey::Property(name) => {
-                            let name = self.text_of(name);
-                            self.heap.string(name)
-                        }
+                        MemberKey::Property(name) => Value::String(self.name_string(name)),
                         MemberKey::Entry(key) => key,
                         MemberKey::Element(position) => Value::Int(i64::from(position)),
                     };

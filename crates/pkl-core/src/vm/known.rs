@@ -30,6 +30,38 @@ known! {
     ValueRenderer, ModuleInfo, Deprecated, FileOutput, RenderDirective, BytesRenderer,
 }
 
+impl Known {
+    /// The class of functions with so many parameters.
+    pub(super) fn function(arity: usize) -> Self {
+        [Self::Function0, Self::Function1, Self::Function2, Self::Function3, Self::Function4, Self::Function5]
+            [arity.min(5)]
+    }
+
+    /// Apart from the rest, so that it is a table and no jump.
+    fn of_kind(value: Value) -> Self {
+        match value {
+            Value::Null(_) => Self::Null,
+            Value::False | Value::True => Self::Boolean,
+            Value::Int(_) => Self::Int,
+            Value::Float(_) => Self::Float,
+            Value::String(_) => Self::String,
+            Value::Bytes(_) => Self::Bytes,
+            Value::Duration(_) => Self::Duration,
+            Value::DataSize(_) => Self::DataSize,
+            Value::Pair(_) => Self::Pair,
+            Value::IntSeq(_) => Self::IntSeq,
+            Value::Regex(_) => Self::Regex,
+            Value::List(_) => Self::List,
+            Value::Set(_) => Self::Set,
+            Value::Map(_) => Self::Map,
+            Value::Function(_) => Self::Function,
+            Value::Object(_) => Self::Object,
+            Value::Class(_) => Self::Class,
+            Value::TypeAlias(_) => Self::TypeAlias,
+        }
+    }
+}
+
 macro_rules! words {
     ($($field:ident = $text:literal),* $(,)?) => {
         /// Names the machine looks for.
@@ -46,15 +78,21 @@ macro_rules! words {
 words! {
     default = "default", to_string = "toString", output = "output", value = "value", text = "text", bytes = "bytes",
     files = "files", converters = "converters", uri = "uri",
-    mixin = "Mixin", apply = "apply", start = "start", end = "end", groups = "groups",
+    mixin = "Mixin", apply = "apply", start = "start", end = "end", groups = "groups", xml_marker = "_isXmlElement",
 }
 
 impl Vm<'_> {
     /// A class of the base module.
+    #[inline]
     pub(crate) fn known(&mut self, class: Known) -> Result<ClassId> {
-        if let Some(id) = self.known[class as usize] {
-            return Ok(id);
+        match self.known[class as usize] {
+            Some(id) => Ok(id),
+            None => self.make_known(class),
         }
+    }
+
+    #[cold]
+    fn make_known(&mut self, class: Known) -> Result<ClassId> {
         let base = self.base_module()?;
         let name = self.store.symbol(class.name());
         let id = self.declared_class(base, name)?;
@@ -83,35 +121,30 @@ impl Vm<'_> {
     }
 
     /// The class of a value.
+    #[inline(always)]
     pub(crate) fn class_of(&mut self, value: Value) -> Result<ClassId> {
-        let known = match value {
-            Value::Object(id) => return Ok(self.heap.object(id).class),
-            Value::Null(_) => Known::Null,
-            Value::Bool(_) => Known::Boolean,
-            Value::Int(_) => Known::Int,
-            Value::Float(_) => Known::Float,
-            Value::String(_) => Known::String,
-            Value::Bytes(_) => Known::Bytes,
-            Value::Duration(_) => Known::Duration,
-            Value::DataSize(_) => Known::DataSize,
-            Value::Pair(_) => Known::Pair,
-            Value::IntSeq(_) => Known::IntSeq,
-            Value::Regex(_) => Known::Regex,
-            Value::List(_) => Known::List,
-            Value::Set(_) => Known::Set,
-            Value::Map(_) => Known::Map,
-            Value::Function(id) => match self.heap.function(id).arity {
-                0 => Known::Function0,
-                1 => Known::Function1,
-                2 => Known::Function2,
-                3 => Known::Function3,
-                4 => Known::Function4,
-                _ => Known::Function5,
-            },
-            Value::Class(_) => Known::Class,
-            Value::TypeAlias(_) => Known::TypeAlias,
-        };
-        self.known(known)
+        match self.made_class_of(value) {
+            Some(class) => Ok(class),
+            None => self.make_known(self.base_class_of(value)),
+        }
+    }
+
+    /// The class of a value, unless it has yet to be made.
+    #[inline(always)]
+    pub(crate) fn made_class_of(&self, value: Value) -> Option<ClassId> {
+        match value {
+            Value::Object(id) => Some(self.heap.object(id).class),
+            _ => self.known[self.base_class_of(value) as usize],
+        }
+    }
+
+    /// The class of a value as far as its kind tells.
+    #[inline]
+    fn base_class_of(&self, value: Value) -> Known {
+        match value {
+            Value::Function(id) => Known::function(self.heap.function(id).arity),
+            _ => Known::of_kind(value),
+        }
     }
 
     pub(crate) fn is_subclass(&self, class: ClassId, of: ClassId) -> bool {

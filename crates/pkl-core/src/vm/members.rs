@@ -1,6 +1,7 @@
 //! Reading members: evaluated once for each receiver, checked to the declared type.
 
 use pkl_parser::Symbol;
+use smallvec::SmallVec;
 
 use super::types::is_negative;
 use super::{Frame, Known, Vm, stack_overflow};
@@ -19,6 +20,7 @@ pub(crate) enum MemberRef {
 }
 
 impl<'ir> Vm<'ir> {
+    #[inline(always)]
     pub(crate) fn slot_at(&self, place: MemberRef) -> &Slot<'ir> {
         match place {
             MemberRef::Property(index) => self.heap.slot(index),
@@ -27,6 +29,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    #[inline(always)]
     fn slot_at_mut(&mut self, place: MemberRef) -> &mut Slot<'ir> {
         match place {
             MemberRef::Property(index) => self.heap.slot_mut(index),
@@ -56,12 +59,13 @@ impl<'ir> Vm<'ir> {
     }
 
     /// The value of a member for `object` as receiver.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn force(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
-        match self.slot_at(place).cache {
+        let slot = self.slot_at_mut(place);
+        match slot.cache {
             Cache::Ready(value) => {
-                if self.slot_at(place).sharing == Sharing::Unread {
-                    self.slot_at_mut(place).sharing = Sharing::Read;
+                if slot.sharing == Sharing::Unread {
+                    slot.sharing = Sharing::Read;
                 }
                 Ok(value)
             }
@@ -95,6 +99,10 @@ impl<'ir> Vm<'ir> {
     pub(super) fn evaluate_slot(&mut self, object: ObjectId, place: MemberRef) -> Result<Value> {
         let slot = *self.slot_at(place);
         let key = match place {
+            // Natives give what they are declared to.
+            MemberRef::Property(_) if matches!(slot.member.source, MemberSource::External) => {
+                return self.native_property(slot.member, slot.definer, Value::Object(object));
+            }
             MemberRef::Property(_) => {
                 let mut this = object;
                 if mutant!(LateBindingLost) {
@@ -295,6 +303,10 @@ impl<'ir> Vm<'ir> {
             }
         };
         let Some(code) = self.store.member_type(member) else { return Ok(value) };
+        let ty = code.ty.expect("the code of a type has a type");
+        if self.admits(value, code, ty) {
+            return Ok(value);
+        }
         let fresh = self.makes_object(slot.member);
         let base = self.push_frame(code.frame_size);
         let frame = Frame {
@@ -306,7 +318,6 @@ impl<'ir> Vm<'ir> {
             member: None,
             alias: None,
         };
-        let ty = code.ty.expect("the code of a type has a type");
         let result = self.check_value(value, code, ty, &frame, fresh);
         self.stack.truncate(base);
         result.map_err(|error| {
@@ -368,12 +379,19 @@ impl<'ir> Vm<'ir> {
     }
 
     /// A property of any value, or `None` if it has none of this name.
+    #[inline]
     pub(crate) fn find_property(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         if let Value::Object(object) = receiver
             && let Some(index) = self.heap.find_property(object, PropertyKey::Named(name))
         {
             return self.force(object, MemberRef::Property(index)).map(Some);
         }
+        self.find_computed(receiver, name)
+    }
+
+    /// A property that is kept in no slot.
+    #[inline(never)]
+    fn find_computed(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         let class = self.class_of(receiver)?;
         let Some(property) = self.heap.class(class).properties.get(&name).copied() else { return Ok(None) };
         let definer = self.class_definer(property.class);
@@ -442,7 +460,7 @@ impl<'ir> Vm<'ir> {
             return Ok(None);
         }
         let hash = self.hash(key)?;
-        let candidates: Vec<(usize, Value)> = self.heap.items(items).candidates(hash).collect();
+        let candidates: SmallVec<[(usize, Value); 1]> = self.heap.items(items).candidates(hash).collect();
         for (position, candidate) in candidates {
             if self.same(candidate, key)? {
                 let position = u32::try_from(position).expect("positions are u32 numbers");

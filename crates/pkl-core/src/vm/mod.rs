@@ -2,6 +2,7 @@
 
 pub(crate) mod amend;
 mod annotations;
+mod by_class;
 mod calls;
 mod classes;
 mod constness;
@@ -13,6 +14,7 @@ pub(crate) mod force;
 mod generate;
 pub(crate) mod iterate;
 mod known;
+mod literals;
 mod make;
 mod members;
 mod modules;
@@ -46,7 +48,7 @@ use crate::ir::{self, Site};
 use crate::native::NativeMethod;
 use crate::reader::Readers;
 use crate::store::Store;
-use crate::value::{ClassId, EnvId, ModuleId, ObjectId, TypeAliasId, Value};
+use crate::value::{ClassId, EnvId, ModuleId, ObjectId, StringId, TypeAliasId, Value};
 
 /// What code runs in: the receiver, the object whose body holds the code, and the variables.
 #[derive(Clone, Copy)]
@@ -93,6 +95,8 @@ pub(crate) struct Vm<'ir> {
     /// Modules that will most likely be asked for.
     pub(crate) ahead: Ahead<'ir>,
     memos: Vec<Memo>,
+    /// The strings that names have been, by symbol.
+    names: Vec<Option<StringId>>,
     /// The implementations of external properties, by declaration.
     natives: FxHashMap<usize, NativeMethod>,
     /// Where interpolated strings are put together.
@@ -143,6 +147,7 @@ impl<'ir> Vm<'ir> {
             globs: FxHashMap::default(),
             ahead,
             memos: Vec::new(),
+            names: Vec::new(),
             natives: FxHashMap::default(),
             scratch: String::new(),
             known: [None; Known::COUNT],
@@ -173,6 +178,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Counts a call or member that is entered. Every `enter` has its [`Vm::leave`], also after an error.
+    #[inline]
     pub(crate) fn enter(&mut self) -> Result<()> {
         let here = 0_u8;
         if self.depth >= self.limits.depth || std::ptr::from_ref(&here).addr() < self.stack_floor {
@@ -193,6 +199,7 @@ impl<'ir> Vm<'ir> {
         if self.ticks.is_multiple_of(256) { self.check_limits() } else { Ok(()) }
     }
 
+    #[cold]
     pub(crate) fn check_limits(&mut self) -> Result<()> {
         if self.heap.bytes() > self.limits.memory {
             let message = format!("The evaluation needs more than {} bytes of memory.", self.limits.memory);
@@ -231,10 +238,28 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Places a new frame's variables on the stack, all null.
+    #[inline]
     pub(crate) fn push_frame(&mut self, size: u32) -> usize {
         let base = self.stack.len();
-        self.stack.resize(base + size as usize, Value::NULL);
+        self.fill_frame(base, size);
         base
+    }
+
+    /// Places on the stack those variables of the topmost frame that are no arguments, all null.
+    #[inline]
+    fn fill_frame(&mut self, base: usize, size: u32) {
+        while self.stack.len() < base + size as usize {
+            self.stack.push(Value::NULL);
+        }
+    }
+
+    /// A name as a string, which is made once.
+    pub(crate) fn name_string(&mut self, name: pkl_parser::Symbol) -> StringId {
+        if name.index() >= self.names.len() {
+            self.names.resize(name.index() + 1, None);
+        }
+        let make = || self.heap.add_shared_string(self.store.interner.text(name));
+        *self.names[name.index()].get_or_insert_with(make)
     }
 
     pub(crate) fn text_of(&self, symbol: pkl_parser::Symbol) -> Arc<str> {
@@ -242,6 +267,7 @@ impl<'ir> Vm<'ir> {
     }
 }
 
+#[cold]
 pub(crate) fn stack_overflow() -> Failure {
     Raised::new(ErrorCode::StackOverflow, "A stack overflow occurred.")
 }

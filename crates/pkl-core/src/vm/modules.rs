@@ -2,6 +2,7 @@
 
 use pkl_parser::ast::{ModifierKind, ModuleMember};
 use pkl_parser::{Span, Symbol};
+use std::rc::Rc;
 use std::sync::Arc;
 
 use super::Vm;
@@ -195,7 +196,7 @@ impl<'ir> Vm<'ir> {
         let record = self.heap.class_mut(class);
         display.push(class);
         properties.extend(std::mem::take(&mut record.properties));
-        methods.extend(std::mem::take(&mut record.methods));
+        Rc::make_mut(&mut methods).extend(record.methods.iter());
         record.superclass = Some(superclass);
         record.display = display.into();
         record.properties = properties;

@@ -9,6 +9,7 @@ use crate::ir::{BinaryOp, UnaryOp};
 use crate::mutants::mutant;
 use crate::value::Value;
 
+#[cold]
 fn overflow() -> Failure {
     Raised::new(ErrorCode::Arithmetic, "Integer overflow.")
 }
@@ -34,6 +35,7 @@ fn whole_quotient(a: f64, b: f64) -> Result<Value> {
 }
 
 /// `left ** right` of integers: exact if it fits, a float for a negative exponent.
+#[inline(never)]
 fn int_power(base: i64, exponent: i64) -> Result<Value> {
     if exponent < 0 {
         #[expect(clippy::cast_precision_loss, reason = "the result is a float by definition")]
@@ -69,8 +71,8 @@ impl Vm<'_> {
             return self.operate_ints(op, a, b);
         }
         match op {
-            BinaryOp::Equal => return self.equal(left, right).map(Value::Bool),
-            BinaryOp::NotEqual => return self.equal(left, right).map(|equal| Value::Bool(!equal)),
+            BinaryOp::Equal => return self.equal(left, right).map(Value::boolean),
+            BinaryOp::NotEqual => return self.equal(left, right).map(|equal| Value::boolean(!equal)),
             _ => {}
         }
         if let (Some(a), Some(b)) = (number(left), number(right)) {
@@ -82,7 +84,8 @@ impl Vm<'_> {
         }
     }
 
-    fn operate_ints(&mut self, op: BinaryOp, a: i64, b: i64) -> Result<Value> {
+    #[inline(always)]
+    pub(super) fn operate_ints(&mut self, op: BinaryOp, a: i64, b: i64) -> Result<Value> {
         #[expect(clippy::cast_precision_loss, reason = "`/` is a division of floats by definition")]
         match op {
             BinaryOp::Add => a.checked_add(b).map(Value::Int).ok_or_else(overflow),
@@ -98,12 +101,12 @@ impl Vm<'_> {
             BinaryOp::IntDivide => a.checked_div(b).map(Value::Int).ok_or_else(overflow),
             BinaryOp::Remainder => Ok(Value::Int(a.wrapping_rem(b))),
             BinaryOp::Power => int_power(a, b),
-            BinaryOp::Less => Ok(Value::Bool(a < b)),
-            BinaryOp::Greater => Ok(Value::Bool(a > b)),
-            BinaryOp::LessOrEqual => Ok(Value::Bool(a <= b)),
-            BinaryOp::GreaterOrEqual => Ok(Value::Bool(a >= b)),
-            BinaryOp::Equal => Ok(Value::Bool(a == b)),
-            BinaryOp::NotEqual => Ok(Value::Bool(a != b)),
+            BinaryOp::Less => Ok(Value::boolean(a < b)),
+            BinaryOp::Greater => Ok(Value::boolean(a > b)),
+            BinaryOp::LessOrEqual => Ok(Value::boolean(a <= b)),
+            BinaryOp::GreaterOrEqual => Ok(Value::boolean(a >= b)),
+            BinaryOp::Equal => Ok(Value::boolean(a == b)),
+            BinaryOp::NotEqual => Ok(Value::boolean(a != b)),
             BinaryOp::And | BinaryOp::Or | BinaryOp::Pipe | BinaryOp::Coalesce => {
                 Err(self.invalid_operands(op.as_str(), Value::Int(a), Value::Int(b))?)
             }
@@ -119,10 +122,10 @@ impl Vm<'_> {
             BinaryOp::IntDivide => return whole_quotient(a, b),
             BinaryOp::Remainder => Value::Float(a % b),
             BinaryOp::Power => Value::Float(libm::pow(a, b)),
-            BinaryOp::Less => Value::Bool(a < b),
-            BinaryOp::Greater => Value::Bool(a > b),
-            BinaryOp::LessOrEqual => Value::Bool(a <= b),
-            BinaryOp::GreaterOrEqual => Value::Bool(a >= b),
+            BinaryOp::Less => Value::boolean(a < b),
+            BinaryOp::Greater => Value::boolean(a > b),
+            BinaryOp::LessOrEqual => Value::boolean(a <= b),
+            BinaryOp::GreaterOrEqual => Value::boolean(a >= b),
             _ => unreachable!("equality and logic are decided before"),
         })
     }
@@ -293,7 +296,8 @@ impl Vm<'_> {
     /// `-value`, `!value`
     pub(crate) fn unary(&mut self, op: UnaryOp, value: Value) -> Result<Value> {
         match (op, value) {
-            (UnaryOp::Not, Value::Bool(value)) => Ok(Value::Bool(!value)),
+            (UnaryOp::Not, Value::False) => Ok(Value::True),
+            (UnaryOp::Not, Value::True) => Ok(Value::False),
             (UnaryOp::Negate, Value::Int(value)) => value.checked_neg().map(Value::Int).ok_or_else(overflow),
             (UnaryOp::Negate, Value::Float(value)) => Ok(Value::Float(-value)),
             (UnaryOp::Negate, Value::Duration(id)) => {
@@ -339,7 +343,7 @@ fn whole<U: pkl_data::units::Unit>(amount: pkl_data::units::Amount<U>) -> pkl_da
 }
 
 fn comparison(op: BinaryOp, ordering: Option<Ordering>) -> Option<Value> {
-    let holds = |wanted: fn(Ordering) -> bool| Some(Value::Bool(ordering.is_some_and(wanted)));
+    let holds = |wanted: fn(Ordering) -> bool| Some(Value::boolean(ordering.is_some_and(wanted)));
     match op {
         BinaryOp::Less => holds(Ordering::is_lt),
         BinaryOp::Greater => holds(Ordering::is_gt),

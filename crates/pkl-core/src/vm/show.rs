@@ -40,6 +40,8 @@ impl Vm<'_> {
     pub(crate) fn library_text(&mut self, value: Value) -> Result<String> {
         match value {
             Value::String(id) => Ok(self.heap.text(id).to_owned()),
+            Value::False => Ok("false".to_owned()),
+            Value::True => Ok("true".to_owned()),
             Value::List(_) | Value::Set(_) => self.write(value, Layout::Lines),
             Value::Object(_) | Value::Pair(_) => self.show(value),
             other => self.write(other, Layout::OneLine),
@@ -86,7 +88,8 @@ impl Writer {
         }
         match value {
             Value::Null(_) => self.out.push_str("null"),
-            Value::Bool(value) => self.out.push_str(if value { "true" } else { "false" }),
+            Value::False => self.out.push_str("false"),
+            Value::True => self.out.push_str("true"),
             Value::Int(value) => self.out.push_str(&value.to_string()),
             Value::Float(value) => self.out.push_str(&pkl_data::number::float_to_string(value)),
             Value::String(id) => self.out.push_str(&literal::plain(vm.heap.text(id))),

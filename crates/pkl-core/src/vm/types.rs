@@ -92,6 +92,12 @@ impl<'ir> Vm<'ir> {
 
     /// `value is type`
     pub(crate) fn is(&mut self, value: Value, code: &'ir Code, ty: TyIx, frame: &Frame<'ir>) -> Result<bool> {
+        if self.admits(value, code, ty) {
+            return Ok(true);
+        }
+        if self.refutes(value, code, ty) {
+            return Ok(false);
+        }
         let result = self.attempt(|vm| vm.check_in(value, code, ty, frame, Mode::Eager));
         decide(result)
     }
@@ -104,6 +110,9 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
         mode: Mode,
     ) -> Result<Value> {
+        if self.admits(value, code, ty) {
+            return Ok(value);
+        }
         let result = self.check_type(value, code, ty, frame, mode);
         result.map_err(|error| error.locate(code.module, code.type_spans[ty as usize]))
     }
@@ -173,15 +182,7 @@ impl<'ir> Vm<'ir> {
                 None => Ok(value),
             },
             Ty::Function { params, .. } => {
-                let expected = [
-                    Known::Function0,
-                    Known::Function1,
-                    Known::Function2,
-                    Known::Function3,
-                    Known::Function4,
-                    Known::Function5,
-                ];
-                let class = self.known(expected[params.len().min(5)])?;
+                let class = self.known(Known::function(params.len()))?;
                 self.check_class(value, class)?;
                 Ok(value)
             }
@@ -222,9 +223,9 @@ impl<'ir> Vm<'ir> {
                 .map_err(|error| fatal(error.locate(code.module, code.spans[constraint as usize])))?;
         }
         match result {
-            Value::Bool(true) => Ok(()),
-            Value::Bool(false) if mutant!(ConstraintsIgnored) => Ok(()),
-            Value::Bool(false) => {
+            Value::True => Ok(()),
+            Value::False if mutant!(ConstraintsIgnored) => Ok(()),
+            Value::False => {
                 let module = self.store.module(code.module);
                 let span = code.spans[constraint as usize];
                 let shown = self.show_shallow(value)?;
@@ -319,9 +320,13 @@ impl<'ir> Vm<'ir> {
                 }
             }
             Value::Map(id) => {
+                let value_type = args.get(1).copied().unwrap_or(args[0]);
+                let admits = |all: &[Value], ty| all.iter().all(|one| self.admits(*one, code, ty));
+                if admits(self.heap.map_keys(id), args[0]) && admits(self.heap.map_values(id), value_type) {
+                    return Ok(value);
+                }
                 let (keys, values) = (self.heap.map_keys(id).to_vec(), self.heap.map_values(id).to_vec());
                 let checked_keys = self.check_all(&keys, code, args[0], frame, mode)?;
-                let value_type = args.get(1).copied().unwrap_or(args[0]);
                 let checked_values = self.check_all(&values, code, value_type, frame, mode)?;
                 if checked_keys.is_none() && checked_values.is_none() {
                     return Ok(value);
@@ -440,6 +445,7 @@ impl<'ir> Vm<'ir> {
     }
 
     /// A value of a class was expected.
+    #[cold]
     pub(crate) fn mismatch(&mut self, expected: ClassId, value: Value) -> Result<Failure> {
         let name = self.class_name(expected);
         self.mismatch_text(&name, value)

@@ -50,6 +50,16 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     Ok(text)
 }
 
+/// The bytes that surely stand for themselves in a string.
+const PLAIN: [bool; 256] = {
+    let (mut plain, mut byte) = ([false; 256], b' ');
+    while byte <= b'~' {
+        plain[byte as usize] = byte != b'"' && byte != b'\\';
+        byte += 1;
+    }
+    plain
+};
+
 struct Writer<'a> {
     options: &'a Options,
     out: String,
@@ -72,9 +82,7 @@ impl<'a> Writer<'a> {
         match value {
             Tree::Null => self.out.push_str("null"),
             Tree::Bool(value) => self.out.push_str(if *value { "true" } else { "false" }),
-            Tree::Int(value) => {
-                let _ = write!(self.out, "{value}");
-            }
+            Tree::Int(value) => self.out.push_str(itoa::Buffer::new().format(*value)),
             Tree::Float(value) if !value.is_finite() => return Err(self.walk.not_finite(*value)),
             Tree::Float(value) => self.out.push_str(&float_to_string(*value)),
             Tree::String(text) => push_string(&mut self.out, text),
@@ -163,8 +171,9 @@ impl<'a> Writer<'a> {
 pub(super) fn push_string(out: &mut String, text: &str) {
     out.push('"');
     // Most strings need no escapes, which is seen without decoding them.
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'"' && byte != b'\\') {
-        out.extend([text, "\""]);
+    if text.bytes().fold(true, |plain, byte| plain & PLAIN[usize::from(byte)]) {
+        out.push_str(text);
+        out.push('"');
         return;
     }
     let mut written = 0;

@@ -38,21 +38,25 @@ impl<'a> Walk<'a> {
     }
 
     /// Goes down to a member; `written` is the length of the output so far.
+    #[inline]
     pub(super) fn enter(&mut self, step: Step<'a>, written: usize) -> Result<(), RenderError> {
         self.path.push(step);
+        if self.path.len() > MAX_DEPTH || written > self.max_bytes {
+            Err(self.beyond_bounds())
+        } else {
+            Ok(())
+        }
+    }
+
+    #[cold]
+    fn beyond_bounds(&self) -> RenderError {
         if self.path.len() > MAX_DEPTH {
-            return Err(self.error(
-                RenderErrorCode::TooDeep,
-                format!("Cannot render a value nested more than {MAX_DEPTH} levels deep as {}.", self.format),
-            ));
+            let message =
+                format!("Cannot render a value nested more than {MAX_DEPTH} levels deep as {}.", self.format);
+            return self.error(RenderErrorCode::TooDeep, message);
         }
-        if written > self.max_bytes {
-            return Err(self.error(
-                RenderErrorCode::TooLong,
-                format!("The {} output is longer than {} bytes.", self.format, self.max_bytes),
-            ));
-        }
-        Ok(())
+        let message = format!("The {} output is longer than {} bytes.", self.format, self.max_bytes);
+        self.error(RenderErrorCode::TooLong, message)
     }
 
     /// Goes back up.

@@ -199,7 +199,17 @@ impl Pattern<'_> {
 
 fn replace_literal(which: Which, text: &str, literal: &str, replacement: &str) -> String {
     match which {
-        Which::All => text.replace(literal, replacement),
+        Which::All if literal.is_empty() => text.replace(literal, replacement),
+        // The standard library studies a pattern first, which takes longer than searching a short text.
+        Which::All => {
+            let (mut replaced, mut rest) = (String::with_capacity(text.len()), text);
+            while let Some(start) = memchr::memmem::find(rest.as_bytes(), literal.as_bytes()) {
+                replaced.push_str(&rest[..start]);
+                replaced.push_str(replacement);
+                rest = &rest[start + literal.len()..];
+            }
+            replaced + rest
+        }
         Which::First => text.replacen(literal, replacement, 1),
         Which::Last => match text.rfind(literal) {
             Some(start) => [&text[..start], replacement, &text[start + literal.len()..]].concat(),

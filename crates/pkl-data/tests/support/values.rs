@@ -185,10 +185,10 @@ fn scalar(random: &mut Random, odd: bool) -> Tree {
                 end: 9,
                 step: 1 + i64::try_from(random.below(3)).expect("fits"),
             }),
-            1 => Tree::Class(ClassName::new(MODULE, "P")),
-            2 => Tree::TypeAlias(ClassName::new(MODULE, "A")),
+            1 => Tree::Class(ClassName::new(MODULE, "P").into()),
+            2 => Tree::TypeAlias(ClassName::new(MODULE, "A").into()),
             3 => Tree::Function { parameters: 1 },
-            4 => Tree::Class(ClassName::new("pkl.base", "String")),
+            4 => Tree::Class(ClassName::new("pkl.base", "String").into()),
             _ => {
                 let texts = ["raw", "<raw/>", "a\nb", ""];
                 directive(texts[random.below(texts.len())])
@@ -202,7 +202,7 @@ pub(crate) fn directive(text: &str) -> Tree {
         ("text".into(), Tree::from(text)),
         ("bytes".into(), Tree::Bytes(text.as_bytes().iter().copied().collect())),
     ];
-    Tree::Typed(Box::new(Typed { class: ClassName::new("pkl.base", "RenderDirective"), properties }))
+    Tree::Typed(Box::new(Typed { class: ClassName::new("pkl.base", "RenderDirective").into(), properties }))
 }
 
 fn key(random: &mut Random, odd: bool) -> Tree {
@@ -255,7 +255,10 @@ fn typed(random: &mut Random, inner: Shape) -> Tree {
     if is_sub {
         properties.push(("z".into(), value(random, inner)));
     }
-    Tree::Typed(Box::new(Typed { class: ClassName::new(MODULE, if is_sub { "Q" } else { "P" }), properties }))
+    Tree::Typed(Box::new(Typed {
+        class: ClassName::new(MODULE, if is_sub { "Q" } else { "P" }).into(),
+        properties,
+    }))
 }
 
 fn unique(values: Vec<Tree>) -> Vec<Tree> {

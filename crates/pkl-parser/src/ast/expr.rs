@@ -8,7 +8,7 @@ pub type ExprId = Id<Expr>;
 
 /// An expression.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Expr {
     /// All of it, brackets included.
     pub span: Span,
@@ -18,7 +18,7 @@ pub struct Expr {
 
 /// The kinds of expressions.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ExprKind {
     /// A place where an expression was expected; there is a diagnostic for it.
     Error,
@@ -172,7 +172,7 @@ pub enum ExprKind {
 
 /// How a member is reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum MemberAccess {
     /// `.`
     Plain,
@@ -182,7 +182,7 @@ pub enum MemberAccess {
 
 /// Which kind of read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ReadKind {
     /// `read`: an error if there is no such resource.
     Read,
@@ -194,7 +194,7 @@ pub enum ReadKind {
 
 /// Operators before their operand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum UnaryOp {
     /// `-`
     Negate,
@@ -217,7 +217,7 @@ pub const TYPE_TEST_PRECEDENCE: u8 = 6;
 
 /// Operators between two expressions. `is` and `as` are expressions of their own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum BinaryOp {
     /// `**`
     Power,

@@ -13,7 +13,7 @@
 //! [`ExprKind::Error`] or [`TypeKind::Error`], and then there is at least one diagnostic. A tree without
 //! diagnostics has neither.
 //!
-//! With the feature `serde` a tree can be written down and read again. Its names are numbers, so it means
+//! With the feature `bitcode` a tree can be written down and read again. Its names are numbers, so it means
 //! something only together with the names of the [`Interner`](crate::Interner) that it was read with.
 
 mod arena;
@@ -42,7 +42,7 @@ pub use types::{Type, TypeId, TypeKind};
 
 /// The nodes of one text.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Ast {
     text: String,
     exprs: Vec<Expr>,
@@ -58,7 +58,7 @@ pub struct Ast {
 
 /// Runs of items, one vector for each type of item.
 #[derive(Debug, Clone, Default)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 struct Pools {
     exprs: Vec<ExprId>,
     types: Vec<TypeId>,

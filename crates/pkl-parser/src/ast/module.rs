@@ -13,7 +13,7 @@ pub type TypeAliasId = Id<TypeAlias>;
 
 /// A module: a whole file.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Module {
     /// The whole text.
     pub span: Span,
@@ -27,7 +27,7 @@ pub struct Module {
 
 /// `module a.b.c`, `amends "uri"`, `extends "uri"`, with what stands before them.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ModuleDecl {
     /// All of it, from the doc comment on.
     pub span: Span,
@@ -45,7 +45,7 @@ pub struct ModuleDecl {
 
 /// The module that a module builds on.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ModuleBase {
     /// Keyword and address.
     pub span: Span,
@@ -57,7 +57,7 @@ pub struct ModuleBase {
 
 /// How a module builds on another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ModuleBaseKind {
     /// `amends`
     Amends,
@@ -67,7 +67,7 @@ pub enum ModuleBaseKind {
 
 /// `import "uri" as alias`, `import* "pattern" as alias`
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Import {
     /// All of it.
     pub span: Span,
@@ -81,7 +81,7 @@ pub struct Import {
 
 /// A member of a module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ModuleMember {
     /// A class.
     Class(ClassId),
@@ -95,7 +95,7 @@ pub enum ModuleMember {
 
 /// `class Name<T> extends Base { … }`
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Class {
     /// All of it, from the doc comment on.
     pub span: Span,
@@ -117,7 +117,7 @@ pub struct Class {
 
 /// `{ … }` of a class.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ClassBody {
     /// All of it, braces included.
     pub span: Span,
@@ -127,7 +127,7 @@ pub struct ClassBody {
 
 /// A member of a class.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ClassMember {
     /// A property.
     Property(PropertyId),
@@ -137,7 +137,7 @@ pub enum ClassMember {
 
 /// `typealias Name<T> = Type`
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct TypeAlias {
     /// All of it, from the doc comment on.
     pub span: Span,
@@ -157,7 +157,7 @@ pub struct TypeAlias {
 
 /// A type parameter of a class, type alias or method.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct TypeParameter {
     /// All of it.
     pub span: Span,
@@ -169,7 +169,7 @@ pub struct TypeParameter {
 
 /// The variance of a type parameter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum Variance {
     /// `in`
     In,
@@ -179,7 +179,7 @@ pub enum Variance {
 
 /// A doc comment: one or more lines that begin with `///`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct DocComment {
     /// From the first `///` to the end of the last line.
     pub span: Span,

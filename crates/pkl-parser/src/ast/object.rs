@@ -8,7 +8,7 @@ pub type BodyId = Id<Body>;
 
 /// `{ members }` or `{ params -> members }`
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Body {
     /// All of it, braces included.
     pub span: Span,
@@ -20,7 +20,7 @@ pub struct Body {
 
 /// A member of an object body.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct ObjectMember {
     /// All of it.
     pub span: Span,
@@ -30,7 +30,7 @@ pub struct ObjectMember {
 
 /// The kinds of members of an object body.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum ObjectMemberKind {
     /// `expr`
     Element(ExprId),
@@ -81,7 +81,7 @@ pub enum ObjectMemberKind {
 
 /// What an entry is set to.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum MemberValue {
     /// `= expr`
     Expr(ExprId),

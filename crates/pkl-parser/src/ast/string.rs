@@ -10,7 +10,7 @@ pub type StringId = Id<StringLiteral>;
 
 /// A string literal.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct StringLiteral {
     /// All of it, delimiters included.
     pub span: Span,
@@ -22,7 +22,7 @@ pub struct StringLiteral {
 
 /// What encloses a string literal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct StringDelimiter {
     /// The number of `#` before the opening and after the closing quotes, and in each escape.
     pub pounds: u32,
@@ -32,7 +32,7 @@ pub struct StringDelimiter {
 
 /// A part of a string literal.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct StringPart {
     /// The part as written: text with its escapes, or an interpolation with `\(` and `)`.
     pub span: Span,
@@ -42,7 +42,7 @@ pub struct StringPart {
 
 /// The kinds of parts.
 #[derive(Debug, Clone, Copy)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub enum StringPartKind {
     /// Text with escapes decoded, line ends as `\n` and the indentation of a multi-line literal taken
     /// off: see [`Ast::text`](super::Ast::text).
@@ -53,7 +53,7 @@ pub enum StringPartKind {
 
 /// Decoded text in an [`Ast`](super::Ast).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
+#[cfg_attr(feature = "bitcode", derive(bitcode::Encode, bitcode::Decode))]
 pub struct Text {
     start: u32,
     len: u32,

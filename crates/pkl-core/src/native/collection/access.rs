@@ -1,5 +1,7 @@
 //! Single items, and what a collection has at its ends.
 
+use smallvec::SmallVec;
+
 use super::super::{Table, args};
 use super::{empty, failure, items, like, part, position, position_or_none, shared};
 use crate::error::{ErrorCode, Result};
@@ -37,7 +39,7 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(items(vm, this).is_empty()))
+    Ok(Value::boolean(items(vm, this).is_empty()))
 }
 
 fn first(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -86,22 +88,22 @@ fn single_or_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     if let Value::Set(id) = this {
-        return vm.set_contains(id, args[0]).map(Value::Bool);
+        return vm.set_contains(id, args[0]).map(Value::boolean);
     }
     for item in items(vm, this).to_vec() {
         vm.tick()?;
         if vm.same(item, args[0])? {
-            return Ok(Value::Bool(true));
+            return Ok(Value::True);
         }
     }
-    Ok(Value::Bool(false))
+    Ok(Value::False)
 }
 
 fn starts_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let (own, other) = (items(vm, this).to_vec(), items(vm, args[0]).to_vec());
     match own.get(..other.len()) {
         Some(start) => all_same(vm, start, &other),
-        None => Ok(Value::Bool(false)),
+        None => Ok(Value::False),
     }
 }
 
@@ -109,7 +111,7 @@ fn ends_with(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let (own, other) = (items(vm, this).to_vec(), items(vm, args[0]).to_vec());
     match own.len().checked_sub(other.len()) {
         Some(start) => all_same(vm, &own[start..], &other),
-        None => Ok(Value::Bool(false)),
+        None => Ok(Value::False),
     }
 }
 
@@ -117,10 +119,10 @@ fn all_same(vm: &mut Vm<'_>, left: &[Value], right: &[Value]) -> Result<Value> {
     for (&left, &right) in left.iter().zip(right) {
         vm.tick()?;
         if !vm.same(left, right)? {
-            return Ok(Value::Bool(false));
+            return Ok(Value::False);
         }
     }
-    Ok(Value::Bool(true))
+    Ok(Value::True)
 }
 
 fn split(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -172,9 +174,8 @@ fn to_dynamic(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let items = items(vm, this).to_vec();
-    let separator = vm.str(args[0]).to_owned();
-    args::join(vm, &items, &separator)
+    let items = SmallVec::<[Value; 4]>::from_slice(items(vm, this));
+    args::join(vm, &items, args[0])
 }
 
 /// The items without those that equal an earlier one.

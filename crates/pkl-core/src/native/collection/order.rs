@@ -30,7 +30,7 @@ pub(in super::super) static METHODS: Table = shared! {
 };
 
 fn compare(vm: &mut Vm<'_>, op: BinaryOp, left: Value, right: Value) -> Result<bool> {
-    Ok(matches!(vm.operate(op, left, right)?, Value::Bool(true)))
+    Ok(matches!(vm.operate(op, left, right)?, Value::True))
 }
 
 /// The first of the items that nothing beats by an operator; `select` says what is compared.
@@ -111,7 +111,8 @@ enum Wanted {
 /// Only sorting and the methods of `Set` take numbers.
 fn is_before(vm: &mut Vm<'_>, comparator: Value, left: Value, right: Value, numbers: bool) -> Result<bool> {
     match vm.apply(comparator, &[left, right])? {
-        Value::Bool(before) => Ok(before),
+        Value::False => Ok(false),
+        Value::True => Ok(true),
         Value::Int(order) if numbers => Ok(order < 0),
         other => {
             let expected = if numbers { "Boolean` or `Int" } else { "Boolean" };

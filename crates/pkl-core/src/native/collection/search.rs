@@ -84,14 +84,14 @@ fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     for item in items(vm, this).to_vec() {
         vm.tick()?;
         if !vm.holds(args[0], &[item])? {
-            return Ok(Value::Bool(false));
+            return Ok(Value::False);
         }
     }
-    Ok(Value::Bool(true))
+    Ok(Value::True)
 }
 
 fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(search(vm, this, args[0])?.is_some()))
+    Ok(Value::boolean(search(vm, this, args[0])?.is_some()))
 }
 
 fn partition(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

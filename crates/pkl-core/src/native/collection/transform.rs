@@ -1,5 +1,7 @@
 //! Collections made item by item from others.
 
+use smallvec::SmallVec;
+
 use super::super::{Table, args};
 use super::{expect_collection, items, like, shared};
 use crate::error::{ErrorCode, Raised, Result};
@@ -28,17 +30,15 @@ pub(in super::super) static METHODS: Table = shared! {
 
 /// What a function makes of each item, of its index too if asked for.
 fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Vec<Value>> {
-    let all = items(vm, this).to_vec();
-    let mut results = Vec::with_capacity(all.len());
-    for (position, item) in all.into_iter().enumerate() {
-        vm.tick()?;
-        results.push(if indexed {
-            vm.apply(function, &[args::count(position), item])?
+    let mut all = items(vm, this).to_vec();
+    for (position, item) in all.iter_mut().enumerate() {
+        *item = if indexed {
+            vm.apply(function, &[args::count(position), *item])?
         } else {
-            vm.apply(function, &[item])?
-        });
+            vm.apply(function, &[*item])?
+        };
     }
-    Ok(results)
+    Ok(all)
 }
 
 fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -103,14 +103,15 @@ fn flatten(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut kept = Vec::new();
-    for item in items(vm, this).to_vec() {
-        vm.tick()?;
+    let count = items(vm, this).len();
+    let mut kept = SmallVec::<[Value; 4]>::new();
+    for position in 0..count {
+        let item = items(vm, this)[position];
         if vm.holds(args[0], &[item])? {
             kept.push(item);
         }
     }
-    like(vm, this, kept)
+    if kept.len() == count { Ok(this) } else { like(vm, this, kept.into_vec()) }
 }
 
 fn filter_non_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -36,7 +36,7 @@ fn class_of(vm: &Vm<'_>, this: Value) -> ClassId {
 }
 
 fn is_subclass_of(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    Ok(Value::Bool(vm.is_subclass(class_of(vm, this), class_of(vm, args[0]))))
+    Ok(Value::boolean(vm.is_subclass(class_of(vm, this), class_of(vm, args[0]))))
 }
 
 fn enclosing_declaration(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

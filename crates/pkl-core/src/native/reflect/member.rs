@@ -48,8 +48,7 @@ pub(super) fn property_names(vm: &Vm<'_>, class: ClassId) -> Vec<Symbol> {
 
 /// A property that a class itself declares.
 pub(super) fn property<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> &'ir Member {
-    let found = declared(vm, class).iter().find(|member| shown_name(member) == Some(name));
-    found.expect("a mirror of a property shows a declared one")
+    vm.class(class).properties.get(&name).expect("a mirror of a property shows a declared one").member
 }
 
 /// The declarations of a property in a class and those above it, the lowest first.

@@ -18,6 +18,7 @@ pub(super) use types::{METHODS as TYPE_METHODS, PROPERTIES as TYPE};
 
 use pkl_parser::Symbol;
 use rustc_hash::FxHashMap;
+use std::mem::{Discriminant, discriminant};
 
 use crate::error::Result;
 use crate::heap::PropertyKey;
@@ -67,11 +68,13 @@ type Field<'ir> = (PropertyKey, &'ir Member, ObjectId);
 #[derive(Default)]
 pub(crate) struct Mirrors {
     objects: FxHashMap<Mirror, ObjectId>,
-    /// What they show, in the order in which they were made, which is that of their ids.
-    shown: Vec<(ObjectId, Mirror)>,
+    /// What they show, in the order in which they were made.
+    shown: Vec<Mirror>,
+    /// By the id of an object that is a mirror, its position in `shown`.
+    positions: Vec<u32>,
     classes: FxHashMap<&'static str, ClassId>,
-    /// For each class a mirror of nothing, which the others are like.
-    blanks: FxHashMap<ClassId, ObjectId>,
+    /// For each kind a mirror of nothing, which the others are like.
+    blanks: FxHashMap<Discriminant<Mirror>, ObjectId>,
 }
 
 /// A class of the module of mirrors.
@@ -92,6 +95,21 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     if let Some(&known) = vm.mirrors.objects.get(&shown) {
         return Ok(Value::Object(known));
     }
+    let blank = match vm.mirrors.blanks.get(&discriminant(&shown)) {
+        Some(&known) => known,
+        None => blank(vm, shown)?,
+    };
+    let object = vm.twin(blank);
+    vm.mirrors.objects.insert(shown, object);
+    let position = u32::try_from(vm.mirrors.shown.len()).expect("objects have u32 numbers");
+    vm.mirrors.positions.resize(object.index(), u32::MAX);
+    vm.mirrors.positions.push(position);
+    vm.mirrors.shown.push(shown);
+    Ok(Value::Object(object))
+}
+
+/// Makes the mirror that all of its kind are like.
+fn blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     let name = match shown {
         Mirror::Module(_) => "Module",
         Mirror::Class(_) => "Class",
@@ -102,26 +120,14 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
         Mirror::TypeParameter { .. } => "TypeParameter",
     };
     let class = class_named(vm, name)?;
-    let blank = match vm.mirrors.blanks.get(&class) {
-        Some(&known) => known,
-        None => blank(vm, class),
-    };
-    let object = vm.twin(blank);
-    vm.mirrors.objects.insert(shown, object);
-    vm.mirrors.shown.push((object, shown));
-    Ok(Value::Object(object))
-}
-
-/// Makes the mirror of a class that the others are like.
-fn blank(vm: &mut Vm<'_>, class: ClassId) -> ObjectId {
     let object = vm.new_instance(class);
     let (shape, fields) = layout(vm, object, class);
     vm.regrow(object, shape);
     for (key, member, definer) in fields {
         vm.put_property(object, key, amend::slot(member, definer, None));
     }
-    vm.mirrors.blanks.insert(class, object);
-    object
+    vm.mirrors.blanks.insert(discriminant(&shown), object);
+    Ok(object)
 }
 
 /// The properties that a mirror of a class stores, those of the topmost class first.
@@ -145,9 +151,7 @@ fn layout<'ir>(vm: &mut Vm<'ir>, object: ObjectId, class: ClassId) -> (ShapeId, 
 /// What a mirror shows.
 fn shown(vm: &Vm<'_>, mirror: Value) -> Mirror {
     let Value::Object(object) = mirror else { panic!("a mirror is an object, not {mirror:?}") };
-    let all = &vm.mirrors.shown;
-    let position = all.binary_search_by_key(&object, |(mirror, _)| *mirror);
-    all[position.expect("every mirror is known")].1
+    vm.mirrors.shown[vm.mirrors.positions[object.index()] as usize]
 }
 
 /// The module that declares a class.
@@ -165,9 +169,7 @@ fn by_name(vm: &mut Vm<'_>, mirrors: impl IntoIterator<Item = (Symbol, Mirror)>)
     let mirrors = mirrors.into_iter();
     let mut pairs = Vec::with_capacity(mirrors.size_hint().0);
     for (name, shown) in mirrors {
-        let name = vm.text_of(name);
-        let name = vm.heap.string(name);
-        pairs.push((name, mirror(vm, shown)?));
+        pairs.push((Value::String(vm.name_string(name)), mirror(vm, shown)?));
     }
     vm.make_map(&pairs)
 }

@@ -106,7 +106,7 @@ fn supermodule(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn is_amend(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let link = &ir_of(vm, object(vm, this)).link;
-    Ok(Value::Bool(link.as_ref().is_some_and(|link| !link.extends)))
+    Ok(Value::boolean(link.as_ref().is_some_and(|link| !link.extends)))
 }
 
 fn imports(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
