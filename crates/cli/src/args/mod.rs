@@ -7,6 +7,7 @@ mod files;
 mod forma;
 mod formation;
 mod graph;
+mod only_pkl;
 mod pkl;
 mod plugin;
 mod project;
@@ -32,6 +33,7 @@ pub(crate) use formation::{
     ValidateFormation,
 };
 pub(crate) use graph::{Graph, GraphFormat};
+pub(crate) use only_pkl::calls_pkl;
 pub(crate) use pkl::{
     Assignment, ExternalReader, Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports,
     PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklTest, TraceMode,
@@ -452,29 +454,16 @@ pub(crate) fn program() -> &'static str {
     if called_as_soat() { "soat" } else { "formwork" }
 }
 
-/// Whether a command line is one of the `pkl` commands, which end as the official ones do.
-pub(crate) fn calls_pkl(arguments: impl IntoIterator<Item = OsString>) -> bool {
-    let mut value_follows = false;
-    for argument in arguments.into_iter().skip(1) {
-        let flag = argument.to_str().is_some_and(|text| text.starts_with('-'));
-        if !flag && !std::mem::take(&mut value_follows) {
-            return argument == "pkl";
-        }
-        value_follows = flag && ["--profile", "--progress", "--color"].iter().any(|name| argument == *name);
-    }
-    false
-}
-
 /// The commands that are there for a command line.
-fn tree_for(family: Family, is_pkl: bool) -> clap::Command {
-    let mut tree = if is_pkl { Cli::command() } else { command_tree() };
+fn tree_for(family: Family) -> clap::Command {
+    let mut tree = command_tree();
     if family == Family::Soat {
         tree = tree.name("soat").mut_subcommands(|command| {
             let hidden = NOT_SOAT.contains(&command.get_name());
             command.hide(hidden)
         });
     }
-    if is_pkl { tree } else { subjects::by_subject(tree) }
+    subjects::by_subject(tree)
 }
 
 /// Parses a command line.
@@ -486,13 +475,14 @@ pub(crate) fn parse(
     parameters_of: impl FnOnce(&Path) -> Vec<Parameter>,
 ) -> Result<Invocation, clap::Error> {
     let arguments = spelling::asking_for_help(arguments.into_iter().collect());
-    // Evaluating a small module takes less time than making the commands of all resource types.
-    let is_pkl = calls_pkl(arguments.iter().cloned());
     let mut arguments = arguments.into_iter();
     let program = arguments.next().unwrap_or_else(|| "formwork".into());
     let family = family(&program);
     let line: Vec<OsString> = std::iter::once(program).chain(spelling::normalised(arguments)).collect();
-    let mut tree = tree_for(family, is_pkl);
+    if let Some(invocation) = only_pkl::parse(&line) {
+        return Ok(invocation);
+    }
+    let mut tree = tree_for(family);
     let mut parameters = Vec::new();
     let matches = match tree.try_get_matches_from_mut(&line) {
         // The forma is looked into only where its flags may be meant.
@@ -503,13 +493,14 @@ pub(crate) fn parse(
             if parameters.is_empty() {
                 return Err(suggestions::fewer(error));
             }
-            tree = forma::with_parameters(tree_for(family, is_pkl), &parameters);
+            tree = forma::with_parameters(tree_for(family), &parameters);
             tree.try_get_matches_from_mut(&line)
         }
         matches => matches,
     };
     let matches = matches.map_err(suggestions::fewer)?;
     if let Some((name, sub)) = matches.subcommand()
+        && !Static::has_subcommand(name)
         && let Some(call) = resource::call(name, sub)
     {
         let global = Global::from_arg_matches(sub)?;

@@ -1,0 +1,42 @@
+//! Command lines of `pkl`, read without the other commands: evaluating a small module takes less time than describing those.
+
+use super::{Command, Global, Invocation, Pkl, Static};
+use clap::{Parser, Subcommand};
+use std::ffi::OsString;
+
+#[derive(Debug, Parser)]
+#[command(disable_help_subcommand = true)]
+struct PklCli {
+    #[command(flatten)]
+    global: Global,
+    #[command(subcommand)]
+    command: OnlyPkl,
+}
+
+#[derive(Debug, Subcommand)]
+enum OnlyPkl {
+    #[command(subcommand)]
+    Pkl(Pkl),
+}
+
+/// A `pkl` command that is to be run. Whatever is to be said of a command line, help or a mistake, is left to the whole tree.
+pub(super) fn parse(line: &[OsString]) -> Option<Invocation> {
+    if !calls_pkl(line.iter().cloned()) {
+        return None;
+    }
+    let PklCli { global, command: OnlyPkl::Pkl(command) } = PklCli::try_parse_from(line).ok()?;
+    Some(Invocation { global, command: Command::Static(Static::Pkl(command)) })
+}
+
+/// Whether a command line is one of the `pkl` commands, which end as the official ones do.
+pub(crate) fn calls_pkl(arguments: impl IntoIterator<Item = OsString>) -> bool {
+    let mut value_follows = false;
+    for argument in arguments.into_iter().skip(1) {
+        let flag = argument.to_str().is_some_and(|text| text.starts_with('-'));
+        if !flag && !std::mem::take(&mut value_follows) {
+            return argument == "pkl";
+        }
+        value_follows = flag && ["--profile", "--progress", "--color"].iter().any(|name| argument == *name);
+    }
+    false
+}
