@@ -3,6 +3,7 @@
 
 use formwork_model::Json;
 use serde::de::{self, DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde_json::map::Entry;
 use std::cell::Cell;
 use std::fmt;
 
@@ -206,12 +207,13 @@ impl<'de> Visitor<'de> for Value<'_> {
         let mut object = serde_json::Map::new();
         while let Some(key) = members.next_key::<String>()? {
             self.without_nul(&key)?;
-            if object.contains_key(&key) {
-                let key = key.chars().take(100).collect();
-                return Err(self.refuse(JsonProblem::DuplicateKey { key }));
+            match object.entry(key) {
+                Entry::Vacant(member) => _ = member.insert(members.next_value_seed(self.deeper()?)?),
+                Entry::Occupied(twice) => {
+                    let key = twice.key().chars().take(100).collect();
+                    return Err(self.refuse(JsonProblem::DuplicateKey { key }));
+                }
             }
-            let value = members.next_value_seed(self.deeper()?)?;
-            object.insert(key, value);
         }
         Ok(Json::Object(object))
     }

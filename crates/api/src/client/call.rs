@@ -84,6 +84,14 @@ impl Client {
         call.answer().await
     }
 
+    /// Plans, applies or destroys a forma.
+    ///
+    /// # Errors
+    /// As of [`request`](Self::request).
+    pub async fn submit_command(&self, command: &crate::FormaCommand) -> Result<Answer, ClientError> {
+        self.call(HttpMethod::Post, "/commands").body(command).answer().await
+    }
+
     /// A text as one segment of a path.
     pub fn segment(text: &str) -> String {
         encode::component(text)

@@ -275,6 +275,9 @@ impl Reader<'_> {
                 }
                 let members = members.into_iter().map(|(key, member)| {
                     let key: Arc<str> = key.into();
+                    if !member.is_object() && !member.is_array() {
+                        return Ok((key, Expr::Plain(member)));
+                    }
                     let path = path.key(Arc::clone(&key));
                     Ok((key, self.value(member, &path)?))
                 });

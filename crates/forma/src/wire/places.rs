@@ -1,21 +1,28 @@
 //! The places of a forma's values, beside its JSON.
 //!
-//! All nodes stand in one flat list, each before what is in it: seven numbers, then its members, each after its name.
-//! A list that is nested like the values would be too deep for readers of JSON.
+//! All nodes stand in one text of numbers, each before what is in it: seven numbers, then its members, each after the
+//! position of its name. Nested like the values they would be too deep for readers of JSON, and as a JSON array they would
+//! take a reader several times the time and memory of the forma itself.
 
 use formwork_model::{Children, Json, Members, SourceFile, SourceMap, SourceNode, Span};
+use indexmap::IndexSet;
 use serde::{Deserialize, Serialize};
+use std::str::{FromStr, SplitAsciiWhitespace};
 use std::sync::Arc;
 
 /// How deep values may be nested.
 const DEEPEST: usize = 256;
+
+/// How many bytes the names of all members may have together. Each is hashed, and a short text can use a long one often.
+const MOST_NAMED: usize = 256 << 20;
 
 /// The places of a forma's values.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct Places {
     files: Vec<File>,
-    nodes: Vec<Item>,
+    names: IndexSet<Arc<str>>,
+    nodes: String,
 }
 
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -25,26 +32,19 @@ struct File {
     text: Arc<str>,
 }
 
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(untagged)]
-enum Item {
-    Number(u32),
-    Name(Arc<str>),
-}
-
 /// Why a list is none of places.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the places of the forma are not well formed")]
 pub struct Malformed;
 
-/// No name.
-const NONE: u32 = u32::MAX;
+/// The start and end of a name that there is not: those of no range.
+const NONE: (u32, u32) = (1, 0);
 
 impl Places {
     /// The places of a source map.
     pub fn of(map: &SourceMap) -> Self {
         let files = map.files.iter().map(|file| File { name: file.name.clone(), text: file.text.clone() });
-        let mut places = Self { files: files.collect(), nodes: Vec::new() };
+        let mut places = Self { files: files.collect(), ..Self::default() };
         places.push(&map.root);
         places
     }
@@ -55,7 +55,7 @@ impl Places {
     }
 
     fn push(&mut self, node: &SourceNode) {
-        let (key_start, key_end) = node.key.map_or((NONE, NONE), |key| (key.start, key.end));
+        let (key_start, key_end) = node.key.map_or(NONE, |key| (key.start, key.end));
         let (kind, count) = match &node.children {
             Children::None => (0, 0),
             Children::Object(members) => (1, members.len()),
@@ -64,12 +64,15 @@ impl Places {
         let span = node.span;
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         let numbers = [u32::from(span.file), span.start, span.end, key_start, key_end, kind, count];
-        self.nodes.extend(numbers.map(Item::Number));
+        for number in numbers {
+            self.push_number(number);
+        }
         match &node.children {
             Children::None => {}
             Children::Object(members) => {
                 for (name, member) in members {
-                    self.nodes.push(Item::Name(Arc::clone(name)));
+                    let (position, _) = self.names.insert_full(Arc::clone(name));
+                    self.push_number(position);
                     self.push(member);
                 }
             }
@@ -77,13 +80,18 @@ impl Places {
         }
     }
 
+    fn push_number(&mut self, number: impl itoa::Integer) {
+        self.nodes.push_str(itoa::Buffer::new().format(number));
+        self.nodes.push(' ');
+    }
+
     /// The source map.
     ///
     /// # Errors
     /// If the list is not one that [`of`](Self::of) makes.
     pub fn into_map(self) -> Result<SourceMap, Malformed> {
-        let mut items = self.nodes.into_iter();
-        let root = node(&mut items, 0)?;
+        let mut items = self.nodes.split_ascii_whitespace();
+        let root = node(&mut items, &mut Names { all: self.names, left: MOST_NAMED }, 0)?;
         if items.next().is_some() {
             return Err(Malformed);
         }
@@ -92,31 +100,47 @@ impl Places {
     }
 }
 
-fn node(items: &mut std::vec::IntoIter<Item>, depth: usize) -> Result<SourceNode, Malformed> {
+/// The names of members, and how many bytes of them may still be used.
+struct Names {
+    all: IndexSet<Arc<str>>,
+    left: usize,
+}
+
+impl Names {
+    fn take(&mut self, position: usize) -> Result<Arc<str>, Malformed> {
+        let name = self.all.get_index(position).ok_or(Malformed)?;
+        self.left = self.left.checked_sub(name.len()).ok_or(Malformed)?;
+        Ok(Arc::clone(name))
+    }
+}
+
+fn number<T: FromStr>(items: &mut SplitAsciiWhitespace<'_>) -> Result<T, Malformed> {
+    items.next().and_then(|item| item.parse().ok()).ok_or(Malformed)
+}
+
+fn node(
+    items: &mut SplitAsciiWhitespace<'_>,
+    names: &mut Names,
+    depth: usize,
+) -> Result<SourceNode, Malformed> {
     if depth > DEEPEST {
         return Err(Malformed);
     }
-    let mut number = || match items.next() {
-        Some(Item::Number(number)) => Ok(number),
-        _ => Err(Malformed),
-    };
-    let [file, start, end, key_start, key_end, kind, count] =
-        [number()?, number()?, number()?, number()?, number()?, number()?, number()?];
-    let file = u16::try_from(file).map_err(|_| Malformed)?;
-    let key = (key_start != NONE).then_some(Span { file, start: key_start, end: key_end });
-    // Each member takes some items, so a count of more is a lie.
-    let count = usize::try_from(count).ok().filter(|count| *count <= items.len()).ok_or(Malformed)?;
+    let file = number(items)?;
+    let [start, end, key_start, key_end] = [number(items)?, number(items)?, number(items)?, number(items)?];
+    let key = ((key_start, key_end) != NONE).then_some(Span { file, start: key_start, end: key_end });
+    // The count may be a lie, so no room is made by it.
+    let [kind, count]: [u32; 2] = [number(items)?, number(items)?];
     let children = match kind {
         0 => Children::None,
         1 => {
-            let mut members = Vec::with_capacity(count);
-            for _ in 0..count {
-                let Some(Item::Name(name)) = items.next() else { return Err(Malformed) };
-                members.push((name, node(items, depth + 1)?));
-            }
-            Children::Object(Members::from(members))
+            let members = (0..count).map(|_| {
+                let name = names.take(number(items)?)?;
+                Ok((name, node(items, names, depth + 1)?))
+            });
+            Children::Object(Members::from(members.collect::<Result<Vec<_>, _>>()?))
         }
-        2 => Children::Array((0..count).map(|_| node(items, depth + 1)).collect::<Result<_, _>>()?),
+        2 => Children::Array((0..count).map(|_| node(items, names, depth + 1)).collect::<Result<_, _>>()?),
         _ => return Err(Malformed),
     };
     Ok(SourceNode { span: Span { file, start, end }, key, children })
@@ -152,17 +176,30 @@ mod tests {
     }
 
     #[test]
+    fn a_long_name_cannot_be_used_without_end() {
+        let using = |count: usize| Places {
+            names: ["a".repeat(MOST_NAMED / 256).into()].into(),
+            nodes: format!("0 0 0 1 0 1 {count} {}", "0 0 0 0 1 0 0 0 ".repeat(count)),
+            ..Places::default()
+        };
+        assert!(using(2).into_map().is_ok());
+        assert_eq!(using(257).into_map().err(), Some(Malformed));
+    }
+
+    #[test]
     fn what_is_no_list_of_places_is_refused() {
         for nodes in [
-            "[]",
-            "[0,0,0]",
-            "[0,0,0,0,0,2,9]",
-            "[0,0,0,0,0,9,0]",
-            "[0,0,0,0,0,0,0,1]",
-            "[70000,0,0,0,0,0,0]",
+            "",
+            "0 0 0",
+            "0 0 0 0 0 2 4294967295",
+            "0 0 0 0 0 9 0",
+            "0 0 0 0 0 0 0 1",
+            "70000 0 0 0 0 0 0",
+            "0 -1 x 0 0 0 0",
+            "0 0 0 0 0 1 1 5 0 0 0 0 0 0 0",
+            &("0 0 0 0 0 2 1 ".repeat(DEEPEST + 1) + "0 0 0 0 0 0 0"),
         ] {
-            let places: Places =
-                serde_json::from_str(&format!("{{\"Files\":[],\"Nodes\":{nodes}}}")).unwrap();
+            let places = Places { nodes: nodes.to_owned(), ..Places::default() };
             assert_eq!(places.into_map().err(), Some(Malformed), "{nodes}");
         }
     }

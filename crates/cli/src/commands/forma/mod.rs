@@ -349,8 +349,16 @@ pub(super) async fn asked(
     drawn: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
+    answered(client.request(method, path, query, body).await, drawn)
+}
+
+/// The body of an answer; a refusal is drawn in the files.
+fn answered(
+    answer: Result<formwork_api::Answer, ClientError>,
+    drawn: &Arc<SourceMap>,
+) -> Result<Value, CommandError> {
     let refused = |error: Box<ApiError>| CommandError::Refused { error, map: Arc::clone(drawn) };
-    match client.request(method, path, query, body).await {
+    match answer {
         Ok(answer) => Ok(answer.body.unwrap_or_default()),
         Err(ClientError::Api(error)) => Err(refused(error)),
         Err(error) => Err(error.into()),

@@ -1,6 +1,6 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
-use super::{asked, plan_file, print};
+use super::{answered, plan_file, print};
 use crate::args::{self, Consumer, FormaOutput};
 use crate::commands::CommandError;
 use crate::commands::deploy::follow;
@@ -8,7 +8,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, say};
-use formwork_api::{FormaCommand, HttpMethod};
+use formwork_api::FormaCommand;
 use formwork_model::{OperationStatus, SourceMap};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
@@ -149,6 +149,5 @@ pub(super) async fn submit(
     request: &FormaCommand,
     drawn: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    let body = serde_json::to_value(request).unwrap_or_default();
-    asked(session, HttpMethod::Post, "/commands", &[], Some(&body), drawn).await
+    answered(session.client().clone().with_timeout(None).submit_command(request).await, drawn)
 }
