@@ -1,9 +1,10 @@
-//! A forma of 10,000 resources and 20,000 edges through the use cases, from its JSON on: a provider in memory, SQLite with
+//! A forma of 10,000 resources and 20,000 edges through the use cases, from its JSON text on: a provider in memory, SQLite with
 //! durable commits. Prints one line per measurement; run it in release.
 
 #[path = "../tests/upkeep/world.rs"]
 mod world;
 
+use formwork_model::Json;
 use formwork_store::{SqliteOptions, SqliteStore, SystemClock};
 use std::error::Error;
 use std::sync::Arc;
@@ -15,6 +16,7 @@ use world::{Cloud, World, forma};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const RESOURCES: usize = 10_000;
+const RUNS: usize = 7;
 
 async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
     let began = Instant::now();
@@ -23,28 +25,39 @@ async fn timed<T>(what: &str, work: impl Future<Output = T>) -> T {
     done
 }
 
+/// The median of several plans, each from the text of a forma to what a person is shown: that so many resources change.
+async fn plans(what: &str, world: &World, forma: &Json, changing: usize) -> Result<(), Box<dyn Error>> {
+    let text = serde_json::to_vec(forma)?;
+    let mut times = Vec::new();
+    for _ in 0..RUNS {
+        let began = Instant::now();
+        let request = World::reconciling(formwork_forma::wire::read(&text, &world.project)?);
+        let planned = world.control.plan_forma(&world.admin, &request).await?;
+        times.push(began.elapsed());
+        assert_eq!(planned.changes.iter().filter(|change| change.action != "no-op").count(), changing);
+    }
+    times.sort_unstable();
+    println!("{what:<52} {:>6} ms", times[RUNS / 2].as_millis());
+    Ok(())
+}
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
     let store = SqliteStore::open(directory.path().join("ledger"), &SqliteOptions::default())?;
     let store = Arc::new(store);
     let world = World::over(store.clone(), Arc::new(SystemClock), Cloud::default()).await;
-    let plan = async |forma| world.control.plan_forma(&world.admin, &world.request(forma)).await;
-    let mut declared = forma("many", RESOURCES);
-    timed("plan, nothing there", plan(declared.clone())).await?;
+    let unreadable = Cloud { is_write_only: true, ..Cloud::default() };
+    let mut blind = World::in_project("other", store, Arc::new(SystemClock), unreadable).await;
+    (blind.project, blind.admin) = (world.project.clone(), world.admin.clone());
+    let declared = forma("many", RESOURCES);
+    let mut changed = declared.clone();
+    changed["Resources"][1]["Properties"]["value"] = "changed".into();
+    plans("plan, nothing there", &world, &declared, RESOURCES + 1).await?;
     timed("plan and apply", world.apply(declared.clone())).await?;
-    let blind = World::in_project(
-        "other",
-        store,
-        Arc::new(SystemClock),
-        Cloud { is_write_only: true, ..Cloud::default() },
-    )
-    .await;
-    let unobserved = async |forma| blind.control.plan_forma(&world.admin, &world.request(forma)).await;
-    timed("read rows and plan, no observation: nothing changed", unobserved(declared.clone())).await?;
-    timed("read rows and objects, and plan: nothing changed", plan(declared.clone())).await?;
-    declared["Resources"][1]["Properties"]["value"] = "changed".into();
-    timed("the same, one changed", plan(declared)).await?;
+    plans("read rows and plan, no observation: nothing changed", &blind, &declared, 0).await?;
+    plans("the same, one changed", &blind, &changed, 1).await?;
+    plans("read rows and objects, and plan: nothing changed", &world, &declared, 0).await?;
     assert_eq!(timed("sync", world.sync()).await.as_left, RESOURCES);
     for at in 0..RESOURCES {
         world.put(&format!("stray{at}"), "one label for all");

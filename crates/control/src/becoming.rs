@@ -93,7 +93,7 @@ fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
         (
             Expr::Leaf(ExprLeaf::Ref(now)),
             Stored::Leaf(StoredLeaf::Resolved { reference, .. } | StoredLeaf::Held { reference, .. }),
-        ) => now != reference,
+        ) => *now != **reference,
         (
             Expr::Leaf(ExprLeaf::Ref(_) | ExprLeaf::Template(_) | ExprLeaf::Once(_) | ExprLeaf::KeepPrevious),
             _,

@@ -116,7 +116,7 @@ impl Resolver<'_, '_> {
             Ok(value) => value,
         };
         if path.segments().len() + depth(&value) > INPUT_DEPTH {
-            return Err(Unresolved::TooDeep(bound.reference.clone(), path.clone()));
+            return Err(Unresolved::TooDeep(Ref::clone(&bound.reference), path.clone()));
         }
         let secret = self.is_private(path) || bound.reference.visibility == Visibility::Opaque;
         if !secret || value.is_null() {
@@ -214,7 +214,7 @@ impl Resolver<'_, '_> {
     /// A secret that the provider of another object holds, with what it compares as; `None` if the reference is to
     /// none.
     fn secret_output(&self, bound: &BoundRef) -> Option<(SecretOutput, Digest)> {
-        let Ref { path, json, visibility: Visibility::Opaque, .. } = &bound.reference else {
+        let Ref { path, json, visibility: Visibility::Opaque, .. } = &*bound.reference else {
             return None;
         };
         let row = (self.rows)(&bound.row)?;
@@ -255,11 +255,11 @@ impl Resolver<'_, '_> {
 
 /// The value of a reference in the clear, as the ledger holds it.
 pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unresolved> {
-    let missing = || Unresolved::Missing(bound.reference.clone());
+    let missing = || Unresolved::Missing(Ref::clone(&bound.reference));
     let object = rows(&bound.row).and_then(|row| row.current.as_ref()).ok_or_else(missing)?;
     match look_up(object, &bound.reference.path).ok_or_else(missing)? {
         Part::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
-        Part::Hidden => Err(Unresolved::Unavailable(bound.reference.clone())),
+        Part::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
     }
 }
 

@@ -10,6 +10,7 @@ use formwork_model::{
 };
 use indexmap::IndexMap;
 use serde_json::json;
+use std::sync::Arc;
 
 fn key() -> InstanceKey {
     InstanceKey::from_bytes([3; 32])
@@ -54,7 +55,7 @@ fn schema() -> Schema {
 fn bound(path: RefPath) -> BoundRef {
     let mut reference = Ref::native_id("Db");
     reference.path = path;
-    BoundRef { row: RowRef::Existing("row_1".into()), reference }
+    BoundRef { row: RowRef::Existing("row_1".into()), reference: reference.into() }
 }
 
 fn property(name: &str) -> RefPath {
@@ -74,7 +75,7 @@ fn resolve(inputs: &Inputs, keeping: SecretKeeping) -> Result<Prepared, Unresolv
 
 fn value_of(path: RefPath, json: Option<Path>) -> Option<Json> {
     let mut bound = bound(path);
-    bound.reference.json = json;
+    Arc::make_mut(&mut bound.reference).json = json;
     let prepared = resolve(&object("open", InputLeaf::Ref(bound)), SecretKeeping::Provider).ok()?;
     prepared.sent.comparable().get("open").cloned()
 }
@@ -131,7 +132,7 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
         row
     };
     let mut reference = bound(RefPath::Output("drawn".into()));
-    reference.reference.visibility = Visibility::Opaque;
+    Arc::make_mut(&mut reference.reference).visibility = Visibility::Opaque;
     let inputs = object("open", InputLeaf::Ref(reference));
     let resolve = |row: &Row| {
         let (schema, key) = (schema(), key());
@@ -176,9 +177,9 @@ fn a_secret_that_a_provider_holds_may_stand_in_a_text_and_a_part_of_it_alone() {
         after: None,
     };
     let mut whole = bound(RefPath::Output("drawn".into()));
-    whole.reference.visibility = Visibility::Opaque;
+    Arc::make_mut(&mut whole.reference).visibility = Visibility::Opaque;
     let mut part = whole.clone();
-    part.reference.json = Some(Path::of(["user"]));
+    Arc::make_mut(&mut part.reference).json = Some(Path::of(["user"]));
     let text = InputLeaf::Template(vec![
         InputPart::Text("u:".into()),
         InputPart::Ref(part.clone()),
@@ -303,7 +304,7 @@ fn a_property_that_no_ledger_holds_resolves_to_what_it_was_when_it_was_sent() {
 #[test]
 fn outputs_are_texts_and_hide_secrets() {
     let mut opaque = bound(RefPath::NativeId);
-    opaque.reference.visibility = Visibility::Opaque;
+    Arc::make_mut(&mut opaque.reference).visibility = Visibility::Opaque;
     let output = |leaf| Inputs::Leaf(leaf);
     let stack = PlannedStack {
         id: "form_1".into(),

@@ -104,7 +104,7 @@ mod tests {
     }
 
     fn stored() -> Stored {
-        let resolved = StoredLeaf::Resolved { reference: Ref::native_id("Db"), sent: json!("db-1") };
+        let resolved = StoredLeaf::Resolved { reference: Ref::native_id("Db").into(), sent: json!("db-1") };
         Stored::object(
             [
                 ("name".into(), Stored::Plain(json!("n"))),

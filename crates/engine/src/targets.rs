@@ -177,7 +177,7 @@ impl Declared {
         let mut borrowed = Vec::new();
         self.sent.for_each_leaf(&mut |path, leaf| {
             if let StoredLeaf::Held { reference, row, .. } = leaf {
-                borrowed.push((path.clone(), row.clone(), reference.clone()));
+                borrowed.push((path.clone(), row.clone(), Ref::clone(reference)));
             }
         });
         borrowed

@@ -51,7 +51,6 @@ enum Errand {
 }
 
 /// What a task came back with.
-#[expect(clippy::large_enum_variant, reason = "nearly all of them are inputs")]
 enum Done {
     Input(Input),
     /// The lane's reserved call is due.

@@ -45,7 +45,9 @@ pub fn depth(value: &Json) -> usize {
 
 /// Whether a JSON text is nested at most as deep as what is kept may be.
 pub fn is_storable(text: &str) -> bool {
-    let brackets = text.bytes().map(|byte| usize::from(byte == b'[' || byte == b'{')).sum::<usize>();
+    // Counted in bytes, piece by piece, which a processor does many at a time.
+    let count = |piece: &[u8]| piece.iter().map(|byte| u8::from(matches!(byte, b'[' | b'{'))).sum::<u8>();
+    let brackets: usize = text.as_bytes().chunks(128).map(|piece| usize::from(count(piece))).sum();
     // Nearly all texts have too few brackets to be too deep, and that is told quickly.
     brackets <= STORED_DEPTH || depth_of_text(text) <= STORED_DEPTH
 }
@@ -104,7 +106,7 @@ mod tests {
 
     #[test]
     fn a_value_of_the_greatest_depth_can_be_kept_with_a_leaf_at_its_bottom() {
-        let leaf = StoredLeaf::Resolved { reference: Ref::native_id("A"), sent: json!("a_1") };
+        let leaf = StoredLeaf::Resolved { reference: Ref::native_id("A").into(), sent: json!("a_1") };
         let deepest = (0..INPUT_DEPTH)
             .fold(Stored::Leaf(leaf), |inner, _| Stored::object([("n".into(), inner)].into_iter().collect()));
         let text = serde_json::to_string(&deepest).expect("JSON");

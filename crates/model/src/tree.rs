@@ -164,7 +164,22 @@ impl<L: Clone> Tree<L> {
 
     /// The subtree at a path.
     pub fn at(&self, path: &Path) -> Option<Self> {
-        path.segments().iter().try_fold(self.clone(), |tree, segment| tree.child(segment))
+        let (mut tree, mut segments) = (self, path.segments().iter());
+        loop {
+            if let Self::Plain(value) = tree {
+                let found = segments.try_fold(value, |value, segment| match segment {
+                    Segment::Key(key) => value.get(&**key),
+                    Segment::Index(index) => value.get(index),
+                });
+                return found.cloned().map(Self::Plain);
+            }
+            tree = match (tree, segments.next()) {
+                (_, None) => return Some(tree.clone()),
+                (Self::Object(members), Some(Segment::Key(key))) => members.get(key)?,
+                (Self::Array(items), Some(Segment::Index(index))) => items.get(*index)?,
+                _ => return None,
+            };
+        }
     }
 
     /// The member names and subtrees of an object; `None` if this is no object.

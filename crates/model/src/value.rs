@@ -105,7 +105,7 @@ pub struct BoundRef {
     /// The row that answers it.
     pub row: RowRef,
     /// The reference as declared.
-    pub reference: Ref,
+    pub reference: Arc<Ref>,
 }
 
 /// What can stand for a value in a row.
@@ -115,7 +115,7 @@ pub enum StoredLeaf {
     /// What a reference had resolved to when it was sent.
     Resolved {
         /// The reference as declared.
-        reference: Ref,
+        reference: Arc<Ref>,
         /// Its value then.
         sent: Json,
     },
@@ -131,7 +131,7 @@ pub enum StoredLeaf {
     /// A secret of another resource, which is asked for it again each time that it is needed.
     Held {
         /// The reference as declared.
-        reference: Ref,
+        reference: Arc<Ref>,
         /// The row that it was bound to.
         row: RowId,
         /// What it compares as.

@@ -156,7 +156,7 @@ fn row(at: usize) -> Row {
     let mut row =
         Row::new(format!("row_{at}").into(), "stack".into(), label(at).into(), "node".into(), position);
     let sent: Stored = properties(at, |to| StoredLeaf::Resolved {
-        reference: Ref::native_id(label(to)),
+        reference: Ref::native_id(label(to)).into(),
         sent: Json::from(format!("id-{to}")),
     });
     let mut references: Vec<usize> = targets(at).into_iter().flatten().collect();

@@ -258,7 +258,7 @@ impl Control {
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
         let Making { rows, observed, .. } = making;
-        let ready = Ready { plan, hash, secrets, rows, observed, warnings };
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
         let permitted = self.permit_plan(p, permits, "", project, &ready, &Decisions::new()).await?;
         let planned = self.shown(p, project, &ready, Vec::new()).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());

@@ -271,7 +271,7 @@ impl Control {
             planning.map_err(|found| ControlError::invalid_template(&found))?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
-        Ok(Ready { plan, hash, secrets, rows, observed: BTreeMap::new(), warnings })
+        Ok(Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings })
     }
 }
 

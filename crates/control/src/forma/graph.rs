@@ -206,7 +206,7 @@ mod tests {
     fn to(row: u32) -> BoundRef {
         let to = formwork_model::RefTarget::Resource { stack: None, type_name: None, label: "x".into() };
         let (path, visibility) = (RefPath::NativeId, Visibility::default());
-        BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility } }
+        BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility }.into() }
     }
 
     /// The properties of the type `App`, each with what it says of order.

@@ -117,10 +117,10 @@ impl Control {
     /// The rows that refer to what is replaced or goes, and that the plan says nothing of.
     async fn reached(&self, plan: &Plan, rows: &[Row], reach: &Reach) -> Result<Vec<Reached>, ControlError> {
         let (mut changing, mut stacks) = (BTreeMap::new(), BTreeSet::new());
-        let mut planned = BTreeSet::new();
+        let mut planned = Vec::new();
         for step in &plan.steps {
             let RowRef::Existing(row) = &step.row else { continue };
-            planned.insert(row);
+            planned.push(row);
             let goes = match step.action {
                 Action::Replace => false,
                 Action::Delete { replacing: false } => true,
@@ -132,6 +132,7 @@ impl Control {
         if changing.is_empty() {
             return Ok(Vec::new());
         }
+        let planned = BTreeSet::from_iter(planned);
         let mut reached: BTreeMap<RowId, Row> = BTreeMap::new();
         let is_new = |row: &RowId| !planned.contains(row) && !reach.has(row);
         for row in rows.iter().filter(|row| row.is_live() && is_new(&row.id)) {

@@ -131,7 +131,7 @@ impl Control {
         let changes = self.changes(ready);
         let unauthorized = self.demands(p, project, ready, &Decisions::new()).await?.denied;
         let Ready { plan, hash, warnings, .. } = ready;
-        let (plan, warnings) = (Arc::new(plan.clone()), warnings.clone());
+        let (plan, warnings) = (Arc::clone(plan), warnings.clone());
         Ok(PlannedForma { plan, hash: *hash, changes, warnings, drift, unauthorized })
     }
 
@@ -192,7 +192,7 @@ impl Control {
         let beyond = self.beyond(&plan, &Named::of(&request.forma, project)).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().chain(kept).chain(super::reach::warning(&beyond)).collect();
-        let ready = Ready { plan, hash, secrets, rows, observed, warnings };
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
         Ok(ReadyForma { ready, stacks, drift, beyond })
     }
 
@@ -241,15 +241,14 @@ impl Control {
     pub(super) async fn load(&self, p: &Principal, making: &mut Making) -> Result<(), ControlError> {
         let desired = &making.desired;
         let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
-        let mut rows = Vec::new();
-        for stack in &desired.stacks {
-            rows.extend(self.reader.rows(&stack.id).await?);
-        }
         let mut known = referred(desired);
         let reached = making.reach.known.iter().filter(|(_, id)| !is_own(id));
         known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
-        for id in known.values() {
-            rows.extend(self.reader.rows(id).await?);
+        let mut rows = Vec::new();
+        for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
+            let more = self.reader.rows(id).await?;
+            // Most formae have one stack, whose rows need not be moved.
+            if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
             .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))

@@ -113,7 +113,7 @@ impl Control {
             mode: request.mode,
             force: request.force,
             plan_hash: ready.hash,
-            plan: ready.plan.clone(),
+            plan: Plan::clone(&ready.plan),
         };
         let rest = Rest {
             stacks: ready.rows.iter().map(|row| row.stack.clone()).chain(own_stacks(&ready.plan)).collect(),
@@ -170,7 +170,7 @@ impl Control {
         demand_unmoved(&public.plan, &rest.used, &rows)?;
         let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
         let Public { plan, plan_hash: hash, .. } = public;
-        let ready = Ready { plan, hash, secrets, rows, observed, warnings: Vec::new() };
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
         let planned = self.shown(p, &project, &ready, Vec::new()).await?;
         let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
         let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;

@@ -4,7 +4,7 @@ use crate::query::Query;
 use crate::{Control, ControlError};
 use formwork_engine::Ending;
 use formwork_forma::{Forma, Stack, stack_id};
-use formwork_model::{Desired, Json, Mode, ProjectId, RowRef, StackId, Timestamp, is_target_stack};
+use formwork_model::{Desired, Json, Mode, ProjectId, Row, RowRef, StackId, Timestamp, is_target_stack};
 use formwork_store::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
@@ -209,6 +209,10 @@ pub(crate) async fn emptied(
     stack: &StackId,
     ending: &Ending<'_>,
 ) -> Result<Option<ObjectWrite>, StoreError> {
+    let planned = ending.plan.steps.iter().filter(|step| step.stack == *stack);
+    if planned.filter_map(|step| (ending.rows)(&step.row)).any(Row::is_live) {
+        return Ok(None);
+    }
     for row in reader.rows(stack).await? {
         let as_left = (ending.rows)(&RowRef::Existing(row.id.clone()));
         if as_left.unwrap_or(&row).is_live() {

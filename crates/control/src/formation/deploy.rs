@@ -123,7 +123,11 @@ impl Control {
         self.demand_free_name(&project, &request.name).await?;
         let stack = StackId::from(ids::mint("form"));
         let operation = OperationId::from(ids::mint("form_op"));
-        rebind(&mut ready.plan, &stack, &StackKey::new(project.clone(), request.name.as_str()));
+        rebind(
+            Arc::make_mut(&mut ready.plan),
+            &stack,
+            &StackKey::new(project.clone(), request.name.as_str()),
+        );
         let sealed = seal_template(&self.key, &stack, prepared.template.raw());
         let pending = Pending {
             operation: operation.clone(),
@@ -227,7 +231,7 @@ impl Control {
         let Beginning { principal, project, stack, operation, kind, records, permitted, decisions } =
             beginning;
         let of_forma = is_forma_stack(&stack);
-        let plan = Arc::new(ready.plan);
+        let plan = ready.plan;
         let decided = decided_steps(&plan, &ready.rows, decisions)?;
         let new_rows = plan.steps.iter().filter_map(|step| match step.row {
             RowRef::New(number) => Some(number + 1),

@@ -50,7 +50,7 @@ impl Control {
             planning.map_err(|found| refused(&existing, &rows, &found))?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
-        let ready = Ready { plan, hash, secrets, rows, observed: BTreeMap::new(), warnings };
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings };
         // What may not be done at all comes before what can't be done just now.
         let permitted =
             self.permit_plan(p, permit, id.as_str(), &existing.project, &ready, decisions).await?;

@@ -14,7 +14,7 @@ use formwork_model::{
     StackId, StackKey, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
 };
 use formwork_planner::{PlanRequest, Planning, plan};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 /// The id a formation has in a plan for one that does not exist yet: plans are deterministic, so
@@ -114,7 +114,7 @@ pub struct DeniedAction {
 /// Everything that a deploy of a plan needs.
 #[derive(Debug)]
 pub(crate) struct Ready {
-    pub(crate) plan: Plan,
+    pub(crate) plan: Arc<Plan>,
     pub(crate) hash: PlanHash,
     pub(crate) secrets: SecretSlots,
     pub(crate) rows: Vec<Row>,
@@ -208,7 +208,6 @@ impl Control {
         warnings.extend(self.without_a_model(&project, &plan).await?);
         // A plan is made with parameters, or shows what would be asked for: that is validation's to say.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
-        let plan = Arc::new(plan);
         if keep == Keep::Yes {
             let kept = Keeping {
                 hash,
@@ -290,13 +289,20 @@ impl Control {
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         prepared.warnings.extend(warnings.iter().cloned());
         let hash = plan.hash();
-        Ok(Ready { plan, hash, secrets, rows, observed, warnings: std::mem::take(&mut prepared.warnings) })
+        Ok(Ready {
+            plan: plan.into(),
+            hash,
+            secrets,
+            rows,
+            observed,
+            warnings: std::mem::take(&mut prepared.warnings),
+        })
     }
 
     /// One change per resource, in the order of the plan.
     pub(crate) fn changes(&self, ready: &Ready) -> Vec<PlanChange> {
-        let rows: BTreeMap<_, _> = ready.rows.iter().map(|row| (&row.id, row)).collect();
-        let mut changes: Vec<PlanChange> = Vec::new();
+        let rows: HashMap<_, _> = ready.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut changes: Vec<PlanChange> = Vec::with_capacity(ready.plan.steps.len());
         // What is only done where another step can't be is part of that one's change.
         for step in ready.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {

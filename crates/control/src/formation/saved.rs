@@ -127,7 +127,8 @@ impl Control {
             None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
         };
         let Onto { stack, rows, record, kind } = onto;
-        let ready = Ready { plan, hash, secrets, rows, observed: BTreeMap::new(), warnings: Vec::new() };
+        let ready =
+            Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings: Vec::new() };
         let decisions = Decisions::new();
         let permitted =
             self.permit_plan(p, permit, stack.as_str(), &saved.project, &ready, &decisions).await?;

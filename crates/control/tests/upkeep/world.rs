@@ -233,9 +233,13 @@ impl World {
     }
 
     pub(crate) fn request(&self, forma: Json) -> ApplyForma {
+        Self::reconciling(formwork_forma::wire::from_json(forma, &self.project).expect("a forma"))
+    }
+
+    pub(crate) fn reconciling(forma: formwork_forma::Forma) -> ApplyForma {
         ApplyForma {
             project_id: None,
-            forma: Arc::new(formwork_forma::wire::from_json(forma, &self.project).expect("a forma")),
+            forma: Arc::new(forma),
             mode: Mode::Reconcile,
             force: false,
             cascade: false,

@@ -274,7 +274,7 @@ impl World {
 pub fn reference(on: &Step) -> Inputs {
     Inputs::Leaf(InputLeaf::Ref(BoundRef {
         row: on.row.clone(),
-        reference: Ref::native_id(on.label.clone()),
+        reference: Ref::native_id(on.label.clone()).into(),
     }))
 }
 

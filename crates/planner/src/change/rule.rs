@@ -135,7 +135,7 @@ struct Findings {
 impl Findings {
     fn declared(&mut self, subject: &Subject<'_>, place: usize, name: &str, member: &Member<'_>) {
         let property = subject.schema.property(name);
-        let hint = hint(subject.schema, name);
+        let hint = property.map_or_else(|| hint(subject.schema, name), |property| &property.hint);
         let way = Way { method: &hint.update_method, guide: property.and_then(Guide::of) };
         let always = is_always_sent(hint, subject.capabilities) && !member.is_kept();
         let view = member.view();
@@ -217,10 +217,13 @@ impl Findings {
     fn undeclared(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
         let declared: FxHashSet<&str> = bag.0.iter().map(|(name, _)| &**name).collect();
         for (name, _) in View::<StoredLeaf>::of(&subject.object.sent).members() {
+            if declared.contains(name) {
+                continue;
+            }
             let hint = hint(subject.schema, name);
             // What the schema does not know is an output: an adopted object has it, and nobody ever declared it.
             let is_output = subject.schema.property(name).is_none();
-            if declared.contains(name) || hint.has_provider_default || is_output {
+            if hint.has_provider_default || is_output {
                 continue;
             }
             let seen = subject.observed.filter(|_| !is_private(hint));

@@ -180,8 +180,8 @@ impl<'a> Draft<'_, 'a> {
         let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.keeping()));
         let mut verdict = judge(&subject, &bag);
         // What is written once and nobody can give again must be sent after all.
-        let lacks = case.keeping() == Keeping::Nobody && !kept_paths(&bag).is_empty();
-        if verdict != Verdict::NoOp && lacks && self.found.error_count() == errors {
+        let lacks = || case.keeping() == Keeping::Nobody && !kept_paths(&bag).is_empty();
+        if verdict != Verdict::NoOp && lacks() && self.found.error_count() == errors {
             (bag, plain) = owned(self.bag(case, Some(&object.sent), Keeping::Anew));
             verdict = judge(&subject, &bag);
         }

@@ -138,6 +138,6 @@ impl Binder<'_, '_> {
             Found::Row(row) => RowRef::Existing(self.world.request.rows[row].id.clone()),
             Found::Nothing | Found::Several => return None,
         };
-        Some(BoundRef { row, reference: reference.clone() })
+        Some(BoundRef { row, reference: reference.clone().into() })
     }
 }

@@ -328,7 +328,7 @@ impl<'a> Resolver<'_, 'a> {
             return Known::Not;
         }
         match self.previous_at(path) {
-            Some(Stored::Leaf(StoredLeaf::Resolved { reference: before, sent })) if before == *reference => {
+            Some(Stored::Leaf(StoredLeaf::Resolved { reference: before, sent })) if *before == *reference => {
                 Known::Value(sent)
             }
             _ => Known::Not,

@@ -318,7 +318,7 @@ pub fn expr(value: &Json) -> Expr {
 pub fn stored(value: &Json) -> Stored {
     tree(value, &|name, argument| match name {
         "$resolved" => Stored::Leaf(StoredLeaf::Resolved {
-            reference: reference(text(&argument[0])),
+            reference: reference(text(&argument[0])).into(),
             sent: argument[1].clone(),
         }),
         "$digest" => Stored::Leaf(StoredLeaf::Digest(digest_of(&key(), argument))),

@@ -4,9 +4,36 @@ use super::{SqlRow, SqlTables, decode, encode, params, unseal};
 use crate::tables::{RowHead, RowTables, Standing, Stored, is_going};
 use crate::{OwnedObject, Referrer};
 use formwork_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
+use std::thread;
 
 pub(super) fn row(found: &dyn SqlRow) -> Stored<Row> {
     decode("row", found.text(0)?, found.text(1)?)
+}
+
+/// From how many rows on it pays to have a second thread read half of them.
+const WORTH_A_THREAD: usize = 1_000;
+
+/// Rows from their ids and texts, in their order. That is the longest part of planning a large stack.
+fn decode_rows(texts: &[(String, String)]) -> Stored<Vec<Row>> {
+    let decode_into = |mut rows: Vec<Row>, texts: &[(String, String)]| -> Stored<Vec<Row>> {
+        for (id, text) in texts {
+            rows.push(decode("row", id, text)?);
+        }
+        Ok(rows)
+    };
+    let rows = Vec::with_capacity(texts.len());
+    if texts.len() < WORTH_A_THREAD {
+        return decode_into(rows, texts);
+    }
+    let (first, second) = texts.split_at(texts.len() / 2);
+    thread::scope(|scope| {
+        let helper = thread::Builder::new().name("store-decoder".to_owned());
+        let helper = helper.spawn_scoped(scope, || decode_into(Vec::with_capacity(second.len()), second));
+        let mut rows = decode_into(rows, first)?;
+        let Ok(helper) = helper else { return decode_into(rows, second) };
+        rows.extend(helper.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
+        Ok(rows)
+    })
 }
 
 fn head(found: &dyn SqlRow) -> Stored<RowHead> {
@@ -48,11 +75,12 @@ impl RowTables for SqlTables<'_> {
     }
 
     fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>> {
-        self.all(
+        let texts = self.all(
             "SELECT id, body FROM rows WHERE stack = $1 ORDER BY position, id",
             params![stack.as_str()],
-            row,
-        )
+            |found| Ok((found.text(0)?.to_owned(), found.text(1)?.to_owned())),
+        )?;
+        decode_rows(&texts)
     }
 
     fn row_head(&mut self, id: &RowId) -> Stored<Option<RowHead>> {
@@ -206,5 +234,27 @@ impl RowTables for SqlTables<'_> {
             )?,
         };
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::StoreError;
+
+    #[test]
+    fn many_rows_keep_their_order_and_the_first_damaged_one_is_named() {
+        let row = |at| Row::new(format!("r{at}").into(), "s".into(), "l".into(), "t".into(), 0);
+        let rows: Vec<Row> = (0..=WORTH_A_THREAD).map(row).collect();
+        let mut texts: Vec<_> =
+            rows.iter().map(|row| (row.id.to_string(), encode("row", "", row).unwrap())).collect();
+        assert_eq!(decode_rows(&texts).unwrap(), rows);
+        for at in [WORTH_A_THREAD, 3] {
+            texts[at].1.pop();
+            let Err(StoreError::Unreadable { record, .. }) = decode_rows(&texts) else {
+                panic!("{at} is damaged")
+            };
+            assert_eq!(record, format!("row r{at}"));
+        }
     }
 }

@@ -93,9 +93,11 @@ fn hidden(secret: &Json) -> Observed {
 fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
     match leaf {
         StoredLeaf::Resolved { reference, sent } => {
-            ObservedLeaf::Reference { to: reference.clone(), gave: Some(sent.clone()) }
+            ObservedLeaf::Reference { to: Ref::clone(reference), gave: Some(sent.clone()) }
         }
-        StoredLeaf::Held { reference, .. } => ObservedLeaf::Reference { to: reference.clone(), gave: None },
+        StoredLeaf::Held { reference, .. } => {
+            ObservedLeaf::Reference { to: Ref::clone(reference), gave: None }
+        }
         StoredLeaf::Sealed { .. } | StoredLeaf::Digest(_) => ObservedLeaf::Secret,
     }
 }
