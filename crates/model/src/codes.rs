@@ -274,6 +274,8 @@ codes! {
         Drifted = "drifted",
         /// A resource that is declared elsewhere depends on what changes.
         DependentNotDeclared = "dependent-not-declared",
+        /// An object has to be deleted while a part of it is still there.
+        BlockedDeletion = "blocked-deletion",
         /// Whether an effect happened is not known.
         OutcomeUnknown = "outcome-unknown",
         /// The resource could not be read.

@@ -4,7 +4,8 @@ mod common;
 
 use common::Request;
 use common::notation::Written;
-use formwork_model::{Json, Plan, StepId};
+use formwork_model::{DiagnosticCode, Json, Plan, StepId};
+use formwork_planner::Planning;
 use serde_json::json;
 
 fn request(written: Json) -> Request {
@@ -171,4 +172,88 @@ fn defect_12_dependents_of_a_replaced_resource_follow_transitively() {
     assert_order(&found, "replace b", "update c");
     assert_order(&found, "update c", "cleanup b");
     assert_order(&found, "cleanup b", "cleanup a");
+}
+
+/// `whole` is replaced in some order, and `gone`, which is part of it, is no longer declared; with more of both.
+fn replacing(order: &str, resources: &[Json], rows: &[Json]) -> Planning {
+    let declared = [json!({"label": "whole", "order": order, "properties": {"fixed": 2, "must": 1}})];
+    let there = [
+        json!({"label": "whole", "native_id": "whole-1", "sent": {"fixed": 1, "must": 1}}),
+        naming("gone", "part", "of", "whole"),
+    ];
+    let (resources, rows) = ([&declared, resources].concat(), [&there, rows].concat());
+    let written =
+        json!({"about": "", "kind": "update", "ownership": "full", "resources": resources, "rows": rows});
+    let planning = request(written).plan().expect("a sound request has a plan");
+    assert_eq!(formwork_planner::check(&planning.plan), Ok(()));
+    planning
+}
+
+/// A row whose one property is the id of another.
+fn naming(label: &str, type_name: &str, property: &str, other: &str) -> Json {
+    json!({"label": label, "type": type_name, "native_id": format!("{label}-1"), "references": [other],
+        "sent": {property: {"$resolved": [other, format!("{other}-1")]}}})
+}
+
+#[test]
+fn an_update_that_lets_go_comes_before_a_deletion_that_goes_ahead() {
+    for used in ["gone", "whole"] {
+        let user = json!({"label": "user", "type": "user", "properties": {"name": "u"}});
+        let found = replacing("deleteFirst", &[user], &[naming("user", "user", "on", used)]).plan;
+        assert_order(&found, "update user", &format!("delete {used}"));
+        assert_order(&found, "delete gone", "delete whole");
+    }
+}
+
+#[test]
+fn a_part_goes_before_its_whole_although_its_user_can_only_let_go_later() {
+    let user = json!({"label": "user", "type": "user", "properties": {"on": {"$ref": "whole"}}});
+    let found = replacing("deleteFirst", &[user], &[naming("user", "user", "on", "gone")]);
+    assert_order(&found.plan, "delete gone", "delete whole");
+    assert_order(&found.plan, "replace whole", "update user");
+    assert_eq!(found.warnings.iter().count(), 0);
+}
+
+#[test]
+fn nothing_goes_early_for_a_deletion_that_may_never_come() {
+    let found = replacing("createFirst", &[json!({"label": "new", "properties": {"must": 1}})], &[]).plan;
+    assert_order(&found, "create new", "delete gone");
+}
+
+#[test]
+fn what_takes_another_id_does_not_give_way_to_what_is_there() {
+    let found = plan(json!({"about": "", "kind": "update",
+        "resources": [{"label": "a", "type": "chosen", "order": "createFirst", "properties": {"fixed": "new", "must": 1}}],
+        "rows": [{"label": "a", "type": "chosen", "native_id": "old", "sent": {"fixed": "old", "must": 1}}],
+    }));
+    assert_eq!(summary(&found), ["replace a", "cleanup a"]);
+}
+
+#[test]
+fn what_is_deep_within_the_whole_that_it_awaits_cannot_come_first() {
+    let moved = json!({"label": "moved", "type": "part", "order": "createFirst", "properties": {"fixed": 2, "name": {"$ref": "whole"}}});
+    let found = replacing("deleteFirst", &[moved], &[naming("moved", "part", "of", "gone")]);
+    assert_order(&found.plan, "delete moved", "delete gone");
+    assert_order(&found.plan, "delete gone", "delete whole");
+    assert_eq!(found.warnings.iter().count(), 0);
+}
+
+#[test]
+fn a_part_that_cannot_go_first_is_told_and_costs_the_others_nothing() {
+    let stuck = json!({"label": "stuck", "type": "part", "properties": {"fixed": 2, "of": "other", "name": {"$ref": "whole"}}});
+    let rows = [naming("stuck", "part", "of", "whole"), naming("inner", "user", "on", "gone")];
+    let found = replacing("deleteFirst", &[stuck], &rows);
+    assert_order(&found.plan, "delete inner", "delete gone");
+    assert_order(&found.plan, "delete gone", "delete whole");
+    let told: Vec<_> = found.warnings.iter().map(|it| (it.code, it.path.to_string())).collect();
+    assert_eq!(told, [(DiagnosticCode::BlockedDeletion, "resources.stuck".to_owned())]);
+}
+
+#[test]
+fn a_long_chain_goes_ahead_from_its_end() {
+    let label = |at: usize| if at == 0 { "gone".to_owned() } else { format!("link{at}") };
+    let rows: Vec<Json> = (1..=10_000).map(|at| naming(&label(at), "user", "on", &label(at - 1))).collect();
+    let links = (0..=10_000).rev().map(|at| format!("delete {}", label(at)));
+    let expected: Vec<String> = links.chain(["delete whole".into(), "replace whole".into()]).collect();
+    assert_eq!(summary(&replacing("deleteFirst", &[], &rows).plan), expected);
 }

@@ -1,9 +1,11 @@
 //! The dependency graph: an order in which dependencies come first, or one clear error for each
 //! thing that prevents it.
 
+mod acyclic;
 mod csr;
 mod cycle;
 
+pub(crate) use acyclic::Acyclic;
 pub(crate) use csr::{Csr, Stuck, components, kahn};
 pub(crate) use cycle::shortest_cycle;
 

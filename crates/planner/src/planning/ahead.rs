@@ -2,299 +2,256 @@
 //! deletions of its referrers are moved ahead, be they replaced too, before or after their own replacements come, or no
 //! longer declared.
 //!
-//! Otherwise deletions wait for all that is made and changed. These can't: a provider keeps what something is in.
+//! Otherwise deletions wait for all that is made and changed. These can't: a provider keeps what something is in. Not all
+//! that speaks for an order can always be had, so each wait has a [`Reason`]. Where waits make a circle, one of the weakest
+//! reason in that circle is given up, and nothing else.
 
-use formwork_model::{Action, BaseRow, Condition, Row, RowId, RowRef, Step, StepId, TARGET_TYPE};
-use rustc_hash::{FxHashMap, FxHashSet};
-use std::cmp::Reverse;
-use std::collections::BinaryHeap;
+use super::edges::{Bond, bond};
+use super::leaving::first_before;
+use super::world::World;
+use crate::graph::Acyclic;
+use formwork_model::{
+    Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowId,
+    RowRef, Step, StepId, TARGET_TYPE,
+};
+use rustc_hash::FxHashMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-/// Moves deletions ahead of those of what they refer to. Where that is impossible, which only a damaged ledger can
-/// bring about, the steps stay as they are.
-pub(crate) fn referrers_first(steps: Vec<Step>, bases: &mut [BaseRow], rows: &[Row]) -> Vec<Step> {
-    for moved in [Moved::All, Moved::NotBehind, Moved::Single, Moved::Nothing] {
-        let Some(ahead) = Ahead::new(&steps, rows, moved) else { return steps };
-        for careful in [true, false] {
-            let changed = ahead.applied(&steps, careful);
-            if let Some(order) = order(&changed) {
-                return renumbered(changed, &order, bases);
-            }
+/// Why a step waits for another, the strongest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Reason {
+    /// It can't be done without the other.
+    Needs,
+    /// The other deletes what is part of its object, or lives there.
+    Contains,
+    /// The other deletes what names its object in a property that can't change.
+    NamedForGood,
+    /// The other makes what its replacement needs: nothing is deleted whose replacement can't be made anyway.
+    Prepared,
+    /// The other deletes what names its object.
+    Named,
+    /// The other changes what uses its object.
+    Used,
+    /// As `Prepared`, of what goes because something else must.
+    Careful,
+}
+
+/// A step and one that it waits for, as indices.
+type Wait = (usize, usize);
+
+/// Moves deletions ahead of those of what they refer to, and warns of parts that can't go before their whole.
+pub(crate) fn referrers_first(
+    world: &World<'_>,
+    mut steps: Vec<Step>,
+    bases: &mut [BaseRow],
+    found: &mut Diagnostics,
+) -> Vec<Step> {
+    if !steps.iter().any(makes_room) {
+        return steps;
+    }
+    let mut graph = Acyclic::new(steps.len());
+    let mut blocked = BTreeSet::new();
+    for (reason, waits) in (Waits { world, steps: &steps }).by_reason() {
+        let refused = graph.extend(&waits);
+        if matches!(reason, Reason::Contains | Reason::NamedForGood) {
+            blocked.extend(refused);
         }
     }
-    match order(&steps) {
-        Some(order) => renumbered(steps, &order, bases),
-        None => steps,
+    graph.extend(&inherited(&steps, &graph));
+    for at in in_first_wave(&steps, &graph) {
+        if is_leaving(&steps[at]) {
+            let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
+            (steps[at].wave, steps[at].after_steps) = (0, after.into_iter().collect());
+        }
     }
+    found.extend(blocked.into_iter().filter_map(|(whole, part)| in_the_way(&steps[whole], &steps[part])));
+    let order = first_before(&steps.iter().map(|step| awaited(step).collect()).collect::<Vec<_>>());
+    renumbered(steps, &order, bases)
 }
 
-/// Which of the deletions that would come at the end are moved. Where more would wait for each other in a circle, fewer
-/// are: that must not cost the order of the rest.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Moved {
-    All,
-    /// Not those of objects whose replacements wait for anything to go first.
-    NotBehind,
-    /// Nor those that wait for other deletions at the end.
-    Single,
-    Nothing,
+/// Finds all that speaks for an order.
+struct Waits<'w, 'a> {
+    world: &'w World<'a>,
+    steps: &'w [Step],
 }
 
-/// The deletions to be moved, as indices of steps.
-struct Ahead {
-    /// What refers to each object that goes before its replacement.
-    referrers: Vec<(usize, Vec<usize>)>,
-    /// Deletions that would come at the end: of what is no longer declared, and of objects whose replacements came first.
-    late: FxHashSet<usize>,
-    /// What may still use an object whose replacement came first, and is to be changed before it goes.
-    users: FxHashMap<usize, Vec<StepId>>,
-    /// Of each step, whether it waits for an object to go before its replacement.
-    behind: Vec<bool>,
-}
-
-impl Ahead {
-    /// `None` if nothing is to be moved.
-    fn new(steps: &[Step], rows: &[Row], moved: Moved) -> Option<Self> {
-        let (mut replaced, mut last) = (FxHashMap::default(), FxHashMap::default());
-        for (at, step) in steps.iter().enumerate() {
-            let RowRef::Existing(row) = &step.row else { continue };
-            if step.action == (Action::Delete { replacing: true }) && step.when == Condition::Always {
-                replaced.insert(row, at);
-            } else if is_late(step) {
-                last.insert(row, at);
+impl Waits<'_, '_> {
+    fn by_reason(&self) -> BTreeMap<Reason, Vec<Wait>> {
+        let mut waits: BTreeMap<Reason, Vec<Wait>> = BTreeMap::new();
+        let mut follows = vec![false; self.steps.len()];
+        for (reason, (at, on)) in self.of_references() {
+            follows[on] |= makes_room(&self.steps[at]);
+            waits.entry(reason).or_default().push((at, on));
+        }
+        for (at, step) in self.steps.iter().enumerate() {
+            for on in awaited(step) {
+                let reason = match self.drafted(step, &self.steps[on]) {
+                    Reason::Prepared if follows[at] => Reason::Careful,
+                    reason => reason,
+                };
+                waits.entry(reason).or_default().push((at, on));
             }
         }
-        if replaced.is_empty() {
+        waits
+    }
+
+    /// Why a step was drafted to wait for another.
+    fn drafted(&self, step: &Step, on: &Step) -> Reason {
+        let is_its_place = on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace;
+        if on.row == step.row || on.action == Action::Resolve {
+            Reason::Needs
+        } else if is_late(step) {
+            if is_late(on) { self.bond(on, step) } else { Reason::Used }
+        } else if makes_room(step) && step.when == Condition::Always && !is_its_place {
+            Reason::Prepared
+        } else {
+            Reason::Needs
+        }
+    }
+
+    /// By the ledger's references: a deletion waits for what is done to the rows that refer to its row.
+    fn of_references(&self) -> Vec<(Reason, Wait)> {
+        let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
+        for step in self.steps.iter().filter(|step| deletes(step) && !is_leftover(step)) {
+            if let RowRef::Existing(row) = &step.row {
+                deletions.entry(row).or_default().push(step);
+            }
+        }
+        let mut waits = Vec::new();
+        for referrer in self.steps {
+            let named = self.row(referrer).into_iter().flat_map(|row| &row.references);
+            for named in
+                named.filter_map(|row| deletions.get(row)).flatten().filter(|it| it.row != referrer.row)
+            {
+                let wait = (named.id.index(), referrer.id.index());
+                waits.extend(self.referred(named, referrer).map(|reason| (reason, wait)));
+            }
+        }
+        waits
+    }
+
+    /// Why a deletion waits for a step of a row that refers to its own, if it does.
+    fn referred(&self, named: &Step, referrer: &Step) -> Option<Reason> {
+        if is_late(named) && is_late(referrer) {
+            // They were drafted in their order, by the kinds of their references.
             return None;
         }
-        let behind = behind(steps);
-        let users = users(steps, rows, &last);
-        let mut movable = Movable { steps, moved, behind: &behind, known: FxHashMap::default() };
-        let mut referrers: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
-        let mut late = FxHashSet::default();
-        for row in rows {
-            let at_end = last.get(&row.id).copied();
-            let Some(own) = replaced.get(&row.id).copied().or(at_end) else { continue };
-            let named = row.references.iter().filter(|named| **named != row.id);
-            let mut named: Vec<usize> =
-                named.filter_map(|named: &RowId| replaced.get(named).copied()).collect();
-            if !named.is_empty() && behind[own] && matches!(steps[own].action, Action::Cleanup { .. }) {
-                // It can't go before what its own replacement waits for.
-                let awaited = awaited(steps, own);
-                named.retain(|named| !awaited.contains(named));
-            }
-            if named.is_empty() || at_end == Some(own) && !movable.is(own) {
-                continue;
-            }
-            if at_end == Some(own) {
-                with_all_before(steps, own, &mut late);
-            }
-            for named in named {
-                referrers.entry(named).or_default().push(own);
-            }
+        if may_stay(named) {
+            // Nothing goes early for a deletion that may never come.
+            return None;
         }
-        // What goes ahead was to come at the end, after whatever is replaced and refers to it.
-        for row in rows {
-            let Some(own) = replaced.get(&row.id).copied() else { continue };
-            let named = row.references.iter().filter_map(|named: &RowId| last.get(named));
-            for named in named.filter(|named| late.contains(*named)) {
-                referrers.entry(*named).or_default().push(own);
-            }
+        if deletes(referrer) {
+            let bond = self.bond(referrer, named);
+            return (bond != Reason::Named || !is_leftover(referrer)).then_some(bond);
         }
-        let mut referrers: Vec<_> = referrers.into_iter().collect();
-        referrers.sort_unstable();
-        (!referrers.is_empty()).then(|| Self { referrers, late, users, behind })
+        let lets_go = is_late(named) || !referrer.references.contains(&named.row);
+        (lets_go && matches!(referrer.action, Action::Update | Action::Replace)).then_some(Reason::Used)
     }
 
-    /// The steps with other dependencies. `careful`: what goes ahead still waits for what its place would have waited
-    /// for, so that nothing is deleted whose replacement can't be made anyway.
-    fn applied(&self, steps: &[Step], careful: bool) -> Vec<Step> {
-        let mut changed = steps.to_vec();
-        let mut above: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
-        for (named, referrers) in &self.referrers {
-            for referrer in referrers {
-                changed[*named].after_steps.push(steps[*referrer].id);
-                above.entry(*referrer).or_default().push(*named);
-            }
+    /// How closely the object that one step deletes is tied to that of another, which it refers to.
+    fn bond(&self, referrer: &Step, named: &Step) -> Reason {
+        if named.type_name.as_str() == TARGET_TYPE {
+            return Reason::Contains;
         }
-        for at in &self.late {
-            changed[*at].wave = 0;
-            let users = self.users.get(at).into_iter().flatten();
-            changed[*at].after_steps.extend(users.filter(|user| !self.behind[user.index()]));
-            for on in steps[*at].after_steps.iter().filter(|on| is_late(&steps[on.index()])) {
-                above.entry(on.index()).or_default().push(*at);
-            }
+        let current =
+            self.row(referrer).and_then(|row| row.current.as_ref()).filter(|_| !is_leftover(referrer));
+        let sent = current.map(|object| &object.sent).or(referrer.before.as_ref());
+        match sent.zip(self.row(named)).map(|(sent, to)| bond(self.world, &referrer.type_name, sent, to)) {
+            Some(Bond::Part) => Reason::Contains,
+            Some(Bond::Fixed) => Reason::NamedForGood,
+            Some(Bond::Loose) | None => Reason::Named,
         }
-        for referrer in above.keys() {
-            let step = &mut changed[*referrer];
-            let own: FxHashSet<StepId> = steps[*referrer].after_steps.iter().copied().collect();
-            let removed = is_late(step);
-            step.after_steps.retain(|on| {
-                // A removal goes on waiting for what referred to its object to be changed, unless that can only be
-                // changed once the replacement is there: what something is in counts for more than what it names.
-                let is_changed = || is_deletion(&steps[on.index()]) || !self.behind[on.index()];
-                let kept = if removed { is_changed() } else { stays(&steps[on.index()]) };
-                !own.contains(on) || kept || steps[*referrer].when == Condition::Replaced(*on)
-            });
-            if careful {
-                step.after_steps.extend(inherited(steps, &above, *referrer));
-            }
-            step.after_steps.sort_unstable();
-            step.after_steps.dedup();
-        }
-        changed
+    }
+
+    fn row(&self, step: &Step) -> Option<&Row> {
+        let RowRef::Existing(id) = &step.row else { return None };
+        self.world.row_index.get(id).map(|at| &self.world.request.rows[*at])
     }
 }
 
-/// What the topmost of the objects that one is in wait for before they go.
-fn inherited(steps: &[Step], above: &FxHashMap<usize, Vec<usize>>, from: usize) -> Vec<StepId> {
-    let (mut seen, mut open, mut found) = (FxHashSet::default(), vec![from], Vec::new());
-    while let Some(at) = open.pop() {
-        match above.get(&at) {
-            Some(named) => open.extend(named.iter().copied().filter(|named| seen.insert(*named))),
-            None => found.extend(steps[at].after_steps.iter().copied()),
+/// What goes so that another object can waits for what the topmost such object waits for, so that nothing is deleted for a
+/// replacement that can't be made anyway.
+fn inherited(steps: &[Step], graph: &Acyclic) -> Vec<Wait> {
+    let mut from_above: Vec<Option<BTreeSet<usize>>> = vec![None; steps.len()];
+    let mut waits = Vec::new();
+    for at in first_before(graph.all()).into_iter().rev() {
+        let needed = match from_above[at].take() {
+            Some(needed) => {
+                waits.extend(needed.iter().map(|on| (at, *on)));
+                needed
+            }
+            None if makes_room(&steps[at]) => awaited(&steps[at]).collect(),
+            None => continue,
+        };
+        for below in graph.of(at).iter().filter(|on| is_leaving(&steps[**on])) {
+            from_above[*below].get_or_insert_default().extend(&needed);
         }
+    }
+    waits
+}
+
+/// The steps of the first wave, and all that they wait for, however indirectly.
+fn in_first_wave(steps: &[Step], graph: &Acyclic) -> BTreeSet<usize> {
+    let mut open: Vec<usize> = (0..steps.len()).filter(|at| !is_late(&steps[*at])).collect();
+    let mut found: BTreeSet<usize> = open.iter().copied().collect();
+    while let Some(at) = open.pop() {
+        open.extend(graph.of(at).iter().filter(|on| found.insert(**on)));
     }
     found
 }
 
-/// Whether a deletion that goes ahead still waits for a step: for the outcome of an earlier effect, for the place where
-/// its object lives unless that becomes another one, and for other deletions.
-fn stays(on: &Step) -> bool {
-    on.action == Action::Resolve
-        || on.action == (Action::Delete { replacing: false })
-        || on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace
-}
-
-/// Which deletions can be moved: those that wait for nothing that comes at the end but others that can.
-struct Movable<'s> {
-    steps: &'s [Step],
-    moved: Moved,
-    behind: &'s [bool],
-    known: FxHashMap<usize, bool>,
-}
-
-impl Movable<'_> {
-    /// Whether a deletion can be moved. What one waits for comes before it in the plan, so going down the indices
-    /// needs no recursion.
-    fn is(&mut self, at: usize) -> bool {
-        let mut needed = FxHashSet::default();
-        with_all_before(self.steps, at, &mut needed);
-        if self.moved == Moved::Nothing || self.moved == Moved::Single && needed.len() > 1 {
-            return false;
-        }
-        let mut needed: Vec<usize> = needed.into_iter().collect();
-        needed.sort_unstable();
-        for one in needed {
-            let step = &self.steps[one];
-            let mut fits = step.after_steps.iter().all(|on| {
-                let step = &self.steps[on.index()];
-                let known = self.known.get(&on.index()).copied();
-                if is_late(step) { known.unwrap_or(false) } else { step.wave == 0 }
-            });
-            if self.moved != Moved::All && matches!(step.action, Action::Cleanup { .. }) {
-                fits &= !self.behind[one];
-            }
-            self.known.insert(one, fits);
-        }
-        self.known.get(&at).copied().unwrap_or(false)
+/// The warning that a part is still there when its whole is deleted; none where that may not come about.
+fn in_the_way(whole: &Step, part: &Step) -> Option<Diagnostic> {
+    if is_late(whole) || may_stay(part) {
+        return None;
     }
+    let text = format!(
+        "`{}` is deleted while `{}` still holds on to it, and has to wait for a replacement; the provider may refuse that",
+        whole.label, part.label
+    );
+    let path = Path::of(["resources"]).key(part.label.as_str());
+    let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, text).at(part.place.clone());
+    Some(warning.hint(format!(
+        "apply the change of `{}` by itself first, or let it be replaced delete-first",
+        part.label
+    )))
 }
 
-/// Of each step, whether it is the deletion of what is replaced, or waits for one. What a step waits for comes before it
-/// in the plan.
-fn behind(steps: &[Step]) -> Vec<bool> {
-    let mut behind = vec![false; steps.len()];
-    for (at, step) in steps.iter().enumerate() {
-        let mut waits = step.after_steps.iter().chain(condition(&step.when));
-        behind[at] = step.action == (Action::Delete { replacing: true })
-            || waits.any(|on| behind.get(on.index()).copied().unwrap_or(false));
-    }
-    behind
+/// Whether a step deletes an object before its replacement comes.
+fn makes_room(step: &Step) -> bool {
+    step.action == Action::Delete { replacing: true }
 }
 
-/// Of each deletion of an object whose replacement came first, what is done to the rows that name it.
-fn users(steps: &[Step], rows: &[Row], last: &FxHashMap<&RowId, usize>) -> FxHashMap<usize, Vec<StepId>> {
-    let mut users: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
-    let cleanup = |row: &RowId| {
-        let at = last.get(row).copied();
-        at.filter(|at| matches!(steps[*at].action, Action::Cleanup { .. }))
-    };
-    let mut of_row: FxHashMap<&RowId, Vec<usize>> = FxHashMap::default();
-    for row in rows {
-        for named in row.references.iter().filter(|named| **named != row.id) {
-            if let Some(at) = cleanup(named) {
-                of_row.entry(&row.id).or_default().push(at);
-            }
-        }
-    }
-    // Those that go come before what they name already.
-    for step in steps.iter().filter(|step| !is_late(step)) {
-        let RowRef::Existing(row) = &step.row else { continue };
-        for at in of_row.get(row).into_iter().flatten() {
-            users.entry(*at).or_default().push(step.id);
-        }
-    }
-    users
+/// Whether only the run knows if such a deletion comes about.
+fn may_stay(step: &Step) -> bool {
+    makes_room(step) && step.when != Condition::Always
 }
 
-/// Whether a step is a deletion that comes at the end.
+/// Whether a step is to come after all that is made and changed.
 fn is_late(step: &Step) -> bool {
-    matches!(
-        (&step.action, &step.when),
-        (Action::Delete { replacing: false }, Condition::Always)
-            | (Action::Cleanup { .. }, Condition::Replaced(_))
-    )
+    step.wave > 0
 }
 
-fn is_deletion(step: &Step) -> bool {
-    matches!(step.action, Action::Delete { .. } | Action::Cleanup { .. })
+fn is_leaving(step: &Step) -> bool {
+    makes_room(step) || is_late(step)
 }
 
-/// All that a step waits for, however indirectly.
-fn awaited(steps: &[Step], at: usize) -> FxHashSet<usize> {
-    let (mut found, mut open) = (FxHashSet::default(), vec![at]);
-    while let Some(at) = open.pop() {
-        open.extend(steps[at].after_steps.iter().map(|on| on.index()).filter(|on| found.insert(*on)));
-    }
-    found
-}
-
-/// A deletion, and all the deletions that it waits for.
-fn with_all_before(steps: &[Step], at: usize, found: &mut FxHashSet<usize>) {
-    let mut open = vec![at];
-    while let Some(at) = open.pop() {
-        if found.insert(at) {
-            let before = steps[at].after_steps.iter().map(|on| on.index());
-            open.extend(before.filter(|before| is_late(&steps[*before])));
-        }
+fn deletes(step: &Step) -> bool {
+    match step.action {
+        Action::Delete { .. } => true,
+        Action::Cleanup { .. } => step.deletion_policy == DeletionPolicy::Delete,
+        _ => false,
     }
 }
 
-/// The steps in an order in which what each waits for comes before it, otherwise as they are; `None` if they wait for
-/// each other in a circle.
-fn order(steps: &[Step]) -> Option<Vec<usize>> {
-    let mut waiting = vec![0_usize; steps.len()];
-    let mut freed = vec![Vec::new(); steps.len()];
-    for (at, step) in steps.iter().enumerate() {
-        let waits = step.after_steps.iter().chain(condition(&step.when));
-        for on in waits {
-            freed[on.index()].push(at);
-            waiting[at] += 1;
-        }
-    }
-    let ready = (0..steps.len()).filter(|at| waiting[*at] == 0);
-    let mut ready: BinaryHeap<Reverse<usize>> = ready.map(Reverse).collect();
-    let mut order = Vec::with_capacity(steps.len());
-    while let Some(Reverse(at)) = ready.pop() {
-        order.push(at);
-        for next in &freed[at] {
-            waiting[*next] -= 1;
-            if waiting[*next] == 0 {
-                ready.push(Reverse(*next));
-            }
-        }
-    }
-    (order.len() == steps.len()).then_some(order)
+/// Whether a step deletes what an earlier operation left: its row's references are those of another object.
+fn is_leftover(step: &Step) -> bool {
+    matches!(step.action, Action::Cleanup { .. }) && step.when == Condition::Always
+}
+
+/// What a step waits for directly.
+fn awaited(step: &Step) -> impl Iterator<Item = usize> {
+    step.after_steps.iter().chain(condition(&step.when)).map(|on| on.index())
 }
 
 /// The steps that a condition names.
@@ -307,7 +264,7 @@ fn condition(when: &Condition) -> impl Iterator<Item = &StepId> {
     listed.into_iter().flatten().map(|(on, _)| on).chain(one)
 }
 
-fn renumbered(steps: Vec<Step>, order: &[usize], bases: &mut [BaseRow]) -> Vec<Step> {
+fn renumbered(mut steps: Vec<Step>, order: &[usize], bases: &mut [BaseRow]) -> Vec<Step> {
     let mut ids = vec![StepId(0); steps.len()];
     for (new, old) in order.iter().enumerate() {
         ids[*old] = StepId(crate::graph::narrow(new));
@@ -316,7 +273,6 @@ fn renumbered(steps: Vec<Step>, order: &[usize], bases: &mut [BaseRow]) -> Vec<S
     for base in bases.iter_mut() {
         new(&mut base.step);
     }
-    let mut steps: Vec<Step> = steps;
     for step in &mut steps {
         new(&mut step.id);
         step.after_steps.iter_mut().for_each(new);

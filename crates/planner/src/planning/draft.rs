@@ -77,6 +77,8 @@ pub(crate) struct Draft<'w, 'a> {
     pub(crate) found: &'w mut Diagnostics,
     /// Per declared resource, once it is decided.
     pub(crate) fates: Vec<Option<Fate>>,
+    /// Whether any object so far goes before its replacement comes.
+    pub(crate) any_goes_first: bool,
     /// The step that settles each row's open intent.
     pub(crate) resolving: FxHashMap<usize, StepId>,
     pub(crate) cleanups: Vec<CleanupDraft>,
@@ -98,6 +100,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             slots: Slots::default(),
             found,
             fates: vec![None; world.nodes.len()],
+            any_goes_first: false,
             resolving: FxHashMap::default(),
             cleanups: Vec::new(),
             types: BTreeMap::new(),

@@ -4,8 +4,8 @@ use super::links::for_each_ref;
 use super::world::{Found, World};
 use crate::graph::narrow;
 use formwork_model::{
-    EdgeKind, Expr, ExprLeaf, Json, ListParameter, Parent, Path, Row, Segment, Stored, StoredLeaf, TypeName,
-    same,
+    EdgeKind, Expr, ExprLeaf, Json, ListParameter, Parent, Path, RefTarget, Row, Segment, Stored, StoredLeaf,
+    TypeName, same,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
@@ -147,4 +147,60 @@ fn is_child(world: &World<'_>, row: usize, whole: usize) -> bool {
 /// Whether a value is the id of a row's object.
 fn is_of(row: &Row, value: &Json) -> bool {
     row.current.as_ref().is_some_and(|object| Some(object.native_id.as_str()) == value.as_str())
+}
+
+/// How closely an object is tied to one that it refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Bond {
+    /// It is part of it.
+    Part,
+    /// It names it in a property that can't change.
+    Fixed,
+    /// It could let go.
+    Loose,
+}
+
+/// The bond of an object of a type, by what it was sent, to the object of a row that it refers to.
+pub(super) fn bond(world: &World<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
+    let Some(rules) = world.kind_of(type_name).and_then(|kind| world.kind(kind).rules.as_deref()) else {
+        return Bond::Loose;
+    };
+    let is_at = |path: Path| sent.at(&path).is_some_and(|value| names(&value, to));
+    let mut parameters = rules.parent().into_iter().flat_map(|parent| &parent.list_parameters);
+    let mut fixed = rules.schema().properties.iter().filter(|(_, property)| property.hint.create_only);
+    if parameters.any(|mapping| is_at(dotted(&mapping.parameter))) {
+        Bond::Part
+    } else if fixed.any(|(name, _)| is_at(Path::of([name]))) {
+        Bond::Fixed
+    } else {
+        Bond::Loose
+    }
+}
+
+/// The rows whose objects that of a row can't let go of, however indirectly.
+pub(super) fn held_by(world: &World<'_>, row: usize) -> FxHashSet<usize> {
+    let rows = world.request.rows;
+    let (mut held, mut open) = (FxHashSet::default(), vec![row]);
+    while let Some(at) = open.pop() {
+        let Some(object) = &rows[at].current else { continue };
+        let named = rows[at].references.iter().filter_map(|id| world.row_index.get(id));
+        let bound =
+            named.filter(|to| bond(world, &object.type_name, &object.sent, &rows[**to]) != Bond::Loose);
+        open.extend(bound.filter(|to| held.insert(**to)));
+    }
+    held
+}
+
+/// Whether a value that was sent is the id of an object of a row, or was taken from that row.
+fn names(value: &Stored, row: &Row) -> bool {
+    let sent = value.comparable();
+    let mut found = row.objects().any(|(_, id)| sent == id.as_str());
+    value.for_each_leaf(&mut |_, leaf| {
+        if let StoredLeaf::Resolved { reference, .. } = leaf
+            && let RefTarget::Resource { label, type_name, .. } = &reference.to
+        {
+            found |= *label == row.label && type_name.as_ref().is_none_or(|name| *name == row.type_name);
+        }
+    });
+    found
 }

@@ -243,7 +243,7 @@ fn for_each_text(value: &Json, visit: &mut impl FnMut(&str)) {
 
 /// The numbers from 0, in order but for this: each comes after all in its list. Where they wait for each
 /// other in a circle, which only a damaged ledger holds, they keep their order.
-fn first_before(before: &[Vec<usize>]) -> Vec<usize> {
+pub(super) fn first_before(before: &[Vec<usize>]) -> Vec<usize> {
     let count = before.len();
     let mut waiting: Vec<usize> = before.iter().map(Vec::len).collect();
     let mut freed = vec![Vec::new(); count];

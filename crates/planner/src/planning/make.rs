@@ -28,7 +28,7 @@ pub(crate) fn make(request: &PlanRequest<'_>) -> Result<Planning, Diagnostics> {
     draft.add_leaving();
     draft.warn_of_renames();
     let Draft { steps, mut bases, mut slots, types, .. } = draft;
-    let steps = referrers_first(steps, &mut bases, request.rows);
+    let steps = referrers_first(&world, steps, &mut bases, &mut found);
     let stacks = planned_stacks(&world, &mut slots);
     if found.has_errors() {
         return Err(found);

@@ -3,13 +3,15 @@
 use super::cause::{declaration_place, link};
 use super::declare::{Case, Change, disposal, existing, kept_paths, settled_patch};
 use super::draft::{CleanupDraft, Draft, Fate, Identity, blank};
+use super::edges::held_by;
 use super::links::for_each_ref;
 use super::resolve::{Keeping, unavailable};
 use super::world::Found;
 use crate::change::Verdict;
 use formwork_model::{
     Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
-    ImmutableRule, NativeId, Object, Patch, PatchOp, ReplaceOrder, Row, RowId, Step, StepId,
+    ImmutableRule, LookupRule, NativeId, Object, Patch, PatchOp, Planned, ReplaceOrder, Row, RowId, Step,
+    StepId, Stored,
 };
 use rustc_hash::FxHashSet;
 
@@ -92,9 +94,11 @@ impl<'a> Draft<'_, 'a> {
         let conditional = when != Condition::Always;
         step.when = when;
         step.cause = cause;
+        let gives_way = deleted.is_none()
+            && resource.handling.order == Some(ReplaceOrder::CreateFirst)
+            && !takes_another_id(case, &patch);
         step.patch = settled_patch(case, patch);
         change.fill(case, &mut step);
-        let gives_way = deleted.is_none() && resource.handling.order == Some(ReplaceOrder::CreateFirst);
         let otherwise = gives_way.then(|| step.clone());
         let identity = if conditional { Identity::MayChange } else { Identity::Changes };
         let step = self.settle(case, step, identity, false);
@@ -103,6 +107,7 @@ impl<'a> Draft<'_, 'a> {
         }
         if let Some(fate) = self.fates[case.index as usize].as_mut() {
             fate.goes_first = deleted.is_some();
+            self.any_goes_first |= fate.goes_first;
         }
         if deleted.is_none() {
             self.cleanup_after(case, object, Some(object.native_id.clone()), step);
@@ -314,24 +319,35 @@ impl<'a> Draft<'_, 'a> {
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
                 self.refers_for_good(case, patch, |fate| fate.goes_first)
-                    || handling.order.is_some() && self.blocks_what_it_awaits(case, patch)
+                    || handling.order.is_some() && self.any_goes_first && self.blocks_what_it_awaits(case)
             }
         }
     }
 
-    /// Whether the old object names for good one that goes first, and the new one waits, however indirectly, for what
-    /// comes in that one's place. Then the new one can't come first.
-    fn blocks_what_it_awaits(&self, case: &Case<'_, '_>, patch: &[PatchOp]) -> bool {
-        let fixed = patch.iter().filter(|operation| operation.immutable);
-        let named: Vec<&str> = fixed.filter_map(|it| it.before.as_ref()?.as_plain()?.as_str()).collect();
-        let is_blocked = |node: u32| {
-            self.fates[node as usize].is_some_and(|fate| fate.goes_first)
-                && self.world.object_of(node).is_some_and(|(it, _)| named.contains(&it.native_id.as_str()))
-        };
+    /// Whether the old object can't let go of one that goes first, and the new one waits for what comes in that one's
+    /// place, both however indirectly. Then the new one can't come first.
+    fn blocks_what_it_awaits(&self, case: &Case<'_, '_>) -> bool {
+        let held = case.node.row.into_iter().flat_map(|row| held_by(self.world, row));
+        let goes_first = |node: &u32| self.fates[*node as usize].is_some_and(|fate| fate.goes_first);
+        let blocked: FxHashSet<u32> =
+            held.filter_map(|row| self.world.row_nodes[row]).filter(goes_first).collect();
+        if blocked.is_empty() {
+            return false;
+        }
         let (mut seen, mut open) = (FxHashSet::default(), vec![case.index]);
         while let Some(node) = open.pop() {
             open.extend(self.links.nodes.of(node as usize).iter().filter(|on| seen.insert(**on)));
         }
-        seen.into_iter().any(is_blocked)
+        !seen.is_disjoint(&blocked)
     }
+}
+
+/// Whether the caller chooses the id, and chooses another. What is there already then is somebody else's object, and
+/// deleting the old one would only lose it.
+fn takes_another_id(case: &Case<'_, '_>, patch: &[PatchOp]) -> bool {
+    let LookupRule::ByNativeId(path) = &case.capabilities.lookup else { return false };
+    patch.iter().filter(|operation| operation.path == *path).any(|operation| {
+        let after = operation.after.as_ref().and_then(Planned::comparable);
+        after.is_some() && after != operation.before.as_ref().map(Stored::comparable)
+    })
 }

@@ -120,7 +120,9 @@ fn deep() -> Schema {
 fn part() -> Arc<Rules> {
     let mapping = ListParameter { parent_property: "name".into(), parameter: "of".into() };
     let parent = Parent { type_name: "doc".into(), list_parameters: vec![mapping] };
-    let properties = [("of".into(), any()), ("name".into(), any())].into_iter().collect();
+    let properties = [("of".into(), any()), ("name".into(), any()), ("fixed".into(), any().create_only())]
+        .into_iter()
+        .collect();
     let schema = Schema { type_name: "part".into(), doc: "A test type.".into(), properties };
     Arc::new(Rules {
         schema: Arc::new(schema),
@@ -185,6 +187,10 @@ impl TestCatalog {
         Self(vec![
             rules("doc", ordinary()),
             rules("cut", TypeCapabilities { on_immutable: ImmutableRule::ReplaceDeleteFirst, ..ordinary() }),
+            rules(
+                "chosen",
+                TypeCapabilities { lookup: LookupRule::ByNativeId(Path::of(["fixed"])), ..ordinary() },
+            ),
             rules("stiff", TypeCapabilities { on_immutable: refuse, ..ordinary() }),
             rules(
                 "custom",

@@ -49,6 +49,7 @@ pages! {
     "protected-resource"
     "drifted"
     "dependent-not-declared"
+    "blocked-deletion"
     "outcome-unknown"
     "import-refused"
     "VALIDATION_FAILED"
