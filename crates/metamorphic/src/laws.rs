@@ -1,6 +1,6 @@
 //! The laws: what must come of applying formae, whatever they declare.
 
-use crate::declared::{Declaration, Declared, Pair, Sort};
+use crate::declared::{Declaration, Declared, Pair, Sort, Text};
 use crate::effects::{difference, done, has_write};
 use crate::order::{deleted_too_late, made_too_early};
 use crate::pkl::Shuffle;
@@ -200,7 +200,27 @@ fn kept(
             settings.insert("size".to_owned(), size.clone());
         }
     }
+    follow_secrets(&mut expected, &pair.second);
     expected
+}
+
+/// What refers to a service's secret has the one that the service kept, not the one that it is declared with.
+fn follow_secrets(
+    objects: &mut BTreeMap<crate::view::Place, serde_json::Map<String, Json>>,
+    declaration: &Declaration,
+) {
+    let place = |it: &Declared| (it.key.sort.type_name().to_owned(), it.name());
+    for declared in &declaration.resources {
+        let (name, text) =
+            declared.service.as_ref().map_or(("value", &declared.value), |it| ("text", &it.text));
+        if let Some(Text::SecretOf(key)) = text
+            && let Some(secret) =
+                declaration.find(*key).and_then(|it| objects.get(&place(it))?.get("secret").cloned())
+            && let Some(object) = objects.get_mut(&place(declared))
+        {
+            object.insert(name.to_owned(), secret);
+        }
+    }
 }
 
 /// What there was of a resource before, whether or not its object was replaced since.

@@ -57,7 +57,8 @@ fn smaller(pair: &Pair) -> Vec<Pair> {
     let mut all = Vec::new();
     let keys: std::collections::BTreeSet<_> =
         pair.first.resources.iter().chain(&pair.second.resources).map(|it| it.key).collect();
-    for key in keys.iter().rev() {
+    // A stack without resources is left as it is, which is another matter.
+    for key in keys.iter().rev().filter(|key| !crate::generate::is_anchor(**key)) {
         let without = |of: &Declaration| {
             let mut of = of.clone();
             of.resources.retain(|it| it.key != *key);

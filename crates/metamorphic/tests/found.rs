@@ -427,3 +427,9 @@ fn what_awaits_another_replacement_still_goes_before_its_parent() {
 fn a_removal_that_cannot_go_ahead_leaves_children_before_parents() {
     holds_as_generated(14_752);
 }
+
+/// The law expected a reference to give the secret that is declared, where the one that was written once is kept.
+#[test]
+fn a_reference_gives_the_secret_that_was_written_once() {
+    holds_as_generated(33_623);
+}
