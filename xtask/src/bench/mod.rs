@@ -4,6 +4,9 @@
 mod every_type;
 mod forma;
 pub(crate) mod pkl;
+#[path = "../../../crates/forma/tests/schemas/mod.rs"]
+#[expect(dead_code, reason = "one of the packages is measured")]
+mod schemas;
 
 use crate::{TaskError, output, root};
 use std::fmt::Write as _;

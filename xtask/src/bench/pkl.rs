@@ -12,8 +12,8 @@ use std::time::Duration;
 
 const BEGIN: &str = "<!-- pkl figures: begin -->\n";
 const END: &str = "<!-- pkl figures: end -->\n";
-/// How often each program is run, where the official binary takes no longer than a second.
-const RUNS: usize = 11;
+/// How often each program is run, where the official binary takes less than two seconds.
+const RUNS: usize = 21;
 /// Modules of the schema package, and properties of the class in each.
 const MODULES: usize = 250;
 const PROPERTIES: usize = 19;
@@ -98,7 +98,11 @@ const ROWS: &[Row] = &[
         program: Program::Alone(REFLECTED),
         bar: "≤ 75 ms",
     },
-    Row { title: "forma of 10 resources against 250 modules", program: Program::Against, bar: "≥ 10×" },
+    Row {
+        title: "10 objects of those modules and their hints, without `@formae`",
+        program: Program::Against,
+        bar: "≥ 10×",
+    },
     Row {
         title: "forma of 1,000 resources, each with a reference",
         program: Program::Resources(1000),
@@ -155,6 +159,24 @@ class Subnet extends formae.Resource {
 
 const FORMA: &str = "local function namesOf(it: hints.Resource): List<String> =\n  reflect.Class(it.getClass()).properties.filter((_, property) ->\n    property.annotations.any((a) -> a is hints.FieldHint && a.required)).keys.toList()\nforma {\n  for (it in resources) {\n    [it.label] { type = it.kind; properties = it; required = namesOf(it) }\n  }\n}\nmodules = import*(\"schema/*.pkl\").length\n";
 
+/// Six more resources than the four of the cloud's own forma.
+const MORE_THINGS: &str = r#"amends "main.pkl"
+import "schema/queue/thing2.pkl"
+import "schema/database/thing3.pkl"
+import "schema/network/thing4.pkl"
+import "schema/identity/thing5.pkl"
+import "schema/stream/thing6.pkl"
+import "schema/cache/thing7.pkl"
+forma {
+  new thing2.Thing2 { label = "queue"; thingName = "queue" }
+  new thing3.Thing3 { label = "database"; thingName = "database" }
+  new thing4.Thing4 { label = "network"; thingName = "network" }
+  new thing5.Thing5 { label = "identity"; thingName = "identity" }
+  new thing6.Thing6 { label = "stream"; thingName = "stream" }
+  new thing7.Thing7 { label = "cache"; thingName = "cache" }
+}
+"#;
+
 const HINTS: &str = "module schema.hints\nopen class FieldHint extends Annotation { required: Boolean = false; createOnly: Boolean = false }\nopen class ResourceHint extends Annotation { type: String }\nabstract class Resource {\n  hidden label: String\n  fixed hidden kind: String\n}\n";
 
 /// Measures every row; `write` puts the table into the document.
@@ -194,6 +216,17 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
             );
         }
     }
+    let cloud = super::schemas::cloud::package();
+    write_file(&cloud.directory.path().join("more.pkl"), MORE_THINGS)?;
+    let (mine, official) =
+        compare(&ours, oracle.binary(), cloud.directory.path(), "more.pkl", &["--no-cache"])?;
+    line(
+        &mut report,
+        "real forma: 10 resources, `@formae`, a cloud's package of 250 modules",
+        &mine,
+        &official,
+        "≥ 10×",
+    );
     report.push_str(&slope(&formae));
     print!("{report}");
     if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
@@ -246,7 +279,7 @@ fn compare(
         let stderr = "the output differs from the official evaluator's".to_owned();
         return Err(TaskError::Failed { command: format!("formwork {}", mine.join(" ")), stderr });
     }
-    let runs = if first < Duration::from_secs(1) { RUNS } else { 3 };
+    let runs = if first < Duration::from_secs(2) { RUNS } else { 3 };
     let (mut left, mut right) = (Vec::new(), Vec::new());
     for _ in 0..runs {
         left.push(run_in(ours, &mine, directory, directory)?.1);

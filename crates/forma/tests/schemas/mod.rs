@@ -1,6 +1,6 @@
 //! Schema packages in the styles of real ones, written into a directory.
 
-mod cloud;
+pub(crate) mod cloud;
 mod cluster;
 mod vault;
 
@@ -40,7 +40,9 @@ impl Package {
 
 /// What the packages' modules write before `formae.pkl`.
 pub(crate) fn formae() -> String {
-    format!("file://{}/", Path::new(env!("CARGO_MANIFEST_DIR")).join("pkl").display())
+    // `cargo xtask bench` has this module too.
+    let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|it| it.join("crates/forma/pkl"));
+    format!("file://{}/", places.find(|it| it.is_dir()).expect("this is in the repository").display())
 }
 
 /// All packages.
