@@ -93,13 +93,15 @@ fn lives(process: u32) -> bool {
 
 #[tokio::test]
 async fn a_process_that_does_not_say_what_it_must_is_not_used() {
+    // The transport's own words depend on whether the garbage comes before the question is sent, or after.
+    let garbage = fault_of(&World::with("garbage")).await;
+    assert!(garbage.starts_with("what its process says of itself makes no sense: "), "{garbage}");
     let mut faults = Vec::new();
-    for behaviour in ["exits", "garbage", "protocol", "token", "namespace"] {
+    for behaviour in ["exits", "protocol", "token", "namespace"] {
         faults.push(format!("{behaviour}: {}", fault_of(&World::with(behaviour)).await));
     }
     insta::assert_snapshot!(faults.join("\n"), @r"
     exits: its process ended before it said what it is (exit status: 3); it wrote: ERROR no credentials for the cloud
-    garbage: what its process says of itself makes no sense: h2 protocol error: http2 error: transport error: connection error detected: frame with invalid size
     protocol: its process speaks version 2 of the plugin protocol, and this program version 1: use a newer `formwork`
     token: what answers on its socket is not the process that was started: the token is another
     namespace: its process serves the namespace `OTHER`, but its manifest says `UNRULY`
