@@ -7,6 +7,13 @@ use std::sync::{Arc, Mutex};
 
 const MODULES: usize = 200;
 
+/// One of each other kind of declaration, and enough bytes for the trees to be kept.
+const REST: &str = "typealias Several<Item> = List<Item>
+local function twice(number: Int): Int = number * 2
+function numbers(): Several<Int> = List(x, twice(x))
+hidden nest { eggs = numbers() }
+";
+
 /// `many:/m000.pkl` and so on.
 #[derive(Clone)]
 struct Many {
@@ -57,7 +64,7 @@ impl ModuleReader for Many {
             return Err(ReadError::NotFound);
         }
         let broken = if self.broken == Some(number) { "class {" } else { "" };
-        Ok(format!("class C{number} {{ n: Int = {number} }}\n{broken}\nx = new C{number} {{}}.n\n"))
+        Ok(format!("class C{number} {{ n: Int = {number} }}\n{broken}\nx = new C{number} {{}}.n\n{REST}"))
     }
 
     fn list(&self, _: &str) -> Result<Vec<Listed>, ReadError> {
@@ -110,4 +117,23 @@ fn what_may_not_be_loaded_is_not_read() {
     assert!(error.message.contains("many:/m010.pkl"), "{}", error.message);
     let read = many.read.lock().expect("nobody panics with it");
     assert!(read.iter().all(|(_, uri)| uri.starts_with("many:/m00")), "{read:?}");
+}
+
+#[test]
+fn kept_trees_serve_evaluations_that_run_at_once() {
+    let evaluator = |kept| Evaluator::builder().module_reader(Many::new(true)).keep(kept).build();
+    let module = ModuleSource::text(SUM.replace("m.x", "m.nest.eggs.last"));
+    let check = |evaluator: &Evaluator| {
+        let text = evaluator.output_text(&module).expect("nothing is wrong");
+        assert_eq!(text, format!("sum = {}\n", MODULES * (MODULES - 1)));
+    };
+    let first = evaluator(Vec::new());
+    check(&first);
+    let later = evaluator(first.kept().expect("much was parsed"));
+    std::thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| check(&later));
+        }
+    });
+    assert!(later.kept().is_none(), "the modules were not parsed again");
 }

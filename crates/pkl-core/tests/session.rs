@@ -1,7 +1,7 @@
 //! The session API: values as handles, places, and the collecting export.
 
-use pkl_core::reader::Allowed;
-use pkl_core::{Error, Evaluator, ModuleSource, Session};
+use pkl_core::reader::{Allowed, FileReader, file_uri};
+use pkl_core::{Error, Evaluator, Limits, ModuleSource, Session};
 use pkl_data::tree::{ClassName, Tree};
 
 fn with<T: Send>(text: &str, work: impl FnOnce(&mut Session<'_, '_>) -> Result<T, Error> + Send) -> T {
@@ -154,4 +154,33 @@ fn an_evaluator_that_ends_drops_its_readers() {
     assert_eq!(value.expect("it is well formed"), Tree::Int(2));
     evaluator.end();
     assert_eq!(std::sync::Arc::strong_count(&held), 1);
+}
+
+#[test]
+fn a_mistake_that_two_modules_make_is_shown_in_the_one_that_was_read() {
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/corpus/reflection/annotations_alike/main.pkl");
+    let both = r#"List(import("first.pkl"), import("second.pkl"))"#;
+    let text = format!(
+        "import \"pkl:reflect\"\nsize = {both}.map((it) -> reflect.Class(it.Wrong).annotations.first).last.size"
+    );
+    let module = ModuleSource::Text { uri: file_uri(path.as_ref()).expect("the path is absolute"), text };
+    let error = Evaluator::builder()
+        .files(FileReader::new())
+        .build()
+        .output_text(&module)
+        .expect_err("it is no number");
+    let is_in = |name| error.trace.iter().any(|frame| frame.place.uri.ends_with(name));
+    assert!(is_in("second.pkl") && !is_in("first.pkl"), "{error}");
+}
+
+#[test]
+fn a_doc_comment_that_is_read_often_takes_its_memory_once() {
+    let text = format!(
+        "import \"pkl:reflect\"\nclass Bird {{\n/// {}\nsong: String\n}}\n\
+         local song = reflect.Class(Bird).properties[\"song\"]\n\
+         all = IntSeq(1, 5000).fold(true, (all, _) -> all && song.docComment != null)",
+        "la".repeat(5000)
+    );
+    let evaluator = Evaluator::builder().limits(Limits { memory: 4 << 20, ..Limits::default() }).build();
+    assert_eq!(evaluator.output_text(&ModuleSource::text(text)).expect("there is room"), "all = true\n");
 }
