@@ -23,6 +23,13 @@ fn main() {
     let interner = Interner::new();
     let mut table = String::from("&[\n");
     let mut form = DefaultHasher::new();
+    // Kept outlines are of no use once the code that makes them has changed.
+    [
+        include_str!("src/lower/outline.rs"),
+        include_str!("src/lower/parents.rs"),
+        include_str!("src/ir/module.rs"),
+    ]
+    .hash(&mut form);
     for name in names {
         let source = directory.join(format!("{name}.pkl"));
         let tree = out.join(format!("{name}.tree"));

@@ -1,17 +1,20 @@
 //! Modules that are read and parsed before they are asked for: once a program goes through what `import*` found, it will
-//! most likely want all of it. It begins at one end, another thread at the other, until they meet.
+//! most likely want all of it. It begins at one end, another thread at the other, until they meet. Then that thread
+//! goes before the program, from the first module to the last, and reads their trees and lowers their classes and
+//! annotations.
 //!
 //! What is made ahead is never an effect: only readers that say so are asked ([`ModuleReader::is_local`]), what can't be
-//! read or parsed is left to the program to find out, and what it never asks for is thrown away.
+//! read or parsed is left to the program to find out, and what it never asks for is never evaluated.
 //!
 //! [`ModuleReader::is_local`]: crate::host::ModuleReader::is_local
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
+use crate::ir::{Expr, IrId, ModuleIr};
 use crate::reader::Readers;
-use crate::store::{Made, Store};
+use crate::store::Store;
 
 /// From how many modules on it pays to have a thread.
 const WORTH_A_THREAD: usize = 16;
@@ -19,12 +22,8 @@ const WORTH_A_THREAD: usize = 16;
 const CONVINCING: usize = 2;
 /// The most bytes of sources that are read ahead at a time.
 const MOST_BYTES: usize = 32 << 20;
-
-/// A module that is ready to be added to the store.
-pub(crate) struct Ready {
-    pub(crate) source: Arc<str>,
-    pub(crate) made: Made,
-}
+/// How many modules count as taken when none is wanted any more.
+const STOPPED: usize = usize::MAX;
 
 /// What one thread makes.
 #[derive(Default)]
@@ -32,12 +31,18 @@ pub(crate) struct Work {
     uris: Vec<String>,
     /// How many modules, from the first on, the program has asked for.
     taken: AtomicUsize,
-    ready: Mutex<FxHashMap<String, Ready>>,
+    ready: Mutex<FxHashMap<Arc<str>, IrId>>,
 }
 
 impl Work {
-    /// Makes modules from the last to the first, until it meets the program.
+    /// Does the work, or as much of it as there is time for.
     pub(crate) fn run(&self, store: &Store, readers: &Readers) {
+        self.add_modules(store, readers);
+        self.lower_declarations(store);
+    }
+
+    /// Adds modules from the last to the first, until it meets the program.
+    fn add_modules(&self, store: &Store, readers: &Readers) {
         let mut bytes = 0;
         for (at, uri) in self.uris.iter().enumerate().rev() {
             if at <= self.taken.load(Ordering::Relaxed) || bytes > MOST_BYTES {
@@ -45,20 +50,45 @@ impl Work {
             }
             let Some(source) = readers.read_ahead(uri).map(Arc::<str>::from) else { continue };
             bytes += source.len();
-            let made = store.make(uri, &source);
-            if made.is_sound() {
-                self.ready().insert(uri.clone(), Ready { source, made });
+            if let Ok(module) = store.add_sound(uri, source) {
+                self.ready().insert(Arc::clone(&module.uri), module.id);
             }
+        }
+    }
+
+    fn lower_declarations(&self, store: &Store) {
+        let mut bytes = 0;
+        for module in self.uris.iter().filter_map(|uri| store.latest(uri)) {
+            bytes += module.source.len();
+            if self.taken.load(Ordering::Relaxed) == STOPPED || bytes > MOST_BYTES {
+                return;
+            }
+            for class in &module.classes {
+                store.class_members(module, class);
+            }
+            lower_annotations(store, module);
         }
     }
 
     /// Makes nothing more.
     fn stop(&self) {
-        self.taken.store(usize::MAX, Ordering::Relaxed);
+        self.taken.store(STOPPED, Ordering::Relaxed);
     }
 
-    fn ready(&self) -> std::sync::MutexGuard<'_, FxHashMap<String, Ready>> {
+    fn ready(&self) -> std::sync::MutexGuard<'_, FxHashMap<Arc<str>, IrId>> {
         self.ready.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Of annotations that are written alike, an evaluation mostly needs the code of the first only.
+fn lower_annotations(store: &Store, module: &ModuleIr) {
+    let mut seen = FxHashSet::default();
+    for annotation in module.ast.annotations().iter().filter(|it| seen.insert(it.span.text(&module.source))) {
+        let code = store.annotation_code(module, annotation, &module.scope);
+        let Expr::New { body: Some(body), .. } = &code.exprs[code.root as usize] else { continue };
+        for member in store.body(body).members.iter().filter(|member| member.source_is_code()) {
+            store.member_code(member);
+        }
     }
 }
 
@@ -84,7 +114,8 @@ impl<'ir> Ahead<'ir> {
         let is_busy = self.work.is_some() && self.taken < self.found.len();
         if !is_busy && modules.len() >= WORTH_A_THREAD {
             self.found = modules.iter().map(|(_, uri)| uri.clone()).collect();
-            (self.taken, self.work) = (0, None);
+            self.taken = 0;
+            self.stop();
         }
     }
 
@@ -108,15 +139,19 @@ impl<'ir> Ahead<'ir> {
     }
 
     /// The module, if it is ready.
-    pub(crate) fn take(&self, uri: &str) -> Option<Ready> {
+    pub(crate) fn take(&self, uri: &str) -> Option<IrId> {
         self.work.as_ref()?.ready().remove(uri)
+    }
+
+    fn stop(&mut self) {
+        if let Some(work) = self.work.take() {
+            work.stop();
+        }
     }
 }
 
 impl Drop for Ahead<'_> {
     fn drop(&mut self) {
-        if let Some(work) = &self.work {
-            work.stop();
-        }
+        self.stop();
     }
 }

@@ -194,7 +194,7 @@ impl<'r> Exporter<'r> {
     }
 
     /// The tree of a member that nothing can go wrong with and that no converter is for: its path does not matter.
-    #[inline]
+    #[inline(always)]
     fn plain(&self, vm: &Vm<'_>, value: Value) -> Option<Tree> {
         if self.depth >= MAX_DEPTH || self.converters.as_ref().is_some_and(|all| all.may_convert(vm, value)) {
             return None;
@@ -308,7 +308,10 @@ impl<'r> Exporter<'r> {
                 let mut entries = Vec::with_capacity(vm.heap.map_keys(id).len());
                 while let Some(&key) = vm.heap.map_keys(id).get(entries.len()) {
                     let member = vm.heap.map_values(id)[entries.len()];
-                    entries.push(self.entry(vm, value, key, Ok(member))?);
+                    match (self.plain(vm, key), self.plain(vm, member)) {
+                        (Some(key @ Tree::String(_)), Some(member)) => entries.push((key, member)),
+                        _ => entries.push(self.entry(vm, value, key, Ok(member))?),
+                    }
                 }
                 Tree::Map(entries)
             }

@@ -10,22 +10,19 @@ use pkl_parser::{
 };
 use rustc_hash::FxHashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use crate::error::{ErrorCode, Failure, Raised};
 use crate::ir::{
-    Body, ClassIr, ClassMembers, Code, IrId, Lambda, LazyBody, Member, MemberSource, Method, MethodCode,
-    ModuleIr, Parameter, Scope,
+    Body, ClassIr, ClassMembers, Code, IrId, Lambda, LambdaCode, LazyBody, Member, MemberSource, Method,
+    MethodCode, ModuleIr, Scope, Syntax,
 };
-use crate::lower::{self, Arguments, Context, Numbers, Words};
+use crate::lower::{self, Arguments, Context, Numbers, Outline, Source, Words};
 use crate::stdlib;
 use trees::{SourceHash, Trees};
 
 /// The URI of a host's expressions, of which each is a module.
 pub(crate) const EXPRESSION_URI: &str = "repl:text";
-
-/// A module's URI and text.
-type SourceKey = (Arc<str>, Arc<str>);
 
 /// From how many bytes of sources on it pays to write their trees down.
 const WORTH_KEEPING: usize = 32 << 10;
@@ -40,19 +37,10 @@ struct Kept {
     parsed: AtomicUsize,
 }
 
-/// What was made of a source.
-pub(crate) struct Made {
-    parsed: Parsed<ast::Module>,
-    diagnostics: Vec<Diagnostic>,
-    /// What it hashes to, if trees are kept.
-    hash: Option<SourceHash>,
-}
-
-impl Made {
-    /// Whether nothing is wrong with the source.
-    pub(crate) fn is_sound(&self) -> bool {
-        self.diagnostics.is_empty()
-    }
+/// A module with mistakes, and the first of them.
+pub(crate) struct Unsound {
+    source: Source,
+    first: Diagnostic,
 }
 
 /// What evaluations share.
@@ -60,9 +48,10 @@ pub(crate) struct Store {
     pub(crate) interner: Arc<Interner>,
     pub(crate) numbers: Numbers,
     pub(crate) words: Words,
-    modules: FrozenVec<Box<ModuleIr>>,
-    /// Modules by URI and text: a file that changed is another module.
-    known: Mutex<FxHashMap<SourceKey, IrId>>,
+    /// A module takes its place before it is lowered, so that threads don't wait for each other.
+    modules: FrozenVec<Box<OnceLock<ModuleIr>>>,
+    /// The sound modules of each URI: a file that changed is another module.
+    known: Mutex<FxHashMap<Arc<str>, Vec<IrId>>>,
     base: OnceLock<IrId>,
     given: OnceLock<[Member; 4]>,
     /// `None` if trees aren't kept.
@@ -94,15 +83,15 @@ impl Store {
             return None;
         }
         let hashes = kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let modules = hashes.into_iter().map(|(id, source)| {
-            let module = self.module(id);
-            (source, &module.ast, &module.root)
-        });
+        let modules = hashes.into_iter().map(|(id, source)| (source, &self.module(id).ast));
         kept.trees.continued(modules, &self.interner)
     }
 
     pub(crate) fn module(&self, id: IrId) -> &ModuleIr {
-        self.modules.get(id.0 as usize).expect("a module's number is given when it is added")
+        self.modules
+            .get(id.0 as usize)
+            .and_then(OnceLock::get)
+            .expect("a module's number is given when it is added")
     }
 
     /// The base module.
@@ -114,46 +103,68 @@ impl Store {
         self.module(*id)
     }
 
-    /// Parses and lowers a module, unless the same text was added under the same URI before.
-    pub(crate) fn add(&self, uri: &str, source: Arc<str>) -> Result<&ModuleIr, Failure> {
-        self.add_made(uri, source, None)
+    /// Parses and lowers a module, unless the same text was added under the same URI before. Any thread may do it.
+    pub(crate) fn add(&self, uri: &str, text: Arc<str>) -> Result<&ModuleIr, Failure> {
+        self.add_sound(uri, text).map_err(|unsound| {
+            // It is lowered all the same: the error's place is in it.
+            let Unsound { source, first } = *unsound;
+            let module = self.lower(source);
+            let error = Raised::new(ErrorCode::Syntax, first.to_string()).locate(module.id, first.span);
+            error.leave(|| module.name.to_string())
+        })
     }
 
-    /// As [`add`](Self::add), of what may have been made of the source already.
-    pub(crate) fn add_made(
-        &self,
-        uri: &str,
-        source: Arc<str>,
-        made: Option<Made>,
-    ) -> Result<&ModuleIr, Failure> {
-        let key = (Arc::from(uri), Arc::clone(&source));
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(&id) = known.get(&key) {
-            return Ok(self.module(id));
+    /// As [`add`](Self::add), but nothing stays of a module with mistakes.
+    pub(crate) fn add_sound(&self, uri: &str, text: Arc<str>) -> Result<&ModuleIr, Box<Unsound>> {
+        if let Some(known) = self.known().get(uri).and_then(|versions| self.with_text(versions, &text)) {
+            return Ok(known);
         }
-        let Made { parsed, diagnostics, hash } = made.unwrap_or_else(|| self.make(uri, &source));
-        let id = IrId(u32::try_from(self.modules.len()).expect("modules fill memory before they fill u32"));
-        let module = lower::lower_module(id, uri, source, parsed, &self.interner, &self.numbers, &self.words);
-        self.modules.push(Box::new(module));
-        let Some(first) = diagnostics.first() else {
-            known.insert(key, id);
-            if let (Some(kept), Some(hash)) = (&self.kept, hash) {
-                kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).push((id, hash));
-            }
-            return Ok(self.module(id));
+        let kept = self.kept.as_ref().filter(|_| !uri.starts_with("pkl:"));
+        let kept = kept.map(|kept| (kept, trees::hash(&text)));
+        let module = match kept.and_then(|(kept, hash)| kept.trees.find(&hash, &text, &self.interner)) {
+            Some((outline, syntax)) => self.lower(Source { uri: uri.into(), text, outline, syntax }),
+            None => self.lower(self.parsed_source(uri, text)?),
         };
-        let error = Raised::new(ErrorCode::Syntax, first.to_string()).locate(id, first.span);
-        Err(error.leave(|| self.module(id).name.to_string()))
+        let mut known = self.known();
+        let versions = known.entry(Arc::clone(&module.uri)).or_default();
+        if let Some(of_another_thread) = self.with_text(versions, &module.source) {
+            return Ok(of_another_thread);
+        }
+        versions.push(module.id);
+        if let Some((kept, hash)) = kept {
+            kept.hashes.lock().unwrap_or_else(PoisonError::into_inner).push((module.id, hash));
+        }
+        Ok(module)
     }
 
-    /// What a module is made of: its tree as it was kept, or else parsed. Any thread may do it.
-    pub(crate) fn make(&self, uri: &str, source: &str) -> Made {
-        let kept = self.kept.as_ref().filter(|_| !uri.starts_with("pkl:"));
-        let hash = kept.map(|_| trees::hash(source));
-        let found = kept.zip(hash.as_ref()).and_then(|(kept, hash)| kept.trees.find(hash));
-        let (parsed, diagnostics) =
-            found.map_or_else(|| self.parse(uri, source), |parsed| (parsed, Vec::new()));
-        Made { parsed, diagnostics, hash }
+    /// The module that was added last under a URI.
+    pub(crate) fn latest(&self, uri: &str) -> Option<&ModuleIr> {
+        Some(self.module(*self.known().get(uri)?.last()?))
+    }
+
+    fn known(&self) -> MutexGuard<'_, FxHashMap<Arc<str>, Vec<IrId>>> {
+        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn with_text(&self, versions: &[IrId], text: &str) -> Option<&ModuleIr> {
+        versions.iter().rev().map(|&id| self.module(id)).find(|module| *module.source == *text)
+    }
+
+    fn lower(&self, source: Source) -> &ModuleIr {
+        let index = self.modules.push_get_index(Box::default());
+        let id = IrId(u32::try_from(index).expect("modules fill memory before they fill u32"));
+        let place = self.modules.get(index).expect("it was just added");
+        place.get_or_init(|| lower::lower_module(id, source, &self.interner, &self.numbers))
+    }
+
+    fn parsed_source(&self, uri: &str, text: Arc<str>) -> Result<Source, Box<Unsound>> {
+        let (Parsed { ast, root, .. }, diagnostics) = self.parse(uri, &text);
+        let outline = Outline::of(&ast, root, &self.interner);
+        let source = Source { uri: uri.into(), text, outline, syntax: Syntax::new(ast, root) };
+        match diagnostics.into_iter().next() {
+            Some(first) => Err(Box::new(Unsound { source, first })),
+            None => Ok(source),
+        }
     }
 
     /// The tree of a source, and what is wrong with it.
@@ -173,13 +184,11 @@ impl Store {
 
     /// Parses and lowers an expression in the scope of a module.
     pub(crate) fn add_expression(&self, text: &str, module: &ModuleIr) -> Result<&ModuleIr, Failure> {
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
         let mut parsed = parse_expression(text, &self.interner);
         let mut diagnostics = std::mem::take(&mut parsed.diagnostics);
         if diagnostics.is_empty() {
             diagnostics = check_expression(text, &parsed, &self.interner);
         }
-        let id = IrId(u32::try_from(self.modules.len()).expect("modules fill memory before they fill u32"));
         let root = ast::Module {
             span: pkl_parser::Span::default(),
             decl: None,
@@ -187,19 +196,9 @@ impl Store {
             members: ast::List::EMPTY,
         };
         let expr = parsed.root;
-        let outline = Parsed { ast: parsed.ast, root, diagnostics: Vec::new() };
-        let ir = lower::lower_module(
-            id,
-            EXPRESSION_URI,
-            text.into(),
-            outline,
-            &self.interner,
-            &self.numbers,
-            &self.words,
-        );
-        self.modules.push(Box::new(ir));
-        drop(known);
-        let ir = self.module(id);
+        let (outline, syntax) = (Outline::default(), Syntax::new(parsed.ast, root));
+        let ir = self.lower(Source { uri: EXPRESSION_URI.into(), text: text.into(), outline, syntax });
+        let id = ir.id;
         if let Some(first) = diagnostics.first() {
             let error = Raised::new(ErrorCode::Syntax, first.to_string()).locate(id, first.span);
             return Err(error.leave(String::new));
@@ -247,7 +246,7 @@ impl Store {
     pub(crate) fn context(&self, id: IrId) -> Context<'_> {
         let module = self.module(id);
         let base = (&*module.uri != "pkl:base").then(|| &*self.base().names);
-        lower::context(module, &self.interner, &self.numbers, &self.words, base)
+        lower::context(module, &self.numbers, &self.words, base)
     }
 
     pub(crate) fn body<'a>(&self, lazy: &'a LazyBody) -> &'a Body {
@@ -274,12 +273,12 @@ impl Store {
         method.code.get_or_init(|| Box::new(lower::lower_method(self.context(method.module), method)))
     }
 
-    pub(crate) fn lambda_code<'a>(&self, lambda: &'a Lambda) -> &'a (Box<[Parameter]>, Code) {
+    pub(crate) fn lambda_code<'a>(&self, lambda: &'a Lambda) -> &'a LambdaCode {
         lambda.code.get_or_init(|| lower::lower_lambda(self.context(lambda.module), lambda))
     }
 
     pub(crate) fn class_members<'a>(&self, module: &ModuleIr, class: &'a ClassIr) -> &'a ClassMembers {
-        class.members.get_or_init(|| lower::lower_class(self.context(module.id), module, class))
+        class.members.get_or_init(|| lower::lower_class(self.context(module.id), class))
     }
 
     /// The code of an annotation.

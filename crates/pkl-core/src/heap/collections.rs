@@ -2,6 +2,7 @@
 //! grows the buffer in place, so that adding in a loop costs what is added.
 
 use hashbrown::HashTable;
+use smallvec::SmallVec;
 
 use super::Heap;
 use super::arena::Arena;
@@ -80,20 +81,29 @@ impl MapBuffer {
 #[derive(Default)]
 pub(super) struct Collections {
     lists: Arena<ListView>,
-    list_buffers: Arena<Vec<Value>>,
+    list_buffers: Vec<Vec<Value>>,
+    /// The buffer in which short lists lie side by side.
+    page: Option<u32>,
     sets: Arena<MapView>,
     maps: Arena<MapView>,
     map_buffers: Arena<MapBuffer>,
 }
+
+/// Items that are to be a list, and mostly are few.
+pub(crate) type Few = SmallVec<[Value; 4]>;
+
+/// How many items of short lists share a buffer.
+const PAGE: usize = 256;
 
 fn narrow(number: usize) -> u32 {
     u32::try_from(number).expect("the memory limit is reached before u32 numbers run out")
 }
 
 impl Heap<'_> {
+    #[inline(always)]
     pub(crate) fn list(&self, id: ListId) -> &[Value] {
         let view = *self.collections.lists.get(id.index());
-        &self.collections.list_buffers.get(view.buffer as usize)[view.start as usize..][..view.len as usize]
+        &self.collections.list_buffers[view.buffer as usize][view.start as usize..][..view.len as usize]
     }
 
     pub(crate) fn add_list(&mut self, items: Vec<Value>) -> ListId {
@@ -102,6 +112,31 @@ impl Heap<'_> {
         self.collections.list_buffers.push(items);
         let buffer = narrow(self.collections.list_buffers.len() - 1);
         self.push_list_view(ListView { buffer, start: 0, len })
+    }
+
+    /// As [`Heap::add_list`], without an allocation for a short one.
+    #[inline(always)]
+    pub(crate) fn add_few(&mut self, items: Few) -> ListId {
+        if items.spilled() {
+            return self.add_list(items.into_vec());
+        }
+        self.add_short_list(&items)
+    }
+
+    fn add_short_list(&mut self, items: &[Value]) -> ListId {
+        self.bytes += size_of_val(items) + size_of::<ListView>();
+        let Collections { list_buffers, page, .. } = &mut self.collections;
+        let has_room = |page: &u32| list_buffers[*page as usize].len() + items.len() <= PAGE;
+        let buffer = page.filter(has_room).unwrap_or_else(|| {
+            list_buffers.push(Vec::with_capacity(PAGE));
+            *page.insert(narrow(list_buffers.len() - 1))
+        });
+        let page = &mut list_buffers[buffer as usize];
+        let start = narrow(page.len());
+        for &item in items {
+            page.push(item);
+        }
+        self.push_list_view(ListView { buffer, start, len: narrow(items.len()) })
     }
 
     fn push_list_view(&mut self, view: ListView) -> ListId {
@@ -120,7 +155,7 @@ impl Heap<'_> {
     /// A list with more items at its end.
     pub(crate) fn extend_list(&mut self, id: ListId, items: &[Value]) -> ListId {
         let view = *self.collections.lists.get(id.index());
-        let buffer = self.collections.list_buffers.get_mut(view.buffer as usize);
+        let buffer = &mut self.collections.list_buffers[view.buffer as usize];
         self.bytes += size_of_val(items) + size_of::<ListView>();
         if buffer.len() == (view.start + view.len) as usize {
             buffer.extend_from_slice(items);

@@ -6,7 +6,7 @@ mod objects;
 mod shapes;
 mod strings;
 
-pub(crate) use collections::MapBuffer;
+pub(crate) use collections::{Few, MapBuffer};
 pub(crate) use objects::{
     Cache, Class, ClassKind, ClassMethod, ClassProperty, Function, FunctionKind, Items, Object, Order, Role,
     Sharing, Slot, TypeAlias,
@@ -112,7 +112,7 @@ pub(crate) struct Heap<'ir> {
     envs: Arena<Env>,
     env_values: Runs<Value>,
     functions: Arena<Function<'ir>>,
-    classes: Arena<Class<'ir>>,
+    classes: Vec<Class<'ir>>,
     aliases: Arena<TypeAlias<'ir>>,
     pub(crate) shapes: Shapes,
 }
@@ -120,6 +120,7 @@ pub(crate) struct Heap<'ir> {
 macro_rules! arena {
     ($($field:ident: $id:ident => $item:ty, $add:ident, $get:ident);* $(;)?) => {
         impl<'ir> Heap<'ir> {$(
+            #[inline(always)]
             pub(crate) fn $add(&mut self, item: $item) -> $id {
                 self.bytes += size_of::<$item>();
                 self.$field.push(item);
@@ -144,11 +145,21 @@ arena! {
     objects: ObjectId => Object<'ir>, add_object, object;
     items: ItemsId => Items<'ir>, add_items, items;
     functions: FunctionId => Function<'ir>, add_function, function;
-    classes: ClassId => Class<'ir>, add_class, class;
     aliases: TypeAliasId => TypeAlias<'ir>, add_alias, alias;
 }
 
 impl<'ir> Heap<'ir> {
+    pub(crate) fn add_class(&mut self, class: Class<'ir>) -> ClassId {
+        self.bytes += size_of::<Class<'_>>();
+        self.classes.push(class);
+        ClassId::at(self.classes.len() - 1)
+    }
+
+    #[inline]
+    pub(crate) fn class(&self, id: ClassId) -> &Class<'ir> {
+        &self.classes[id.index()]
+    }
+
     /// All classes.
     pub(crate) fn class_ids(&self) -> impl Iterator<Item = ClassId> {
         (0..self.classes.len()).map(ClassId::at)
@@ -208,7 +219,7 @@ impl<'ir> Heap<'ir> {
     }
 
     pub(crate) fn class_mut(&mut self, id: ClassId) -> &mut Class<'ir> {
-        self.classes.get_mut(id.index())
+        &mut self.classes[id.index()]
     }
 
     pub(crate) fn object_mut(&mut self, id: ObjectId) -> &mut Object<'ir> {
@@ -260,7 +271,7 @@ impl<'ir> Heap<'ir> {
     }
 
     /// The position of a property of an object in the slot arena.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find_property(&self, object: ObjectId, key: PropertyKey) -> Option<u32> {
         let object = self.object(object);
         self.shapes.get(object.shape).position(key).map(|position| object.slots + position)

@@ -86,6 +86,8 @@ pub(crate) enum Role {
     Prototype,
     /// It stands for a module.
     Module,
+    /// It is a mirror that has no slots yet, and was read so often.
+    Hollow { reads: u8 },
 }
 
 /// An object.
@@ -122,6 +124,11 @@ impl Object<'_> {
     /// Whether it stands for a module.
     pub(crate) fn is_module(&self) -> bool {
         self.role == Role::Module
+    }
+
+    /// Whether it is a mirror that has no slots yet.
+    pub(crate) fn is_hollow(&self) -> bool {
+        matches!(self.role, Role::Hollow { .. })
     }
 
     /// Whether it shows another object's members.

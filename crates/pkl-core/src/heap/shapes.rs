@@ -54,8 +54,13 @@ impl Shape {
         if self.keys.len() <= SMALL {
             self.keys.iter().zip(0..).find(|(candidate, _)| **candidate == key).map(|(_, position)| position)
         } else {
-            self.index.get(&key).copied()
+            self.position_in_index(key)
         }
+    }
+
+    #[inline(never)]
+    fn position_in_index(&self, key: PropertyKey) -> Option<u32> {
+        self.index.get(&key).copied()
     }
 }
 
@@ -85,11 +90,10 @@ impl Shapes {
 
     /// The shape of these keys in this order.
     pub(crate) fn intern(&mut self, keys: Vec<PropertyKey>) -> ShapeId {
-        let hash = FxBuildHasher.hash_one(&keys[..]);
-        let shapes = &self.all;
-        if let Some(found) = self.by_keys.find(hash, |&id| *shapes[id.index()].keys == keys[..]) {
-            return *found;
+        if let Some(found) = self.find(&keys) {
+            return found;
         }
+        let hash = FxBuildHasher.hash_one(&keys[..]);
         let id = ShapeId::at(self.all.len());
         self.all.push(Shape::new(keys.into_boxed_slice()));
         let shapes = &self.all;
@@ -113,16 +117,22 @@ impl Shapes {
 
     /// As [`Shapes::grow`], not remembered.
     pub(crate) fn grow_once(&mut self, base: ShapeId, keys: impl Iterator<Item = PropertyKey>) -> ShapeId {
-        let mut all = self.get(base).keys.to_vec();
-        let before = all.len();
-        let most = keys.size_hint().1.unwrap_or_default();
-        all.reserve_exact(most);
-        let mut added = FxHashSet::with_capacity_and_hasher(most, FxBuildHasher);
-        for key in keys {
-            if self.get(base).position(key).is_none() && added.insert(key) {
-                all.push(key);
-            }
+        let inherited = self.get(base);
+        let mut all = Vec::with_capacity(inherited.len() + keys.size_hint().1.unwrap_or_default());
+        all.extend_from_slice(&inherited.keys);
+        all.extend(keys.filter(|key| inherited.position(*key).is_none()));
+        if all.len() == inherited.len() {
+            return base;
         }
-        if all.len() == before { base } else { self.intern(all) }
+        // The keys of a shape that is known are not repeated.
+        self.find(&all).unwrap_or_else(|| {
+            let mut seen = FxHashSet::with_capacity_and_hasher(all.len(), FxBuildHasher);
+            all.retain(|key| seen.insert(*key));
+            self.intern(all)
+        })
+    }
+
+    fn find(&self, keys: &[PropertyKey]) -> Option<ShapeId> {
+        self.by_keys.find(FxBuildHasher.hash_one(keys), |&id| *self.get(id).keys == *keys).copied()
     }
 }

@@ -8,26 +8,21 @@ use super::Heap;
 use super::arena::Arena;
 use crate::value::{StringId, Value};
 
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 enum Text {
-    Whole(Arc<str>),
+    /// One of those that are kept as they were made.
+    Whole(u32),
     /// A part of a page.
-    Short {
-        page: u32,
-        start: u16,
-        len: u16,
-    },
+    Short { page: u32, start: u16, len: u16 },
     /// The first `len` bytes of a buffer.
-    Prefix {
-        buffer: u32,
-        len: u32,
-    },
+    Prefix { buffer: u32, len: u32 },
 }
 
 /// All strings of one evaluation.
 #[derive(Default)]
 pub(super) struct Strings {
     texts: Arena<Text>,
+    whole: Vec<Arc<str>>,
     buffers: Vec<String>,
     /// The short strings; the last page has room left.
     pages: Vec<String>,
@@ -62,7 +57,7 @@ impl Heap<'_> {
     #[inline]
     pub(crate) fn text(&self, id: StringId) -> &str {
         match self.strings.texts.get(id.index()) {
-            Text::Whole(text) => text,
+            Text::Whole(at) => &self.strings.whole[*at as usize],
             Text::Short { page, start, len } => {
                 &self.strings.pages[*page as usize]
                     [usize::from(*start)..usize::from(*start) + usize::from(*len)]
@@ -74,24 +69,30 @@ impl Heap<'_> {
     /// The text as a shared string.
     pub(crate) fn shared_text(&self, id: StringId) -> Arc<str> {
         match self.strings.texts.get(id.index()) {
-            Text::Whole(text) => Arc::clone(text),
+            Text::Whole(at) => Arc::clone(&self.strings.whole[*at as usize]),
             Text::Short { .. } | Text::Prefix { .. } => self.text(id).into(),
         }
     }
 
     pub(crate) fn add_string(&mut self, text: impl AsRef<str> + Into<Arc<str>>) -> StringId {
         let len = text.as_ref().len();
-        self.bytes += len + size_of::<Text>();
-        let text =
-            if len <= SHORT { self.strings.add_short(text.as_ref()) } else { Text::Whole(text.into()) };
+        self.bytes += len;
+        if len <= SHORT { self.add_short_string(text.as_ref()) } else { self.add_shared_string(text.into()) }
+    }
+
+    fn add_short_string(&mut self, text: &str) -> StringId {
+        self.bytes += size_of::<Text>();
+        let text = self.strings.add_short(text);
         self.strings.texts.push(text);
         StringId::at(self.strings.texts.len() - 1)
     }
 
     /// A text that is shared already, as a name or a literal is: it is never copied, in or out.
     pub(crate) fn add_shared_string(&mut self, text: Arc<str>) -> StringId {
-        self.bytes += size_of::<Text>();
-        self.strings.texts.push(Text::Whole(text));
+        self.bytes += size_of::<Text>() + size_of::<Arc<str>>();
+        let at = u32::try_from(self.strings.whole.len()).expect("the memory limit is reached first");
+        self.strings.whole.push(text);
+        self.strings.texts.push(Text::Whole(at));
         StringId::at(self.strings.texts.len() - 1)
     }
 

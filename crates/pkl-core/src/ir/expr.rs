@@ -175,10 +175,7 @@ pub(crate) enum Expr {
         value: ExprIx,
         body: ExprIx,
     },
-    Lambda {
-        lambda: Box<Lambda>,
-        visible: u32,
-    },
+    Lambda(Box<Lambda>),
     /// `new T { … }`
     New {
         ty: TyIx,
@@ -250,7 +247,20 @@ pub(crate) struct Lambda {
     pub(crate) params: ast::List<ast::Parameter>,
     pub(crate) body: ast::ExprId,
     pub(crate) scope: Arc<Scope>,
-    pub(crate) code: OnceLock<(Box<[Parameter]>, Code)>,
+    pub(crate) code: OnceLock<LambdaCode>,
+    /// How many variables of the frame in which it is written are visible.
+    pub(crate) visible: u32,
+}
+
+/// The code of a function literal.
+#[derive(Debug)]
+pub(crate) struct LambdaCode {
+    pub(crate) params: Box<[Parameter]>,
+    pub(crate) code: Code,
+    /// Whether it may use variables around it.
+    pub(crate) captures: bool,
+    /// Whether its arguments are all its variables, and none has a type to be checked to.
+    pub(crate) is_plain: bool,
 }
 
 /// A type.

@@ -6,10 +6,11 @@
 mod expr;
 mod module;
 mod scope;
+mod syntax;
 
 pub(crate) use expr::{
-    BinaryOp, Code, Collect, Expr, ExprIx, Inferred, Lambda, Lexical, NotConst, Parameter, Part, ReadKind,
-    Ty, TyIx, UnaryOp,
+    BinaryOp, Code, Collect, Expr, ExprIx, Inferred, Lambda, LambdaCode, Lexical, NotConst, Parameter, Part,
+    ReadKind, Ty, TyIx, UnaryOp,
 };
 pub(crate) use module::{
     AliasIr, Body, ClassIr, ClassMembers, ImportIr, LazyBody, Member, MemberSource, Method, MethodCode,
@@ -18,6 +19,7 @@ pub(crate) use module::{
 pub(crate) use scope::{
     Barrier, Found, FoundMethod, MethodRef, Name, Names, Scope, ScopeKind, TypeParameter,
 };
+pub(crate) use syntax::Syntax;
 
 /// A place in a program that an evaluation may remember something about. Unique in a store.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]

@@ -1,20 +1,21 @@
 //! Modules, classes, members and object bodies.
 
-use pkl_parser::ast::{self, Ast};
+use bitcode::{Decode, Encode};
+use pkl_parser::ast;
 use pkl_parser::{Span, Symbol};
 use std::sync::{Arc, OnceLock};
 
-use super::{Code, ExprIx, IrId, Names, Parameter, Scope, TyIx};
+use super::{Code, ExprIx, IrId, Names, Parameter, Scope, Syntax, TyIx};
 use crate::heap::PropertyKey;
 
 /// The modifiers of a declaration.
 pub(crate) type Modifiers = ast::ModifierSet;
 
 /// How a module builds on another.
-#[derive(Debug, Clone)]
+#[derive(Debug, Encode, Decode)]
 pub(crate) struct ModuleLink {
     pub(crate) extends: bool,
-    pub(crate) uri: Arc<str>,
+    pub(crate) uri: String,
     pub(crate) span: Span,
 }
 
@@ -26,8 +27,7 @@ pub(crate) struct ModuleIr {
     /// The declared name, else that of the URI.
     pub(crate) name: Arc<str>,
     pub(crate) source: Arc<str>,
-    pub(crate) ast: Ast,
-    pub(crate) root: ast::Module,
+    pub(crate) ast: Syntax,
     pub(crate) link: Option<ModuleLink>,
     /// A `new` of which nothing tells what it amends: the module can't be loaded.
     pub(crate) orphan: Option<Span>,
@@ -49,10 +49,10 @@ pub(crate) struct ModuleIr {
 }
 
 /// `import "uri" as name`
-#[derive(Debug)]
+#[derive(Debug, Encode, Decode)]
 pub(crate) struct ImportIr {
     pub(crate) name: Symbol,
-    pub(crate) uri: Arc<str>,
+    pub(crate) uri: String,
     pub(crate) glob: bool,
     pub(crate) span: Span,
 }

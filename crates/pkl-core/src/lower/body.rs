@@ -5,11 +5,12 @@ use pkl_parser::ast::{self, MemberValue, ModifierKind, ObjectMemberKind};
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::{Arc, OnceLock};
 
+use super::module::body_method;
 use super::{Context, Lowerer, captured};
 use crate::heap::PropertyKey;
 use crate::ir::{
-    Body, LazyBody, Member, MemberSource, Method, MethodKind, MethodRef, Modifiers, Name, Names, Op, Scope,
-    ScopeKind, Variable,
+    Body, LazyBody, Member, MemberSource, Method, MethodRef, Modifiers, Name, Names, Op, Scope, ScopeKind,
+    Variable,
 };
 
 /// Whether a body gets the arguments that its parameters stand for.
@@ -95,7 +96,7 @@ impl NameCollector<'_> {
                 ObjectMemberKind::Method(id) => {
                     let declared = &self.cx.ast[id];
                     let modifiers = self.cx.ast.modifier_set(declared.modifiers);
-                    let method = method(self.cx, id, modifiers, None);
+                    let method = body_method(self.cx, id, modifiers);
                     let constant = modifiers.contains(ModifierKind::Const);
                     self.names.methods.insert(
                         declared.name.symbol,
@@ -147,35 +148,6 @@ impl Name {
             _ => self.sometimes &= other.sometimes,
         }
     }
-}
-
-/// A method whose scope is not known yet.
-pub(super) fn method(
-    cx: Context<'_>,
-    id: ast::MethodId,
-    modifiers: Modifiers,
-    class_name: Option<Symbol>,
-) -> Arc<Method> {
-    let declared = &cx.ast[id];
-    let kind = match declared.body {
-        Some(body) => MethodKind::Expr(body),
-        None if modifiers.contains(ModifierKind::External) => MethodKind::External,
-        None => MethodKind::Abstract,
-    };
-    Arc::new(Method {
-        module: cx.module,
-        name: declared.name.symbol,
-        modifiers,
-        kind,
-        ast: id,
-        span: declared.span,
-        arity: declared.params.len(),
-        annotated: !declared.annotations.is_empty(),
-        scope: OnceLock::new(),
-        code: OnceLock::new(),
-        site: cx.numbers.site(),
-        class_name,
-    })
 }
 
 struct BodyBuilder<'a> {

@@ -123,8 +123,9 @@ impl Lowerer<'_> {
                     body,
                     scope: self.captured_scope().inside(ScopeKind::Function),
                     code: OnceLock::new(),
+                    visible: self.next,
                 });
-                Expr::Lambda { lambda, visible: self.next }
+                Expr::Lambda(lambda)
             }
             ExprKind::Parenthesized(inner) => return self.expr_in(inner, inferred),
             ExprKind::New { ty, body } => {

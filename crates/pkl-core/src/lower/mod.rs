@@ -4,11 +4,13 @@
 mod body;
 mod expr;
 mod module;
+mod outline;
 mod parents;
 mod types;
 
 pub(crate) use body::{Arguments, lower_body};
-pub(crate) use module::{lower_class, lower_module};
+pub(crate) use module::{Source, lower_class, lower_module};
+pub(crate) use outline::Outline;
 
 use pkl_parser::ast::{self, Ast};
 use pkl_parser::{Interner, Span, Symbol};
@@ -16,8 +18,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::ir::{
-    Barrier, Code, Expr, ExprIx, Inferred, IrId, Lambda, LazyBody, Member, MemberSource, Method, MethodCode,
-    MethodKind, ModuleIr, Names, Parameter, Scope, ScopeKind, Site, Ty, TyIx,
+    Barrier, Code, Expr, ExprIx, Inferred, IrId, Lambda, LambdaCode, LazyBody, Member, MemberSource, Method,
+    MethodCode, MethodKind, ModuleIr, Names, Parameter, Scope, ScopeKind, Site, Ty, TyIx,
 };
 
 /// Numbers that are unique in a store.
@@ -42,7 +44,6 @@ impl Numbers {
 pub(crate) struct Context<'a> {
     pub(crate) module: IrId,
     pub(crate) ast: &'a Ast,
-    pub(crate) interner: &'a Interner,
     pub(crate) numbers: &'a Numbers,
     /// The names of the base module, unless it is the base module that is lowered.
     pub(crate) base: Option<&'a Names>,
@@ -284,22 +285,27 @@ pub(crate) fn lower_method(cx: Context<'_>, method: &Method) -> MethodCode {
 }
 
 /// The parameters and code of a function literal.
-pub(crate) fn lower_lambda(cx: Context<'_>, lambda: &Lambda) -> (Box<[Parameter]>, Code) {
+pub(crate) fn lower_lambda(cx: Context<'_>, lambda: &Lambda) -> LambdaCode {
     let mut lowerer = Lowerer::new(cx, Arc::clone(&lambda.scope), 0);
     let params = lowerer.parameters(lambda.params);
     let root = lowerer.expr_in(lambda.body, Inferred::Unknown);
-    (params, lowerer.finish(root))
+    let code = lowerer.finish(root);
+    // What is in bodies and in other functions isn't lowered yet.
+    let may_capture = |expr: &Expr| {
+        matches!(expr, Expr::Captured { .. } | Expr::Lambda(_) | Expr::New { .. } | Expr::Amend { .. })
+    };
+    let is_plain = code.frame_size as usize == params.len() && params.iter().all(|param| param.ty.is_none());
+    LambdaCode { params, is_plain, captures: code.exprs.iter().any(may_capture), code }
 }
 
 /// The context in which parts of a module are lowered.
 pub(crate) fn context<'a>(
     module: &'a ModuleIr,
-    interner: &'a Interner,
     numbers: &'a Numbers,
     words: &'a Words,
     base: Option<&'a Names>,
 ) -> Context<'a> {
-    Context { module: module.id, ast: &module.ast, interner, numbers, base, words }
+    Context { module: module.id, ast: &module.ast, numbers, base, words }
 }
 
 /// A definition without code.

@@ -1,335 +1,255 @@
 //! Modules and classes.
 
-use pkl_parser::ast::{self, ModifierKind, ModuleBaseKind, ModuleMember};
-use pkl_parser::{Interner, Parsed, Symbol};
+use pkl_parser::ast::{self, ModifierKind};
+use pkl_parser::{Interner, Symbol};
 use std::sync::{Arc, OnceLock};
 
-use super::body::method;
-use super::{Context, Numbers, Words};
+use super::outline::{Declaration, Head, Kind, Outline, Signature};
+use super::{Context, Numbers};
 use crate::heap::PropertyKey;
 use crate::ir::{
-    AliasIr, Barrier, ClassIr, ClassMembers, ImportIr, IrId, Member, MemberSource, MethodRef, Modifiers,
-    ModuleIr, ModuleLink, Name, Names, Scope, ScopeKind,
+    AliasIr, Barrier, ClassIr, ClassMembers, ImportIr, IrId, Member, MemberSource, Method, MethodKind,
+    MethodRef, Modifiers, ModuleIr, Name, Names, Scope, ScopeKind, Syntax,
 };
 
-/// Lowers the outline of a module: its names. Classes and bodies follow when they are used.
-pub(crate) fn lower_module(
-    id: IrId,
-    uri: &str,
-    source: Arc<str>,
-    parsed: Parsed<ast::Module>,
-    interner: &Interner,
-    numbers: &Numbers,
-    words: &Words,
-) -> ModuleIr {
-    let Parsed { ast, root, .. } = parsed;
-    let cx = Context { module: id, ast: &ast, interner, numbers, base: None, words };
-    let name = module_name(cx, root, uri);
-    let simple_name = interner.intern(name.rsplit('.').next().unwrap_or_default());
-    let modifiers = root.decl.map(|decl| ast.modifier_set(decl.modifiers)).unwrap_or_default();
-    let link = root.decl.and_then(|decl| decl.base).map(|base| ModuleLink {
-        extends: base.kind == ModuleBaseKind::Extends,
-        uri: ast.constant(base.uri).unwrap_or_default().into(),
-        span: base.span,
-    });
-    let imports = imports(cx, root);
-    let names = Arc::new(module_names(cx, root, &imports));
+/// A module that was read.
+pub(crate) struct Source {
+    pub(crate) uri: Arc<str>,
+    pub(crate) text: Arc<str>,
+    pub(crate) outline: Outline,
+    pub(crate) syntax: Syntax,
+}
+
+/// Lowers the outline of a module, without a look at its tree. Classes and bodies follow when they are used.
+pub(crate) fn lower_module(id: IrId, source: Source, interner: &Interner, numbers: &Numbers) -> ModuleIr {
+    let Source { uri, text, outline, syntax } = source;
+    let owner = Owner { module: id, numbers, class_name: None };
+    let name: Arc<str> = outline.name.as_deref().unwrap_or_else(|| import_name(&uri)).into();
+    let names = Arc::new(owner.names(&outline.imports, &outline.declarations));
     let scope = Scope::root(ScopeKind::Object(Arc::clone(&names)));
-    let class_scope = scope.inside(ScopeKind::Barrier(Barrier::Class));
-    let mut classes = Vec::new();
-    let mut aliases = Vec::new();
-    for member in &ast[root.members] {
-        match *member {
-            ModuleMember::Class(id) => classes.push(class(cx, id, &class_scope)),
-            ModuleMember::TypeAlias(id) => aliases.push(alias(cx, id, &scope)),
-            _ => {}
-        }
-    }
     let class = ClassIr {
-        name: simple_name,
-        modifiers,
-        span: root.decl.map_or(root.span, |decl| decl.span),
+        name: interner.intern(name.rsplit('.').next().unwrap_or_default()),
+        modifiers: outline.modifiers,
+        span: outline.span,
         ast: None,
         scope: Arc::clone(&scope),
         type_parameters: Box::default(),
         superclass: None,
-        members: OnceLock::new(),
+        members: owner.members(&outline.imports, &outline.declarations, &names, &scope).into(),
     };
-    let orphan = super::parents::orphan(&ast, root);
+    let (classes, aliases) = types(id, outline.declarations, &scope);
     ModuleIr {
         id,
-        uri: uri.into(),
+        uri,
         name,
-        link,
-        orphan,
+        link: outline.link,
+        orphan: outline.orphan,
         names,
         scope,
         class,
         classes,
         aliases,
-        imports,
+        imports: outline.imports,
         annotations: elsa::sync::FrozenMap::new(),
         supertypes: elsa::sync::FrozenMap::new(),
         expression: OnceLock::new(),
         lines: OnceLock::new(),
-        source,
-        ast,
-        root,
+        source: text,
+        ast: syntax,
     }
-}
-
-fn module_name(cx: Context<'_>, root: ast::Module, uri: &str) -> Arc<str> {
-    let declared = root.decl.map(|decl| &cx.ast[decl.name]).unwrap_or_default();
-    if declared.is_empty() {
-        return import_name(uri).into();
-    }
-    let parts: Vec<Arc<str>> = declared.iter().map(|part| cx.interner.text(part.symbol)).collect();
-    parts.join(".").into()
 }
 
 /// The name that a module is known by if nothing else says so: the last part of its URI.
-pub(crate) fn import_name(uri: &str) -> &str {
+fn import_name(uri: &str) -> &str {
     let path = uri.split_once(':').map_or(uri, |(_, path)| path);
     let last = path.rsplit('/').next().unwrap_or(path);
     last.strip_suffix(".pkl").unwrap_or(last)
 }
 
-fn imports(cx: Context<'_>, root: ast::Module) -> Vec<ImportIr> {
-    let import = |node: &ast::Import| {
-        let uri: Arc<str> = cx.ast.constant(node.uri).unwrap_or_default().into();
-        // What a scheme without paths says is a name too.
-        let implied = pkl_parser::import_name(&uri).rsplit(':').next().unwrap_or_default();
-        let name = node.alias.map_or_else(|| cx.interner.intern(implied), |alias| alias.symbol);
-        ImportIr { name, uri, glob: node.glob, span: node.span }
-    };
-    cx.ast[root.imports].iter().map(import).collect()
-}
-
-fn module_names(cx: Context<'_>, root: ast::Module, imports: &[ImportIr]) -> Names {
-    let mut names = Names::default();
-    names.properties.reserve(imports.len() + root.members.len());
-    let local = || PropertyKey::Local(cx.numbers.local());
-    for import in imports {
-        names.properties.insert(import.name, Name::new(local(), true));
-    }
-    let mut declare = |name: Symbol, modifiers: Modifiers, constant: bool| {
-        let key = if modifiers.contains(ModifierKind::Local) { local() } else { PropertyKey::Named(name) };
-        names.properties.insert(name, Name::new(key, constant));
-    };
-    for member in &cx.ast[root.members] {
-        match *member {
-            ModuleMember::Class(id) => {
-                declare(cx.ast[id].name.symbol, cx.ast.modifier_set(cx.ast[id].modifiers), true);
+/// The classes and aliases among the declarations of a module.
+fn types(module: IrId, declarations: Vec<Declaration>, scope: &Arc<Scope>) -> (Vec<ClassIr>, Vec<AliasIr>) {
+    let class_scope = scope.inside(ScopeKind::Barrier(Barrier::Class));
+    let (mut classes, mut aliases) = (Vec::new(), Vec::new());
+    for Declaration { head, kind } in declarations {
+        let (name, modifiers, span) = (head.name.symbol, head.modifiers, head.span);
+        match kind {
+            Kind::Class { id, type_parameters, superclass } => {
+                let (ast, scope, members) = (Some(id), Arc::clone(&class_scope), OnceLock::new());
+                classes.push(ClassIr {
+                    name,
+                    modifiers,
+                    span,
+                    ast,
+                    scope,
+                    type_parameters,
+                    superclass,
+                    members,
+                });
             }
-            ModuleMember::TypeAlias(id) => {
-                declare(cx.ast[id].name.symbol, cx.ast.modifier_set(cx.ast[id].modifiers), true);
+            Kind::Alias { id, type_parameters } => {
+                let mut scope = scope.inside(ScopeKind::Barrier(Barrier::Alias(name)));
+                if !type_parameters.is_empty() {
+                    scope = scope
+                        .inside(ScopeKind::TypeParameters { names: type_parameters.clone(), alias: true });
+                }
+                let ty = OnceLock::new();
+                aliases.push(AliasIr { name, module, modifiers, span, ast: id, scope, type_parameters, ty });
             }
-            ModuleMember::Property(id) => {
-                let modifiers = cx.ast.modifier_set(cx.ast[id].modifiers);
-                declare(cx.ast[id].name.symbol, modifiers, modifiers.contains(ModifierKind::Const));
-            }
-            ModuleMember::Method(_) => {}
+            Kind::Property { .. } | Kind::Method(_) => {}
         }
     }
-    for member in &cx.ast[root.members] {
-        if let ModuleMember::Method(id) = *member {
-            add_method_name(cx, id, None, &mut names);
-        }
-    }
-    names
+    (classes, aliases)
 }
 
-fn add_method_name(cx: Context<'_>, id: ast::MethodId, class_name: Option<Symbol>, names: &mut Names) {
-    let declared = &cx.ast[id];
-    let modifiers = cx.ast.modifier_set(declared.modifiers);
-    let local = modifiers.contains(ModifierKind::Local).then(|| method(cx, id, modifiers, class_name));
-    let constant = modifiers.contains(ModifierKind::Const);
-    names.methods.insert(declared.name.symbol, MethodRef { local, constant });
-}
-
-fn class(cx: Context<'_>, id: ast::ClassId, scope: &Arc<Scope>) -> ClassIr {
-    let node = &cx.ast[id];
-    ClassIr {
-        name: node.name.symbol,
-        modifiers: cx.ast.modifier_set(node.modifiers),
-        span: node.span,
-        ast: Some(id),
-        scope: Arc::clone(scope),
-        type_parameters: cx.ast[node.type_params].iter().map(|parameter| parameter.name.symbol).collect(),
-        superclass: node.superclass,
-        members: OnceLock::new(),
-    }
-}
-
-fn alias(cx: Context<'_>, id: ast::TypeAliasId, scope: &Arc<Scope>) -> AliasIr {
-    let node = &cx.ast[id];
-    let type_parameters: Box<[Symbol]> =
-        cx.ast[node.type_params].iter().map(|parameter| parameter.name.symbol).collect();
-    let scope = scope.inside(ScopeKind::Barrier(Barrier::Alias(node.name.symbol)));
-    let scope = if type_parameters.is_empty() {
-        scope
-    } else {
-        scope.inside(ScopeKind::TypeParameters { names: type_parameters.clone(), alias: true })
-    };
-    AliasIr {
-        name: node.name.symbol,
-        module: cx.module,
-        modifiers: cx.ast.modifier_set(node.modifiers),
-        span: node.span,
-        ast: id,
-        scope,
-        type_parameters,
-        ty: OnceLock::new(),
-    }
-}
-
-/// Lowers the members of a class of `module`, or of the module's own class.
-pub(crate) fn lower_class(cx: Context<'_>, module: &ModuleIr, class: &ClassIr) -> ClassMembers {
-    match class.ast {
-        Some(id) => lower_declared_class(cx, class, id),
-        None => lower_module_class(cx, module),
-    }
-}
-
-fn lower_declared_class(cx: Context<'_>, class: &ClassIr, id: ast::ClassId) -> ClassMembers {
-    let members = cx.ast[id].body.map(|body| &cx.ast[body.members]).unwrap_or_default();
-    let count = members.iter().filter(|member| matches!(member, ast::ClassMember::Property(_))).count();
-    let mut names = Names::default();
-    names.properties.reserve(count);
-    names.methods.reserve(members.len() - count);
-    for member in members {
-        match *member {
-            ast::ClassMember::Property(id) => {
-                let node = &cx.ast[id];
-                let modifiers = cx.ast.modifier_set(node.modifiers);
-                let name = node.name.symbol;
-                let key = if modifiers.contains(ModifierKind::Local) {
-                    PropertyKey::Local(cx.numbers.local())
-                } else {
-                    PropertyKey::Named(name)
-                };
-                names.properties.insert(name, Name::new(key, modifiers.contains(ModifierKind::Const)));
-            }
-            ast::ClassMember::Method(id) => add_method_name(cx, id, Some(class.name), &mut names),
-        }
-    }
-    let names = Arc::new(names);
+/// Lowers the members of a class that a module declares.
+pub(crate) fn lower_class(cx: Context<'_>, class: &ClassIr) -> ClassMembers {
+    let id = class.ast.expect("the members of a module's own class are lowered with the module");
+    let declarations = Declaration::of_class(cx.ast, id);
+    let owner = Owner { module: cx.module, numbers: cx.numbers, class_name: Some(class.name) };
+    let names = Arc::new(owner.names(&[], &declarations));
     let outer = if class.type_parameters.is_empty() {
         Arc::clone(&class.scope)
     } else {
         class.scope.inside(ScopeKind::TypeParameters { names: class.type_parameters.clone(), alias: false })
     };
-    let scope = outer.inside(ScopeKind::Object(Arc::clone(&names)));
-    let mut properties = Vec::with_capacity(count);
-    properties.extend(members.iter().filter_map(|member| match *member {
-        ast::ClassMember::Property(id) => Some(property(cx, id, &names, &scope)),
-        ast::ClassMember::Method(_) => None,
-    }));
-    let methods = members.iter().filter_map(|member| match *member {
-        ast::ClassMember::Method(id) => Some(id),
-        ast::ClassMember::Property(_) => None,
-    });
-    let methods = methods.map(|id| class_method(cx, id, Some(class.name), &names, &scope)).collect();
-    ClassMembers { properties, methods, scope }
+    owner.members(&[], &declarations, &names, &outer.inside(ScopeKind::Object(Arc::clone(&names))))
 }
 
-fn class_method(
-    cx: Context<'_>,
-    id: ast::MethodId,
+/// A method of an object body.
+pub(super) fn body_method(cx: Context<'_>, id: ast::MethodId, modifiers: Modifiers) -> Arc<Method> {
+    let ast::Method { name, span, .. } = cx.ast[id];
+    let owner = Owner { module: cx.module, numbers: cx.numbers, class_name: None };
+    owner.method(Head { name, modifiers, span }, Signature::of(cx.ast, id))
+}
+
+/// The module, class or body whose declarations are lowered.
+#[derive(Clone, Copy)]
+struct Owner<'a> {
+    module: IrId,
+    numbers: &'a Numbers,
     class_name: Option<Symbol>,
-    names: &Names,
-    scope: &Arc<Scope>,
-) -> Arc<crate::ir::Method> {
-    let declared = &cx.ast[id];
-    let local = names.methods.get(&declared.name.symbol).and_then(|found| found.local.clone());
-    let method = local.unwrap_or_else(|| method(cx, id, cx.ast.modifier_set(declared.modifiers), class_name));
-    // Two declarations of one name share a scope; the second one wins, as for any duplicate.
-    let _already_set = method.scope.set(Arc::clone(scope));
-    method
 }
 
-fn property(cx: Context<'_>, id: ast::PropertyId, names: &Names, scope: &Arc<Scope>) -> Member {
-    let node = &cx.ast[id];
-    let modifiers = cx.ast.modifier_set(node.modifiers);
-    let source = match node.value {
+impl Owner<'_> {
+    fn names(self, imports: &[ImportIr], declarations: &[Declaration]) -> Names {
+        let methods = method_count(declarations);
+        let mut names = Names::default();
+        names.properties.reserve(imports.len() + declarations.len() - methods);
+        names.methods.reserve(methods);
+        let local_key = || PropertyKey::Local(self.numbers.local());
+        for import in imports {
+            names.properties.insert(import.name, Name::new(local_key(), true));
+        }
+        for Declaration { head, kind } in declarations {
+            let (name, is_local) = (head.name.symbol, head.modifiers.contains(ModifierKind::Local));
+            let is_type = matches!(kind, Kind::Class { .. } | Kind::Alias { .. });
+            let constant = is_type || head.modifiers.contains(ModifierKind::Const);
+            if let Kind::Method(signature) = kind {
+                let local = is_local.then(|| self.method(*head, *signature));
+                names.methods.insert(name, MethodRef { local, constant });
+            } else {
+                let key = if is_local { local_key() } else { PropertyKey::Named(name) };
+                names.properties.insert(name, Name::new(key, constant));
+            }
+        }
+        names
+    }
+
+    fn members(
+        self,
+        imports: &[ImportIr],
+        declarations: &[Declaration],
+        names: &Names,
+        scope: &Arc<Scope>,
+    ) -> ClassMembers {
+        let member = |head, source| self.member(head, source, names, scope);
+        let mut properties =
+            Vec::with_capacity(imports.len() + declarations.len() - method_count(declarations));
+        for (&ImportIr { name, span, .. }, position) in imports.iter().zip(0..) {
+            let modifiers = Modifiers::EMPTY.with(ModifierKind::Local).with(ModifierKind::Const);
+            let head = Head { name: ast::Name { symbol: name, span }, modifiers, span };
+            properties.push(member(head, MemberSource::Import(position)));
+        }
+        let (mut methods, mut classes, mut aliases) = (Vec::new(), 0, 0);
+        for &Declaration { head, ref kind } in declarations {
+            let hidden = Head { modifiers: head.modifiers.with(ModifierKind::Hidden), ..head };
+            match *kind {
+                Kind::Class { .. } => {
+                    properties.push(member(hidden, MemberSource::Class(classes)));
+                    classes += 1;
+                }
+                Kind::Alias { .. } => {
+                    properties.push(member(hidden, MemberSource::Alias(aliases)));
+                    aliases += 1;
+                }
+                Kind::Property { id, ty, value } => {
+                    properties.push(Member {
+                        ty,
+                        ast: Some(id),
+                        ..member(head, source_of(value, head.modifiers))
+                    });
+                }
+                Kind::Method(signature) => {
+                    let local = names.methods.get(&head.name.symbol).and_then(|found| found.local.clone());
+                    let method = local.unwrap_or_else(|| self.method(head, signature));
+                    // Two declarations of one name share a scope; the second one wins, as for any duplicate.
+                    let _already_set = method.scope.set(Arc::clone(scope));
+                    methods.push(method);
+                }
+            }
+        }
+        ClassMembers { properties, methods, scope: Arc::clone(scope) }
+    }
+
+    fn member(self, head: Head, source: MemberSource, names: &Names, scope: &Arc<Scope>) -> Member {
+        Member {
+            module: self.module,
+            key: names.properties.get(&head.name.symbol).map(|name| name.key),
+            name: Some(head.name.symbol),
+            modifiers: head.modifiers,
+            source,
+            ty: None,
+            ast: None,
+            span: head.span,
+            name_span: head.name.span,
+            scope: Arc::clone(scope),
+            code: OnceLock::new(),
+            type_code: OnceLock::new(),
+        }
+    }
+
+    fn method(self, head: Head, signature: Signature) -> Arc<Method> {
+        let kind = match signature.body {
+            Some(body) => MethodKind::Expr(body),
+            None if head.modifiers.contains(ModifierKind::External) => MethodKind::External,
+            None => MethodKind::Abstract,
+        };
+        Arc::new(Method {
+            module: self.module,
+            name: head.name.symbol,
+            modifiers: head.modifiers,
+            kind,
+            ast: signature.id,
+            span: head.span,
+            arity: signature.arity,
+            annotated: signature.annotated,
+            scope: OnceLock::new(),
+            code: OnceLock::new(),
+            site: self.numbers.site(),
+            class_name: self.class_name,
+        })
+    }
+}
+
+fn method_count(declarations: &[Declaration]) -> usize {
+    declarations.iter().filter(|declaration| matches!(declaration.kind, Kind::Method(_))).count()
+}
+
+fn source_of(value: ast::PropertyValue, modifiers: Modifiers) -> MemberSource {
+    match value {
         ast::PropertyValue::Expr(expr) => MemberSource::Expr(expr),
         ast::PropertyValue::Bodies(bodies) => MemberSource::Bodies(bodies),
         ast::PropertyValue::None if modifiers.contains(ModifierKind::External) => MemberSource::External,
         ast::PropertyValue::None => MemberSource::Default,
-    };
-    Member {
-        module: cx.module,
-        key: names.properties.get(&node.name.symbol).map(|name| name.key),
-        name: Some(node.name.symbol),
-        modifiers,
-        source,
-        ty: node.ty,
-        ast: Some(id),
-        span: node.span,
-        name_span: node.name.span,
-        scope: Arc::clone(scope),
-        code: OnceLock::new(),
-        type_code: OnceLock::new(),
     }
-}
-
-fn lower_module_class(cx: Context<'_>, module: &ModuleIr) -> ClassMembers {
-    let names = &module.names;
-    let scope = &module.scope;
-    let made = |name: Symbol, source: MemberSource, modifiers: Modifiers, span, name_span| Member {
-        module: cx.module,
-        key: names.properties.get(&name).map(|found| found.key),
-        name: Some(name),
-        modifiers,
-        source,
-        ty: None,
-        ast: None,
-        span,
-        name_span,
-        scope: Arc::clone(scope),
-        code: OnceLock::new(),
-        type_code: OnceLock::new(),
-    };
-    let import_modifiers = Modifiers::EMPTY.with(ModifierKind::Local).with(ModifierKind::Const);
-    let mut properties: Vec<Member> = module
-        .imports
-        .iter()
-        .zip(0..)
-        .map(|(import, position)| {
-            made(import.name, MemberSource::Import(position), import_modifiers, import.span, import.span)
-        })
-        .collect();
-    let mut methods = Vec::new();
-    let (mut class, mut alias) = (0, 0);
-    for member in &cx.ast[module.root.members] {
-        match *member {
-            ModuleMember::Class(id) => {
-                let node = &cx.ast[id];
-                let modifiers = cx.ast.modifier_set(node.modifiers).with(ModifierKind::Hidden);
-                properties.push(made(
-                    node.name.symbol,
-                    MemberSource::Class(class),
-                    modifiers,
-                    node.span,
-                    node.name.span,
-                ));
-                class += 1;
-            }
-            ModuleMember::TypeAlias(id) => {
-                let node = &cx.ast[id];
-                let modifiers = cx.ast.modifier_set(node.modifiers).with(ModifierKind::Hidden);
-                properties.push(made(
-                    node.name.symbol,
-                    MemberSource::Alias(alias),
-                    modifiers,
-                    node.span,
-                    node.name.span,
-                ));
-                alias += 1;
-            }
-            ModuleMember::Property(id) => properties.push(property(cx, id, names, scope)),
-            ModuleMember::Method(id) => methods.push(class_method(cx, id, None, names, scope)),
-        }
-    }
-    ClassMembers { properties, methods, scope: Arc::clone(scope) }
 }

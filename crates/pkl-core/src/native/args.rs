@@ -91,20 +91,22 @@ pub(crate) fn not_positive(number: i64) -> crate::error::Failure {
 
 /// The texts of values with a separator between them.
 pub(crate) fn join(vm: &mut Vm<'_>, items: &[Value], separator: Value) -> Result<Value> {
-    let mut joined = String::new();
-    for (position, &item) in items.iter().enumerate() {
-        vm.tick()?;
-        if position > 0 {
-            joined.push_str(vm.str(separator));
+    vm.build_string(|vm, joined| {
+        for (position, &item) in items.iter().enumerate() {
+            vm.tick()?;
+            if position > 0 {
+                joined.push_str(vm.str(separator));
+            }
+            match item {
+                Value::String(id) => joined.push_str(vm.heap.text(id)),
+                Value::False => joined.push_str("false"),
+                Value::True => joined.push_str("true"),
+                other => joined.push_str(&vm.library_text(other)?),
+            }
+            vm.check_count(joined.len() / size_of::<Value>())?;
         }
-        match item {
-            Value::String(id) => joined.push_str(vm.heap.text(id)),
-            other if position == 0 => joined = vm.library_text(other)?,
-            other => joined.push_str(&vm.library_text(other)?),
-        }
-        vm.check_count(joined.len() / size_of::<Value>())?;
-    }
-    Ok(vm.heap.string(joined))
+        Ok(())
+    })
 }
 
 /// What a function gives for each value.
@@ -156,8 +158,8 @@ impl Vm<'_> {
     }
 
     /// A condition that a function gave.
-    pub(crate) fn holds(&mut self, function: Value, args: &[Value]) -> Result<bool> {
-        match self.apply(function, args)? {
+    pub(crate) fn holds<const N: usize>(&mut self, function: Value, args: &[Value; N]) -> Result<bool> {
+        match self.apply_in_loop(function, args)? {
             Value::False => Ok(false),
             Value::True => Ok(true),
             other => {

@@ -142,7 +142,7 @@ fn map_keys(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 fn map_values(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let mut mapped = vm.heap.copy_map(args::map(this));
     for (key, value) in mapped.keys.iter().zip(&mut mapped.values) {
-        *value = vm.apply(args[0], &[*key, *value])?;
+        *value = vm.apply_in_loop(args[0], &[*key, *value])?;
     }
     Ok(Value::Map(vm.heap.add_map_buffer(mapped)))
 }

@@ -57,7 +57,7 @@ pub(super) fn properties(vm: &mut Vm<'_>, object: ObjectId) -> Result<Vec<(Symbo
 }
 
 /// The names of the visible properties of an object.
-pub(super) fn property_names(vm: &Vm<'_>, object: ObjectId) -> Vec<Symbol> {
+pub(super) fn property_names(vm: &mut Vm<'_>, object: ObjectId) -> Vec<Symbol> {
     let names = vm.members_of(object).into_iter().filter_map(|(key, _)| match key {
         MemberKey::Property(name) => Some(name),
         _ => None,

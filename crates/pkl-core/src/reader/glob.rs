@@ -114,8 +114,7 @@ impl Glob {
     }
 
     pub(super) fn matches(&self, name: &str) -> bool {
-        let name: Vec<char> = name.chars().collect();
-        self.alternatives.iter().any(|alternative| matches(alternative, &name))
+        self.alternatives.iter().any(|alternative| matches(alternative, name))
     }
 
     /// How many directories deep a match can be, if that is bounded.
@@ -157,12 +156,13 @@ fn class(pattern: &str, characters: &mut std::iter::Peekable<std::str::Chars<'_>
 }
 
 /// Whether a name matches, by the set of places in the pattern that can be reached.
-fn matches(pattern: &[Token], name: &[char]) -> bool {
+fn matches(pattern: &[Token], name: &str) -> bool {
     let mut reached = vec![false; pattern.len() + 1];
     reached[0] = true;
     skip_empty(pattern, &mut reached);
-    for &character in name {
-        let mut next = vec![false; pattern.len() + 1];
+    let mut next = reached.clone();
+    for character in name.chars() {
+        next.fill(false);
         for (position, token) in pattern.iter().enumerate().filter(|(position, _)| reached[*position]) {
             match token {
                 Token::Char(wanted) => next[position + 1] |= *wanted == character,
@@ -176,7 +176,7 @@ fn matches(pattern: &[Token], name: &[char]) -> bool {
             }
         }
         skip_empty(pattern, &mut next);
-        reached = next;
+        std::mem::swap(&mut reached, &mut next);
     }
     reached[pattern.len()]
 }
@@ -248,11 +248,11 @@ impl Walk<'_> {
             let mut deeper = Vec::new();
             for Listed { name, is_directory } in listed {
                 self.count()?;
-                let relative = format!("{path}{name}");
+                let relative = [&*path, &name].concat();
                 if (!is_directory || self.request.directories) && self.glob.matches(&relative) {
                     let encoded = uri::encode_path(&relative);
                     let name = if self.names_uris { &encoded } else { &relative };
-                    self.found.push((format!("{}{name}", self.prefix), format!("{}{encoded}", self.root)));
+                    self.found.push(([&*self.prefix, name].concat(), [self.root, &encoded].concat()));
                 }
                 if is_directory && depth != Some(0) {
                     deeper.push((format!("{relative}/"), depth.map(|depth| depth - 1)));

@@ -2,21 +2,22 @@
 //! to.
 //!
 //! ```text
-//! check sum and length of the head │ head: what wrote it, names, entries │ trees, one after the other
+//! check sum and length of the head │ head: what wrote it, names, entries │ outline and tree of each entry
 //! ```
 //!
 //! A tree names names by numbers. Those of the text are interned first of all, in its order, so that its trees
 //! are read as they are. A tree is used only where a module's very source hashes to its key; what is damaged,
 //! or was written by another program, is as good as absent.
 
-use bitcode::{Decode, Encode};
-use pkl_parser::ast::{self, Ast};
-use pkl_parser::{Interner, Parsed};
+use bitcode::{Decode, DecodeOwned, Encode};
+use pkl_parser::{Interner, parse_module};
 use rustc_hash::FxHashMap;
-use sha2::{Digest as _, Sha256};
 use std::cell::RefCell;
 use std::ops::Range;
+use std::sync::Arc;
 
+use crate::ir::Syntax;
+use crate::lower::Outline;
 use crate::stdlib;
 
 /// What a module's source hashes to.
@@ -50,7 +51,7 @@ struct Entry {
 /// The trees of a text.
 #[derive(Debug, Default)]
 pub(crate) struct Trees {
-    text: Vec<u8>,
+    text: Arc<Vec<u8>>,
     places: FxHashMap<SourceHash, Place>,
     generation: u32,
 }
@@ -63,14 +64,14 @@ struct Place {
 
 /// What the source of a module hashes to.
 pub(crate) fn hash(source: &str) -> SourceHash {
-    Sha256::digest(source).into()
+    blake3::hash(source.as_bytes()).into()
 }
 
 impl Trees {
     /// The trees of a text. `interner` has the library's names and no others.
     pub(crate) fn read(text: Vec<u8>, interner: &Interner) -> Self {
         Self::parse(&text, interner).map_or_else(Self::default, |(places, generation)| Self {
-            text,
+            text: text.into(),
             places,
             generation,
         })
@@ -78,8 +79,7 @@ impl Trees {
 
     fn parse(text: &[u8], interner: &Interner) -> Option<(FxHashMap<SourceHash, Place>, u32)> {
         let (sum, rest) = text.split_first_chunk()?;
-        let (length, rest) = rest.split_first_chunk()?;
-        let (written, trees) = rest.split_at_checked(u32::from_le_bytes(*length) as usize)?;
+        let (written, trees) = split(rest)?;
         if u32::from_le_bytes(*sum) != crc32fast::hash(written) {
             return None;
         }
@@ -88,6 +88,7 @@ impl Trees {
             return None;
         }
         let mut places = FxHashMap::default();
+        places.reserve(head.entries.len());
         let mut start = text.len() - trees.len();
         for entry in &head.entries {
             let range = start..start + entry.length as usize;
@@ -100,29 +101,36 @@ impl Trees {
         Some((places, head.generation))
     }
 
-    /// The bytes of a tree, if they are sound.
+    /// The bytes of an outline and its tree, if they are sound.
     fn bytes(&self, source: &SourceHash) -> Option<&[u8]> {
         let place = self.places.get(source)?;
         let bytes = self.text.get(place.range.clone())?;
         (crc32fast::hash(bytes) == place.sum).then_some(bytes)
     }
 
-    /// The tree of a source.
-    pub(crate) fn find(&self, source: &SourceHash) -> Option<Parsed<ast::Module>> {
-        thread_local! {
-            /// The room that reading one tree made serves for the next.
-            static ROOM: RefCell<bitcode::Buffer> = RefCell::default();
-        }
-        let bytes = self.bytes(source)?;
-        let (ast, root) = ROOM.with_borrow_mut(|room| room.decode(bytes)).ok()?;
-        Some(Parsed { ast, root, diagnostics: Vec::new() })
+    /// The outline of a source, and its tree, which isn't read yet.
+    pub(crate) fn find(
+        &self,
+        hash: &SourceHash,
+        source: &Arc<str>,
+        interner: &Arc<Interner>,
+    ) -> Option<(Outline, Syntax)> {
+        let (outline, tree) = split(self.bytes(hash)?)?;
+        let end = self.places.get(hash)?.range.end;
+        let tree = end - tree.len()..end;
+        let (text, source, interner) = (Arc::clone(&self.text), Arc::clone(source), Arc::clone(interner));
+        let parse = move || {
+            let parsed = parse_module(&source, &interner);
+            (parsed.ast, parsed.root)
+        };
+        Some((decode(outline)?, Syntax::lazy(move || decode(&text[tree]).unwrap_or_else(parse))))
     }
 
     /// The text for the next evaluation: the trees of these modules, and those of before as far as there is
     /// room. `None` if it would be too long.
     pub(crate) fn continued<'a>(
         &self,
-        modules: impl Iterator<Item = (SourceHash, &'a Ast, &'a ast::Module)>,
+        modules: impl Iterator<Item = (SourceHash, &'a Syntax)>,
         interner: &Interner,
     ) -> Option<Vec<u8>> {
         let (mut entries, mut trees) = (Vec::new(), Vec::new());
@@ -134,11 +142,17 @@ impl Trees {
         };
         let mut used = rustc_hash::FxHashSet::default();
         let (mut size, mut room) = (0, bitcode::Buffer::new());
-        for (source, ast, root) in modules {
+        for (source, syntax) in modules {
             if used.insert(source) {
                 size = match self.bytes(&source) {
                     Some(bytes) => add(source, bytes)?,
-                    None => add(source, room.encode(&(ast.clone(), *root)))?,
+                    None => {
+                        let outline = room.encode(&Outline::of(syntax, syntax.root(), interner)).to_vec();
+                        add(
+                            source,
+                            &[&length_of(&outline)?[..], &outline, room.encode(syntax.whole())].concat(),
+                        )?
+                    }
                 };
             }
         }
@@ -154,16 +168,35 @@ impl Trees {
         let names = names.iter().skip(stdlib::fixed_names().len()).map(|name| &**name).collect();
         let head = Head { form: stdlib::FORM, generation: self.generation + 1, names, entries };
         let head = bitcode::encode(&head);
-        let length = u32::try_from(head.len()).ok()?.to_le_bytes();
+        let length = length_of(&head)?;
         Some([&crc32fast::hash(&head).to_le_bytes()[..], &length, &head, &trees].concat())
     }
+}
+
+/// What is written before a part, so that its end can be found.
+fn length_of(part: &[u8]) -> Option<[u8; 4]> {
+    Some(u32::try_from(part.len()).ok()?.to_le_bytes())
+}
+
+/// The part whose length comes first, and the rest.
+fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+    let (length, rest) = bytes.split_first_chunk()?;
+    rest.split_at_checked(u32::from_le_bytes(*length) as usize)
+}
+
+fn decode<T: DecodeOwned>(bytes: &[u8]) -> Option<T> {
+    thread_local! {
+        /// The room that reading one tree made serves for the next.
+        static ROOM: RefCell<bitcode::Buffer> = RefCell::default();
+    }
+    ROOM.with_borrow_mut(|room| room.decode(bytes)).ok()
 }
 
 #[cfg(test)]
 #[allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 mod tests {
     use super::*;
-    use pkl_parser::{dump_module, parse_module};
+    use pkl_parser::{Parsed, dump_module};
 
     const SOURCES: [&str; 2] =
         ["bird = new Dynamic { wings = 2 }", "/// Song.\nclass Song { notes: List<Note> }"];
@@ -172,13 +205,18 @@ mod tests {
         Interner::starting_with(stdlib::fixed_names())
     }
 
+    /// What was kept of a source, with nothing to parse in its stead.
+    fn find(trees: &Trees, source: &str) -> Option<(Outline, Syntax)> {
+        trees.find(&hash(source), &"".into(), &Arc::default())
+    }
+
     /// A text with the trees of `sources`, after `before`.
     fn text_of(sources: &[&str], before: Vec<u8>) -> Vec<u8> {
         let interner = interner();
         let trees = Trees::read(before, &interner);
-        let parsed: Vec<_> =
-            sources.iter().map(|source| (hash(source), parse_module(source, &interner))).collect();
-        let modules = parsed.iter().map(|(source, parsed)| (*source, &parsed.ast, &parsed.root));
+        let parsed = sources.iter().map(|source| parse_module(source, &interner));
+        let parsed: Vec<_> = parsed.map(|parsed| Syntax::new(parsed.ast, parsed.root)).collect();
+        let modules = sources.iter().map(|source| hash(source)).zip(&parsed);
         trees.continued(modules, &interner).unwrap()
     }
 
@@ -187,17 +225,23 @@ mod tests {
         let interner = interner();
         let trees = Trees::read(text_of(&SOURCES, Vec::new()), &interner);
         for source in SOURCES {
-            let (kept, parsed) = (trees.find(&hash(source)).unwrap(), parse_module(source, &interner));
+            let ((outline, syntax), parsed) =
+                (find(&trees, source).unwrap(), parse_module(source, &interner));
+            assert_eq!(
+                format!("{outline:?}"),
+                format!("{:?}", Outline::of(&parsed.ast, parsed.root, &interner))
+            );
+            let kept = Parsed { ast: (*syntax).clone(), root: syntax.root(), diagnostics: Vec::new() };
             assert_eq!(dump_module(source, &kept, &interner), dump_module(source, &parsed, &interner));
         }
-        assert!(trees.find(&hash("bird = 1")).is_none(), "another source");
+        assert!(find(&trees, "bird = 1").is_none(), "another source");
     }
 
     #[test]
     fn what_is_not_used_is_kept_too() {
         let both = text_of(&SOURCES[1..], text_of(&SOURCES[..1], Vec::new()));
         let trees = Trees::read(both, &interner());
-        assert!(SOURCES.iter().all(|source| trees.find(&hash(source)).is_some()));
+        assert!(SOURCES.iter().all(|source| find(&trees, source).is_some()));
         assert_eq!(trees.generation, 2);
     }
 
@@ -208,12 +252,12 @@ mod tests {
             let mut damaged = sound.clone();
             damaged[position] ^= 0x10;
             let trees = Trees::read(damaged, &interner());
-            let found = SOURCES.iter().filter(|source| trees.find(&hash(source)).is_some()).count();
+            let found = SOURCES.iter().filter(|source| find(&trees, source).is_some()).count();
             assert!(found < 2, "{position}");
         }
         for length in 0..sound.len() {
             let trees = Trees::read(sound[..length].to_vec(), &interner());
-            assert!(trees.find(&hash(SOURCES[1])).is_none(), "{length}");
+            assert!(find(&trees, SOURCES[1]).is_none(), "{length}");
         }
     }
 

@@ -5,48 +5,62 @@ use std::sync::Arc;
 
 use super::{Known, Resolved, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::ir::{Code, Scope};
+use crate::heap::Few;
+use crate::ir::Scope;
 use crate::value::{ModuleId, Value};
 
-impl<'ir> Vm<'ir> {
+impl Vm<'_> {
     /// The objects that annotations stand for, made once per evaluation.
     ///
     /// Annotations of one module that are written alike are one object, if they hold nothing but constants: a schema
-    /// says the same of thousands of properties, and nothing can tell two equal objects apart.
+    /// says the same of thousands of properties. So they are equal without a look at their members, and an error in one
+    /// has its place in the first.
+    #[inline(always)]
     pub(crate) fn annotation_objects(
         &mut self,
         module: ModuleId,
         scope: &Arc<Scope>,
         annotations: ast::List<ast::Annotation>,
-    ) -> Result<Vec<Value>> {
+    ) -> Result<Few> {
         let ir = self.module(module).ir;
-        let mut objects = Vec::with_capacity(annotations.len());
+        let mut objects = Few::new();
         for annotation in &ir.ast[annotations] {
-            let (text, place) = ((module, annotation.span.text(&ir.source)), (module, annotation.span.start));
-            if let Some(&known) =
-                self.checks.equal_annotations.get(&text).or_else(|| self.checks.annotations.get(&place))
-            {
-                objects.push(known);
-                continue;
-            }
-            let code = self.store.annotation_code(ir, annotation, scope);
-            let object = self.annotation_object(module, code, annotation)?;
-            if is_constant(&ir.ast, annotation) {
-                self.checks.equal_annotations.insert(text, object);
-            } else {
-                self.checks.annotations.insert(place, object);
-            }
-            objects.push(object);
+            objects.push(match self.module(module).annotations.get(annotation.span.text(&ir.source)) {
+                Some(&known) => known,
+                None => self.own_annotation(module, scope, annotation)?,
+            });
         }
         Ok(objects)
+    }
+
+    /// The object of an annotation that is like no earlier one.
+    #[inline(never)]
+    fn own_annotation(
+        &mut self,
+        module: ModuleId,
+        scope: &Arc<Scope>,
+        annotation: &ast::Annotation,
+    ) -> Result<Value> {
+        let (ir, place) = (self.module(module).ir, (module, annotation.span.start));
+        if let Some(&known) = self.checks.annotations.get(&place) {
+            return Ok(known);
+        }
+        let object = self.annotation_object(module, scope, annotation)?;
+        if is_constant(&ir.ast, annotation) {
+            self.modules[module.index()].annotations.insert(annotation.span.text(&ir.source), object);
+        } else {
+            self.checks.annotations.insert(place, object);
+        }
+        Ok(object)
     }
 
     fn annotation_object(
         &mut self,
         module: ModuleId,
-        code: &'ir Code,
+        scope: &Arc<Scope>,
         annotation: &ast::Annotation,
     ) -> Result<Value> {
+        let code = self.store.annotation_code(self.module(module).ir, annotation, scope);
         let located = |error: Failure| error.locate(code.module, annotation.span);
         let class = match self.resolve_type(code, 0).map_err(located)? {
             Some(Resolved::Class(class)) => Some(class),

@@ -19,6 +19,9 @@ impl Vm<'_> {
         {
             return true;
         }
+        if let (Ty::Function { params, .. }, Value::Function(id)) = (ty, value) {
+            return self.heap.function(id).arity == params.len();
+        }
         self.admits_otherwise(value, code, ty)
     }
 
@@ -31,9 +34,6 @@ impl Vm<'_> {
         match (ty, value) {
             (Ty::Unknown | Ty::Variable(_), _) | (Ty::Nullable(_), Value::Null(_)) => true,
             (Ty::Nullable(inner), _) => by_name(&code.types[*inner as usize]),
-            (Ty::Function { params, .. }, Value::Function(id)) => {
-                self.heap.function(id).arity == params.len()
-            }
             // For these the other members of a union are resolved too.
             (Ty::Union { .. }, Value::Object(_) | Value::List(_) | Value::Map(_)) => false,
             (Ty::Union { members, .. }, _) => by_name(&code.types[members[0] as usize]),

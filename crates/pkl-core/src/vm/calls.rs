@@ -6,7 +6,7 @@ use smallvec::SmallVec;
 use super::{Frame, Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{ClassMethod, FunctionKind};
-use crate::ir::{Code, ExprIx, Lambda, Method, MethodKind, Parameter, Site};
+use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter, Site};
 use crate::mutants::mutant;
 use crate::value::{EnvId, FunctionId, ObjectId, Value};
 
@@ -164,7 +164,7 @@ impl<'ir> Vm<'ir> {
         {
             let args = Arguments::from_slice(&self.stack[base..]);
             self.stack.truncate(base);
-            return self.apply_function(function, &args);
+            return self.apply(Value::Function(function), &args);
         }
         if got != method.arity {
             let error = wrong_count(method.arity, got).locate(method.module, method.span);
@@ -279,6 +279,12 @@ impl<'ir> Vm<'ir> {
 
     /// Applies a function value.
     pub(crate) fn apply(&mut self, function: Value, args: &[Value]) -> Result<Value> {
+        self.apply_in_loop(function, args)
+    }
+
+    /// As [`Vm::apply`], made part of the loop that calls it: for the few natives that programs spend their time in.
+    #[inline(always)]
+    pub(crate) fn apply_in_loop(&mut self, function: Value, args: &[Value]) -> Result<Value> {
         let Value::Function(id) = function else {
             let class = self.known(Known::Function)?;
             return Err(self.mismatch(class, function)?);
@@ -287,7 +293,26 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Applies a function.
+    #[inline(always)]
     pub(crate) fn apply_function(&mut self, id: FunctionId, args: &[Value]) -> Result<Value> {
+        if let FunctionKind::Lambda { lambda, this, owner, env } = self.heap.function(id).kind
+            && let Some(LambdaCode { code, is_plain: true, .. }) = lambda.code.get()
+            && lambda.arity == args.len()
+        {
+            self.enter()?;
+            let base = self.stack.len();
+            self.stack.extend(args.iter().copied());
+            let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+            let result = self.eval(code, code.root, &frame);
+            self.stack.truncate(base);
+            self.leave();
+            return result.map_err(|error| error.leave(|| self.function_name(lambda.module)));
+        }
+        self.check_and_apply(id, args)
+    }
+
+    #[inline(never)]
+    fn check_and_apply(&mut self, id: FunctionId, args: &[Value]) -> Result<Value> {
         let function = self.heap.function(id);
         if function.arity != args.len() {
             let error = wrong_count(function.arity, args.len());
@@ -319,11 +344,11 @@ impl<'ir> Vm<'ir> {
                 self.run_lambda(lambda, this, owner, env, args)
             }
             FunctionKind::Amended { base: inner, body, this, owner, env, locals } => {
-                let mut parent = self.apply_function(inner, args)?;
+                let mut parent = self.check_and_apply(inner, args)?;
                 if mutant!(AmendedFunctionForgets)
                     && let FunctionKind::Amended { base, .. } = self.heap.function(inner).kind
                 {
-                    parent = self.apply_function(base, args)?;
+                    parent = self.check_and_apply(base, args)?;
                 }
                 let base = self.stack.len();
                 if let Some(locals) = locals {
@@ -372,7 +397,7 @@ impl<'ir> Vm<'ir> {
         env: Option<EnvId>,
         args: &[Value],
     ) -> Result<Value> {
-        let (params, code) = self.store.lambda_code(lambda);
+        let LambdaCode { params, code, .. } = self.store.lambda_code(lambda);
         let base = self.stack.len();
         for &arg in args {
             self.stack.push(arg);

@@ -11,7 +11,7 @@ use super::amend::slot;
 use super::{Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, PropertyKey, Role};
-use crate::ir::{ClassIr, Code, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
+use crate::ir::{ClassIr, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
 /// How many aliases may stand for one another.
@@ -43,17 +43,12 @@ impl<'ir> Vm<'ir> {
         let superclass = match ir.superclass {
             _ if is_any => None,
             None => Some(self.known(Known::Typed)?),
-            Some(ty) => Some(self.superclass(module, ir, ty)?),
+            Some(ty) => Some(self.superclass(module, ty)?),
         };
         self.make_class(Owner::Declared(module), ir, superclass, ClassKind::Declared)
     }
 
-    fn superclass(
-        &mut self,
-        module: ModuleId,
-        ir: &'ir ClassIr,
-        ty: pkl_parser::ast::TypeId,
-    ) -> Result<ClassId> {
+    fn superclass(&mut self, module: ModuleId, ty: pkl_parser::ast::TypeId) -> Result<ClassId> {
         let module_ir = self.module(module).ir;
         let node = module_ir.ast[ty];
         let locate =
@@ -85,7 +80,6 @@ impl<'ir> Vm<'ir> {
             let hint = "External classes can only be extended by standard library classes.";
             return Err(locate(Raised::new(ErrorCode::InvalidClass, message).with_hint(hint)));
         }
-        let _ = ir;
         Ok(superclass)
     }
 
@@ -125,7 +119,7 @@ impl<'ir> Vm<'ir> {
         };
         display.push(id);
         self.charge_class(display.len(), properties.len(), methods.len())?;
-        properties.reserve(members.properties.len());
+        properties.reserve(members.properties.iter().filter(|member| member.ast.is_some()).count());
         for method in &members.methods {
             if kind == ClassKind::Declared && method.modifiers.contains(ModifierKind::Local) {
                 continue;
@@ -143,7 +137,9 @@ impl<'ir> Vm<'ir> {
             ) = (member.key, member.source)
             {
                 let inherited = properties.get(&name).copied();
-                self.check_override(ir, member, inherited)?;
+                if let Some(inherited) = inherited {
+                    self.check_override(ir, member, inherited)?;
+                }
                 let typed = if member.ty.is_some() {
                     Some((member, id))
                 } else {
@@ -201,7 +197,11 @@ impl<'ir> Vm<'ir> {
             ClassKind::Module => (Arc::clone(&module.name), ClassName::module(Arc::clone(&module.name))),
             ClassKind::Declared => {
                 let full = ClassName::new(Arc::clone(&module.name), Arc::clone(&text));
-                let shown = if &*module.name == "pkl.base" { text } else { full.to_string().into() };
+                let shown = if &*module.name == "pkl.base" {
+                    text
+                } else {
+                    [&module.name, "#", &text].concat().into()
+                };
                 (shown, full)
             }
         };
@@ -222,12 +222,15 @@ impl<'ir> Vm<'ir> {
         self.heap.class_count()
     }
 
+    /// Adds a class's own properties to its prototype, whose slots are the newest of the arena.
     fn fill_prototype(&mut self, prototype: ObjectId, members: &'ir [crate::ir::Member]) {
         let stored = |member: &&'ir crate::ir::Member| !matches!(member.source, MemberSource::External);
         let keys = members.iter().filter(stored).filter_map(|member| member.key);
         let shape = self.heap.object(prototype).shape;
         let grown = self.heap.shapes.grow_once(shape, keys);
-        self.regrow(prototype, grown);
+        let added = self.heap.shapes.get(grown).len() - self.heap.shapes.get(shape).len();
+        self.heap.add_slots(std::iter::repeat_n(slot(self.store.given(), prototype, None), added));
+        self.heap.object_mut(prototype).shape = grown;
         for member in members.iter().filter(stored) {
             if let Some(key) = member.key {
                 self.put_property(prototype, key, slot(member, prototype, None));
@@ -240,9 +243,8 @@ impl<'ir> Vm<'ir> {
         &self,
         class: &ClassIr,
         member: &crate::ir::Member,
-        inherited: Option<ClassProperty<'ir>>,
+        inherited: ClassProperty<'ir>,
     ) -> Result<()> {
-        let Some(inherited) = inherited else { return Ok(()) };
         for kind in [ModifierKind::Fixed, ModifierKind::Const] {
             let (before, now) = (inherited.modifiers.contains(kind), member.modifiers.contains(kind));
             if before == now {
@@ -373,12 +375,26 @@ impl<'ir> Vm<'ir> {
         if let Some(known) = self.module(module).imports[at] {
             return Ok(Some(known));
         }
-        let import = &ir.imports[at];
-        let uri = self.resolve_uri(ir, &import.uri)?;
-        let imported = self.load_module(&uri).map_err(|error| error.locate(ir.id, import.span))?;
+        let imported = self.load_import(ir, &ir.imports[at])?;
         // One that is still being loaded may yet fail.
         self.modules[module.index()].imports[at] = self.module(imported).object.map(|_| imported);
         Ok(Some(imported))
+    }
+
+    /// The modules of a directory mostly import the same few, whose URIs are resolved once.
+    fn load_import(&mut self, ir: &'ir ModuleIr, import: &'ir ImportIr) -> Result<ModuleId> {
+        // What `...` finds depends on the module's name too.
+        let directory = ir.uri.rfind('/').filter(|_| !import.uri.starts_with("..."));
+        let key = (directory.map_or(&*ir.uri, |slash| &ir.uri[..=slash]), &*import.uri);
+        if let Some(&known) = self.imported.get(&key) {
+            return Ok(known);
+        }
+        let uri = self.resolve_uri(ir, &import.uri)?;
+        let imported = self.load_module(&uri).map_err(|error| error.locate(ir.id, import.span))?;
+        if self.module(imported).object.is_some() {
+            self.imported.insert(key, imported);
+        }
+        Ok(imported)
     }
 
     /// What the name of a type in a piece of code stands for.

@@ -121,7 +121,8 @@ impl Vm<'_> {
                 FunctionKind::Lambda { lambda: b, env: env_b, owner: owner_b, .. },
             ) => {
                 let prototype = self.heap.object(owner_a).is_prototype();
-                std::ptr::eq(a, b) && env_a == env_b && owner_a == owner_b && prototype
+                // Variables of a frame are other surroundings each time, also where they weren't captured.
+                std::ptr::eq(a, b) && a.visible == 0 && env_a == env_b && owner_a == owner_b && prototype
             }
             (FunctionKind::TypeDefault(a), FunctionKind::TypeDefault(b)) => a == b,
             _ => false,
@@ -192,6 +193,7 @@ impl Vm<'_> {
     }
 
     /// A hash that agrees with [`Vm::same`].
+    #[inline]
     pub(crate) fn hash(&mut self, value: Value) -> Result<u64> {
         let mut hasher = FxHasher::default();
         self.hash_into(value, &mut hasher)?;

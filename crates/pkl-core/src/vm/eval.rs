@@ -1,12 +1,13 @@
 //! Expressions.
 
+use super::native_calls::Call;
 use super::{Frame, Known, Memo, Vm};
 use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::{Function, FunctionKind, PropertyKey};
 use crate::host::TraceMode;
 use crate::ir::{BinaryOp, Code, Expr, ExprIx, Inferred, Lambda, Lexical, Site};
 use crate::mutants::mutant;
-use crate::value::{EnvId, ObjectId, Value};
+use crate::value::{EnvId, FunctionId, ObjectId, Value};
 
 /// How many parameters a function literal may have.
 const MAX_PARAMETERS: usize = 5;
@@ -34,7 +35,7 @@ impl<'ir> Vm<'ir> {
             Expr::Bool(value) => Ok(Value::boolean(*value)),
             Expr::Int(value) => Ok(Value::Int(*value)),
             Expr::Float(value) => Ok(Value::Float(*value)),
-            Expr::String(text, site) => Ok(self.literal(text, *site)),
+            Expr::String(text, site) => Ok(Value::String(self.literal(text, *site))),
             Expr::Local(slot) => Ok(self.stack[frame.base + *slot as usize]),
             Expr::Captured { depth, index } => Ok(self.captured(frame.env, *depth, *index)),
             Expr::This => Ok(frame.this),
@@ -66,9 +67,7 @@ impl<'ir> Vm<'ir> {
                 if *null_safe && receiver.is_null() {
                     return Ok(Value::NULL);
                 }
-                let found = self.method_of(receiver, *name)?;
-                let base = self.push_args(code, args, frame)?;
-                self.call_found(found, receiver, base, Some((code, ix)))
+                self.call_on(receiver, &Call { code, ix, name: *name, args }, frame)
             }
             Expr::Property { receiver, name, null_safe } => {
                 let receiver = self.operand(code, *receiver, frame)?;
@@ -86,9 +85,14 @@ impl<'ir> Vm<'ir> {
                 self.stack[frame.base + *slot as usize] = value;
                 self.eval(code, *body, frame)
             }
-            Expr::Lambda { lambda, visible } if lambda.arity <= MAX_PARAMETERS => {
-                Ok(self.closure(lambda, *visible, frame))
+            Expr::Lambda(lambda) if lambda.arity <= MAX_PARAMETERS => {
+                Ok(Value::Function(self.closure(lambda, frame)))
             }
+            Expr::Is { operand, ty } => {
+                let value = self.operand(code, *operand, frame)?;
+                Ok(Value::boolean(self.is(value, code, *ty, frame)?))
+            }
+            Expr::Interpolated(parts) => self.interpolate(code, parts, frame),
             other => self.eval_rare(code, other, ix, frame),
         }
     }
@@ -103,7 +107,6 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
     ) -> Result<Value> {
         match expr {
-            Expr::Interpolated(parts) => self.interpolate(code, parts, frame),
             Expr::ThisAt(1) if mutant!(WrongOuter) => Ok(frame.this),
             Expr::ThisAt(level) => Ok(self.at_level(frame, *level).0),
             Expr::Sometimes { lexical, otherwise } => {
@@ -176,15 +179,11 @@ impl<'ir> Vm<'ir> {
                 let value = self.eval(code, *operand, frame)?;
                 self.unary(*op, value)
             }
-            Expr::Is { operand, ty } => {
-                let value = self.eval(code, *operand, frame)?;
-                self.is(value, code, *ty, frame).map(Value::boolean)
-            }
             Expr::As { operand, ty } => {
                 let value = self.eval(code, *operand, frame)?;
                 self.check(value, code, *ty, frame)
             }
-            Expr::Lambda { .. } => {
+            Expr::Lambda(_) => {
                 let message = "Function literals can have at most five parameters.";
                 Err(Raised::new(ErrorCode::InvalidDeclaration, message))
             }
@@ -249,7 +248,21 @@ impl<'ir> Vm<'ir> {
             | Expr::CallLocal { .. }
             | Expr::CallMethod { .. }
             | Expr::Property { .. }
+            | Expr::Is { .. }
+            | Expr::Interpolated(_)
             | Expr::Let { .. } => unreachable!("handled by the caller"),
+        }
+    }
+
+    /// As [`Vm::operand`], for what most arguments of the library's methods are.
+    #[inline(always)]
+    pub(super) fn eval_argument(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
+        match &code.exprs[ix as usize] {
+            Expr::String(text, site) => Ok(Value::String(self.literal(text, *site))),
+            Expr::Lambda(lambda) if lambda.arity <= MAX_PARAMETERS => {
+                Ok(Value::Function(self.closure(lambda, frame)))
+            }
+            _ => self.operand(code, ix, frame),
         }
     }
 
@@ -350,15 +363,17 @@ impl<'ir> Vm<'ir> {
         Ok(base)
     }
 
-    pub(crate) fn closure(&mut self, lambda: &'ir Lambda, visible: u32, frame: &Frame<'ir>) -> Value {
-        let env = if visible == 0 {
+    #[inline(never)]
+    fn closure(&mut self, lambda: &'ir Lambda, frame: &Frame<'ir>) -> FunctionId {
+        let needs_none = lambda.code.get().is_some_and(|code| !code.captures);
+        let env = if lambda.visible == 0 || needs_none {
             frame.env
         } else {
-            let values = &self.stack[frame.base..frame.base + visible as usize];
+            let values = &self.stack[frame.base..frame.base + lambda.visible as usize];
             Some(self.heap.add_env(frame.env, values))
         };
         let kind = FunctionKind::Lambda { lambda, this: frame.this, owner: frame.owner, env };
-        Value::Function(self.heap.add_function(Function { arity: lambda.arity, kind }))
+        self.heap.add_function(Function { arity: lambda.arity, kind })
     }
 
     fn traced(&mut self, code: &'ir Code, value: ExprIx, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {

@@ -22,7 +22,7 @@ pub(crate) enum Undefined {
 impl Vm<'_> {
     /// The visible members of an object in the order in which they are evaluated when all of them are: its
     /// own as they are defined, then those of what it amends.
-    pub(crate) fn members_to_force(&self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
+    pub(crate) fn members_to_force(&mut self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
         let members = self.members_of(object);
         if self.are_waiting(&members) { self.in_definition_order(object, members) } else { members }
     }

@@ -24,7 +24,10 @@ pub(crate) enum MemberKey {
 
 impl Vm<'_> {
     /// The visible members of an object in order: neither local nor hidden ones.
-    pub(crate) fn members_of(&self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
+    pub(crate) fn members_of(&mut self, object: ObjectId) -> Vec<(MemberKey, MemberRef)> {
+        if self.heap.object(object).is_hollow() {
+            crate::native::reflect::fill(self, object);
+        }
         let record = self.heap.object(object);
         let class = self.heap.class(record.class);
         let property = |key: PropertyKey, index: u32| -> Option<(MemberKey, MemberRef)> {
@@ -130,12 +133,18 @@ impl Vm<'_> {
     }
 
     /// Whether there is room for so many bytes.
+    #[inline]
     pub(crate) fn check_room(&self, bytes: usize) -> Result<()> {
         if self.heap.bytes().saturating_add(bytes) > self.limits().memory {
-            let message = format!("The evaluation needs more than {} bytes of memory.", self.limits().memory);
-            return Err(Raised::new(ErrorCode::LimitExceeded, message));
+            return Err(self.out_of_room());
         }
         Ok(())
+    }
+
+    #[cold]
+    fn out_of_room(&self) -> Failure {
+        let message = format!("The evaluation needs more than {} bytes of memory.", self.limits().memory);
+        Raised::new(ErrorCode::LimitExceeded, message)
     }
 
     pub(crate) fn not_iterable(&mut self, value: Value) -> Result<Failure> {

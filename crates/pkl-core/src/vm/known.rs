@@ -79,6 +79,7 @@ words! {
     default = "default", to_string = "toString", output = "output", value = "value", text = "text", bytes = "bytes",
     files = "files", converters = "converters", uri = "uri",
     mixin = "Mixin", apply = "apply", start = "start", end = "end", groups = "groups", xml_marker = "_isXmlElement",
+    annotations = "annotations", doc_comment = "docComment", name = "name", properties = "properties",
 }
 
 impl Vm<'_> {

@@ -7,20 +7,27 @@ use crate::error::{ErrorCode, Raised, Result};
 use crate::heap::MapBuffer;
 use crate::ir::{Code, Collect, ExprIx, Part, Site};
 use crate::mutants::mutant;
-use crate::value::Value;
+use crate::value::{StringId, Value};
 
-/// How much of the buffer for interpolated strings is kept.
+/// How many buffers for strings are kept.
+const SCRATCH_BUFFERS: usize = 8;
+/// The most bytes of one of them.
 const MAX_SCRATCH: usize = 1 << 16;
 
 impl<'ir> Vm<'ir> {
-    #[inline(never)]
-    pub(super) fn literal(&mut self, text: &Arc<str>, site: Site) -> Value {
-        if let Memo::Value(value) = self.memo(site) {
-            return value;
+    #[inline]
+    pub(super) fn literal(&mut self, text: &Arc<str>, site: Site) -> StringId {
+        match self.memo(site) {
+            Memo::Value(Value::String(known)) => known,
+            _ => self.first_literal(text, site),
         }
-        let value = Value::String(self.heap.add_shared_string(Arc::clone(text)));
-        self.remember(site, Memo::Value(value));
-        value
+    }
+
+    #[inline(never)]
+    fn first_literal(&mut self, text: &Arc<str>, site: Site) -> StringId {
+        let id = self.heap.add_shared_string(Arc::clone(text));
+        self.remember(site, Memo::Value(Value::String(id)));
+        id
     }
 
     #[inline(never)]
@@ -30,12 +37,21 @@ impl<'ir> Vm<'ir> {
         parts: &'ir [Part],
         frame: &Frame<'ir>,
     ) -> Result<Value> {
-        let mut text = std::mem::take(&mut self.scratch);
-        let result = self.interpolate_into(&mut text, code, parts, frame);
-        let value = result.map(|()| self.heap.string(text.as_str()));
-        text.clear();
-        text.shrink_to(MAX_SCRATCH);
-        self.scratch = text;
+        self.build_string(|vm, text| vm.interpolate_into(text, code, parts, frame))
+    }
+
+    /// A string that is put together in a buffer which serves again.
+    #[inline]
+    pub(crate) fn build_string(
+        &mut self,
+        write: impl FnOnce(&mut Self, &mut String) -> Result<()>,
+    ) -> Result<Value> {
+        let mut text = self.scratch.pop().unwrap_or_default();
+        let value = write(self, &mut text).map(|()| self.heap.string(text.as_str()));
+        if text.capacity() <= MAX_SCRATCH && self.scratch.len() < SCRATCH_BUFFERS {
+            text.clear();
+            self.scratch.push(text);
+        }
         value
     }
 

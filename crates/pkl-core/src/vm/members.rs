@@ -372,7 +372,12 @@ impl<'ir> Vm<'ir> {
 
     /// A property of any value, by name.
     pub(crate) fn read_property(&mut self, receiver: Value, name: Symbol) -> Result<Value> {
-        match self.find_property(receiver, name)? {
+        if let Value::Object(object) = receiver
+            && let Some(index) = self.heap.find_property(object, PropertyKey::Named(name))
+        {
+            return self.force(object, MemberRef::Property(index));
+        }
+        match self.find_unstored(receiver, name)? {
             Some(value) => Ok(value),
             None => Err(self.unknown_property(receiver, name)?),
         }
@@ -386,7 +391,17 @@ impl<'ir> Vm<'ir> {
         {
             return self.force(object, MemberRef::Property(index)).map(Some);
         }
-        self.find_computed(receiver, name)
+        self.find_unstored(receiver, name)
+    }
+
+    #[inline(always)]
+    fn find_unstored(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
+        match receiver {
+            Value::Object(object) if self.heap.object(object).is_hollow() => {
+                crate::native::reflect::property_of_hollow(self, object, name)
+            }
+            _ => self.find_computed(receiver, name),
+        }
     }
 
     /// A property that is kept in no slot.

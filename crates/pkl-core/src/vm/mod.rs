@@ -18,6 +18,7 @@ mod literals;
 mod make;
 mod members;
 mod modules;
+mod native_calls;
 pub(crate) mod operators;
 mod reads;
 mod share;
@@ -88,6 +89,9 @@ pub(crate) struct Vm<'ir> {
     pub(crate) modules: Vec<ModuleState<'ir>>,
     module_of_ir: FxHashMap<ir::IrId, ModuleId>,
     module_of_uri: FxHashMap<Arc<str>, ModuleId>,
+    module_of_object: FxHashMap<ObjectId, ModuleId>,
+    /// What imports have led to, by directory and URI as it is written.
+    imported: FxHashMap<(&'ir str, &'ir str), ModuleId>,
     /// Classes that are being declared, to find those that extend themselves.
     declaring: Vec<(ModuleId, usize)>,
     resources: FxHashMap<String, Value>,
@@ -99,8 +103,9 @@ pub(crate) struct Vm<'ir> {
     names: Vec<Option<StringId>>,
     /// The implementations of external properties, by declaration.
     natives: FxHashMap<usize, NativeMethod>,
-    /// Where interpolated strings are put together.
-    scratch: String,
+    native_calls: native_calls::NativeCalls<'ir>,
+    /// Where strings are put together, one inside of another.
+    scratch: Vec<String>,
     known: [Option<ClassId>; Known::COUNT],
     pub(crate) words: Words,
     pub(crate) readers: &'ir Readers,
@@ -142,6 +147,8 @@ impl<'ir> Vm<'ir> {
             modules: Vec::new(),
             module_of_ir: FxHashMap::default(),
             module_of_uri: FxHashMap::default(),
+            module_of_object: FxHashMap::default(),
+            imported: FxHashMap::default(),
             declaring: Vec::new(),
             resources: FxHashMap::default(),
             globs: FxHashMap::default(),
@@ -149,7 +156,8 @@ impl<'ir> Vm<'ir> {
             memos: Vec::new(),
             names: Vec::new(),
             natives: FxHashMap::default(),
-            scratch: String::new(),
+            native_calls: native_calls::NativeCalls::default(),
+            scratch: Vec::new(),
             known: [None; Known::COUNT],
             words: Words::new(&store.interner),
             readers,
@@ -165,6 +173,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    #[inline]
     pub(crate) fn memo(&self, site: Site) -> Memo {
         self.memos.get(site.0 as usize).copied().unwrap_or(Memo::Nothing)
     }
@@ -201,10 +210,7 @@ impl<'ir> Vm<'ir> {
 
     #[cold]
     pub(crate) fn check_limits(&mut self) -> Result<()> {
-        if self.heap.bytes() > self.limits.memory {
-            let message = format!("The evaluation needs more than {} bytes of memory.", self.limits.memory);
-            return Err(Raised::new(ErrorCode::LimitExceeded, message));
-        }
+        self.check_room(0)?;
         if self.deadline.is_some_and(|deadline| Instant::now() > deadline) {
             let time = self.limits.time.unwrap_or_default();
             let message = format!("Evaluation timed out after {} second(s).", time.as_secs_f64());

@@ -2,6 +2,7 @@
 
 use pkl_parser::ast::{ModifierKind, ModuleMember};
 use pkl_parser::{Span, Symbol};
+use rustc_hash::FxHashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -28,6 +29,8 @@ pub(crate) struct ModuleState<'ir> {
     pub(crate) imports: Vec<Option<ModuleId>>,
     pub(crate) classes: Vec<Option<ClassId>>,
     pub(crate) aliases: Vec<Option<TypeAliasId>>,
+    /// The objects of its annotations that hold nothing but constants, by their text.
+    pub(super) annotations: FxHashMap<&'ir str, Value>,
 }
 
 impl<'ir> Vm<'ir> {
@@ -59,6 +62,11 @@ impl<'ir> Vm<'ir> {
         self.module_of_ir[&id]
     }
 
+    /// The module whose own object this is.
+    pub(crate) fn module_with_object(&self, object: ObjectId) -> Option<ModuleId> {
+        self.module_of_object.get(&object).copied()
+    }
+
     /// Lets code be part of a module that was loaded already.
     pub(super) fn adopt(&mut self, code: crate::ir::IrId, module: ModuleId) {
         self.module_of_ir.insert(code, module);
@@ -85,18 +93,23 @@ impl<'ir> Vm<'ir> {
         if let Some(&known) = other.as_deref().and_then(|other| self.module_of_uri.get(other)) {
             return Ok(known);
         }
-        let (source, made) = match self.ahead.take(uri) {
-            Some(ready) => (ready.source, Some(ready.made)),
-            None => (self.readers.read_module(uri)?.into(), None),
-        };
-        self.heap.charge(source.len());
-        self.check_limits()?;
-        let ir = self.store.add_made(uri, source, made)?;
+        let ir = self.read_ir(uri)?;
         let id = self.load_ir(ir)?;
         if let Some(other) = other {
             self.module_of_uri.insert(other.into(), id);
         }
         Ok(id)
+    }
+
+    fn read_ir(&mut self, uri: &str) -> Result<&'ir ModuleIr> {
+        let ready = self.ahead.take(uri).map(|id| self.store.module(id));
+        let source = match ready {
+            Some(ir) => Arc::clone(&ir.source),
+            None => self.readers.read_module(uri)?.into(),
+        };
+        self.heap.charge(source.len());
+        self.check_limits()?;
+        ready.map_or_else(|| self.store.add(uri, source), Ok)
     }
 
     /// Makes the object of a module that was read.
@@ -113,6 +126,7 @@ impl<'ir> Vm<'ir> {
             imports: vec![None; ir.imports.len()],
             classes: vec![None; ir.classes.len()],
             aliases: vec![None; ir.aliases.len()],
+            annotations: FxHashMap::default(),
         });
         self.module_of_ir.insert(ir.id, id);
         self.module_of_uri.insert(Arc::clone(&ir.uri), id);
@@ -181,6 +195,7 @@ impl<'ir> Vm<'ir> {
         let class = self.make_class(Owner::Module(id), &ir.class, superclass, ClassKind::Module)?;
         let prototype = self.heap.class(class).prototype;
         let object = self.instantiate_prototype(class, prototype, true);
+        self.module_of_object.insert(object, id);
         let state = &mut self.modules[id.index()];
         state.object = Some(object);
         state.definer = Some(prototype);
@@ -241,6 +256,7 @@ impl<'ir> Vm<'ir> {
             role: Role::Module,
             forced: false,
         });
+        self.module_of_object.insert(object, id);
         let state = &mut self.modules[id.index()];
         state.object = Some(object);
         state.definer = Some(object);
@@ -367,7 +383,7 @@ impl<'ir> Vm<'ir> {
 /// Whether an amending module declares only what it may.
 fn check_amending(ir: &ModuleIr) -> Result<()> {
     let local = |modifiers| ir.ast.modifier_set(modifiers).contains(ModifierKind::Local);
-    for member in &ir.ast[ir.root.members] {
+    for member in &ir.ast[ir.ast.root().members] {
         let (what, span) = match *member {
             ModuleMember::Class(id) if !local(ir.ast[id].modifiers) => ("class", ir.ast[id].name.span),
             ModuleMember::TypeAlias(id) if !local(ir.ast[id].modifiers) => {

@@ -49,8 +49,6 @@ pub(crate) struct Checks<'ir> {
     pub(super) verified: FxHashSet<ModuleId>,
     /// The objects of annotations that compute something, by module and place.
     pub(super) annotations: FxHashMap<(ModuleId, u32), Value>,
-    /// The objects of annotations that hold nothing but constants, by module and text.
-    pub(super) equal_annotations: FxHashMap<(ModuleId, &'ir str), Value>,
     /// Bodies whose properties objects of a class can have.
     pub(super) bodies: FxHashSet<(ClassId, usize)>,
 }

@@ -11,10 +11,7 @@ use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 impl<'ir> Vm<'ir> {
     /// Verifies the module that an object stands for, and those it builds on.
     pub(crate) fn verify(&mut self, object: ObjectId) -> Result<()> {
-        let Some(position) = self.modules.iter().position(|module| module.object == Some(object)) else {
-            return Ok(());
-        };
-        let mut current = Some(ModuleId::at(position));
+        let mut current = self.module_with_object(object);
         while let Some(module) = current {
             let ir = self.module(module).ir;
             if ir.uri.starts_with("pkl:") || !self.checks.verified.insert(module) {
@@ -29,7 +26,7 @@ impl<'ir> Vm<'ir> {
 
     fn verify_declarations(&mut self, module: ModuleId, object: ObjectId) -> Result<()> {
         let ir = self.module(module).ir;
-        if let Some(decl) = ir.root.decl {
+        if let Some(decl) = ir.ast.root().decl {
             for annotation in self.annotation_objects(module, &ir.scope, decl.annotations)? {
                 self.verify_version(ir, annotation)?;
             }

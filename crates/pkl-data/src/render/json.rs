@@ -126,7 +126,10 @@ impl<'a> Writer<'a> {
             }
             self.out.push_str(if self.options.indent.is_empty() { ":" } else { ": " });
             self.walk.enter(key.step(), self.out.len())?;
-            self.value(value)?;
+            match value {
+                Tree::String(text) => push_string(&mut self.out, text),
+                other => self.value(other)?,
+            }
             self.walk.leave();
         }
         self.close('}');

@@ -188,7 +188,11 @@ pub struct DocComment {
 impl DocComment {
     /// The text without `///`, without one space after it, lines joined by `\n`.
     pub fn text(self, source: &str) -> Cow<'_, str> {
-        let lines = self.span.text(source).lines().filter_map(|line| line.trim_start().strip_prefix("///"));
+        let whole = self.span.text(source);
+        if let Some(only) = whole.strip_prefix("/// ").filter(|rest| !rest.as_bytes().contains(&b'\n')) {
+            return Cow::Borrowed(only);
+        }
+        let lines = whole.lines().filter_map(|line| line.trim_start().strip_prefix("///"));
         let mut lines = lines.map(|line| line.strip_prefix(' ').unwrap_or(line));
         let mut text = Cow::Borrowed(lines.next().unwrap_or_default());
         for line in lines {

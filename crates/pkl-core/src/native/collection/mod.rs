@@ -11,6 +11,7 @@ pub(super) mod transform;
 
 use super::args;
 use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::heap::Few;
 use crate::value::Value;
 use crate::vm::{Known, Vm};
 
@@ -26,6 +27,7 @@ macro_rules! shared {
 pub(super) use shared;
 
 /// The items of a collection.
+#[inline(always)]
 fn items<'vm>(vm: &'vm Vm<'_>, collection: Value) -> &'vm [Value] {
     match collection {
         Value::List(id) => vm.heap.list(id),
@@ -39,6 +41,14 @@ fn like(vm: &mut Vm<'_>, model: Value, items: Vec<Value>) -> Result<Value> {
     match model {
         Value::Set(_) => vm.make_set(&items),
         _ => Ok(Value::List(vm.heap.add_list(items))),
+    }
+}
+
+/// As [`like`], of what mostly are few items.
+fn few_like(vm: &mut Vm<'_>, model: Value, items: Few) -> Result<Value> {
+    match model {
+        Value::Set(_) => vm.make_set(&items),
+        _ => Ok(Value::List(vm.heap.add_few(items))),
     }
 }
 

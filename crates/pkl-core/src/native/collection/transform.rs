@@ -1,10 +1,9 @@
 //! Collections made item by item from others.
 
-use smallvec::SmallVec;
-
 use super::super::{Table, args};
-use super::{expect_collection, items, like, shared};
+use super::{expect_collection, few_like, items, like, shared};
 use crate::error::{ErrorCode, Raised, Result};
+use crate::heap::Few;
 use crate::value::Value;
 use crate::vm::{Known, Vm};
 
@@ -29,13 +28,14 @@ pub(in super::super) static METHODS: Table = shared! {
 };
 
 /// What a function makes of each item, of its index too if asked for.
-fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Vec<Value>> {
-    let mut all = items(vm, this).to_vec();
+#[inline(always)]
+fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Result<Few> {
+    let mut all = Few::from_slice(items(vm, this));
     for (position, item) in all.iter_mut().enumerate() {
         *item = if indexed {
             vm.apply(function, &[args::count(position), *item])?
         } else {
-            vm.apply(function, &[*item])?
+            vm.apply_in_loop(function, &[*item])?
         };
     }
     Ok(all)
@@ -43,24 +43,24 @@ fn applied(vm: &mut Vm<'_>, this: Value, function: Value, indexed: bool) -> Resu
 
 fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let results = applied(vm, this, args[0], false)?;
-    like(vm, this, results)
+    few_like(vm, this, results)
 }
 
 fn map_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let results = applied(vm, this, args[0], true)?;
-    like(vm, this, results)
+    few_like(vm, this, results)
 }
 
 fn map_non_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let mut results = applied(vm, this, args[0], false)?;
     results.retain(|result| !result.is_null());
-    like(vm, this, results)
+    few_like(vm, this, results)
 }
 
 fn map_non_null_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let mut results = applied(vm, this, args[0], true)?;
     results.retain(|result| !result.is_null());
-    like(vm, this, results)
+    few_like(vm, this, results)
 }
 
 fn flat_map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -104,14 +104,14 @@ fn flatten(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let count = items(vm, this).len();
-    let mut kept = SmallVec::<[Value; 4]>::new();
+    let mut kept = Few::new();
     for position in 0..count {
         let item = items(vm, this)[position];
         if vm.holds(args[0], &[item])? {
             kept.push(item);
         }
     }
-    if kept.len() == count { Ok(this) } else { like(vm, this, kept.into_vec()) }
+    if kept.len() == count { Ok(this) } else { few_like(vm, this, kept) }
 }
 
 fn filter_non_null(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

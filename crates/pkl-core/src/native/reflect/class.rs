@@ -4,9 +4,9 @@ use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashSet;
 
-use super::super::Table;
+use super::super::{Table, args};
 use super::types::{self, Context};
-use super::{Generic, Mirror, by_name, member, mirror, module_ir, shown};
+use super::{Generic, Mirror, by_name, hollow_mirror, member, mirror, module_ir, shown};
 use crate::error::Result;
 use crate::value::{ClassId, Value};
 use crate::vm::Vm;
@@ -90,23 +90,35 @@ fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let class = class_of(vm, this);
-    let names = member::property_names(vm, class);
-    by_name(vm, names.into_iter().map(|name| (name, Mirror::Property { class, seen_from: class, name })))
+    let declared = member::declared(vm, class);
+    let mut pairs = Vec::with_capacity(declared.len());
+    for property in declared {
+        let Some(name) = member::shown_name(property) else { continue };
+        let shown = Mirror::Property { class, seen_from: class, name, node: member::node_of(property) };
+        pairs.push((Value::String(vm.name_string(name)), hollow_mirror(vm, shown)?));
+    }
+    vm.make_map(&pairs)
 }
 
 /// Each property is shown as its nearest declaration with a type.
 fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let seen_from = class_of(vm, this);
-    let names = names_from_the_top(vm, seen_from, member::property_names);
-    let mirrors: Vec<_> = names
-        .into_iter()
-        .map(|name| {
-            let property = vm.class(seen_from).properties[&name];
-            let class = property.typed.map_or(property.class, |(_, class)| class);
-            (name, Mirror::Property { class, seen_from, name })
-        })
-        .collect();
-    by_name(vm, mirrors)
+    let own = args::map(vm.read_property(this, vm.words.properties)?);
+    let mut pairs = Vec::new();
+    for name in names_from_the_top(vm, seen_from, member::property_names) {
+        let property = vm.class(seen_from).properties[&name];
+        let (declared, class) = property.typed.unwrap_or((property.member, property.class));
+        let key = Value::String(vm.name_string(name));
+        let mirror = match vm.map_get(own, key)? {
+            Some(own) if class == seen_from => own,
+            _ => hollow_mirror(
+                vm,
+                Mirror::Property { class, seen_from, name, node: member::node_of(declared) },
+            )?,
+        };
+        pairs.push((key, mirror));
+    }
+    vm.make_map(&pairs)
 }
 
 fn method_names(vm: &Vm<'_>, class: ClassId) -> Vec<Symbol> {

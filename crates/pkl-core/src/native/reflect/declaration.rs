@@ -5,10 +5,10 @@ use pkl_parser::{Span, Symbol};
 use std::sync::Arc;
 
 use super::super::Table;
-use super::{Mirror, class_named, list, member, module, shown};
+use super::{Mirror, class_named, member, module, shown};
 use crate::error::Result;
-use crate::heap::ClassKind;
-use crate::ir::{Member, ModuleIr};
+use crate::heap::{ClassKind, Few};
+use crate::ir::ModuleIr;
 use crate::value::{ClassId, ModuleId, Value};
 use crate::vm::Vm;
 
@@ -48,7 +48,7 @@ impl<'ir> Declared<'ir> {
                     modifiers: record.ir.modifiers,
                 }
             }
-            Mirror::Property { class, name, .. } => Self::of_property(vm, member::property(vm, class, name)),
+            Mirror::Property { class, node, .. } => Self::of_property(vm, vm.class(class).module, node),
             Mirror::Method { class, name } => {
                 let method = member::method(vm, class, name);
                 let module = vm.module_of(method.module);
@@ -71,7 +71,7 @@ impl<'ir> Declared<'ir> {
 
     fn of_module(vm: &Vm<'ir>, module: ModuleId) -> Self {
         let ir = vm.module(module).ir;
-        let header = ir.root.decl;
+        let header = ir.ast.root().decl;
         Self {
             module,
             ir,
@@ -98,18 +98,10 @@ impl<'ir> Declared<'ir> {
         }
     }
 
-    pub(super) fn of_property(vm: &Vm<'ir>, property: &'ir Member) -> Self {
-        let module = vm.module_of(property.module);
+    pub(super) fn of_property(vm: &Vm<'ir>, module: ModuleId, node: ast::PropertyId) -> Self {
         let ir = vm.module(module).ir;
-        let declared = property.ast.map(|ast| &ir.ast[ast]);
-        Self {
-            module,
-            ir,
-            span: property.span,
-            doc: declared.and_then(|declared| declared.doc),
-            annotations: declared.map_or(ast::List::EMPTY, |declared| declared.annotations),
-            modifiers: property.modifiers,
-        }
+        let ast::Property { span, doc, annotations, modifiers, .. } = ir.ast[node];
+        Self { module, ir, span, doc, annotations, modifiers: ir.ast.modifier_set(modifiers) }
     }
 
     /// Where the declaration begins, after its doc comment and annotations.
@@ -123,7 +115,7 @@ impl<'ir> Declared<'ir> {
     }
 
     /// The annotations as objects.
-    pub(super) fn annotation_objects(&self, vm: &mut Vm<'ir>) -> Result<Vec<Value>> {
+    pub(super) fn annotation_objects(&self, vm: &mut Vm<'ir>) -> Result<Few> {
         vm.annotation_objects(self.module, &self.ir.scope, self.annotations)
     }
 }
@@ -162,16 +154,29 @@ fn location(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn doc_comment(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let declared = Declared::of(vm, shown(vm, this));
-    Ok(match declared.doc {
-        Some(doc) => vm.heap.string(doc.text(&declared.ir.source)),
-        None => Value::NULL,
-    })
+    Ok(doc_text(vm, declared.ir, declared.doc))
+}
+
+/// What a doc comment of a module says, null if there is none.
+#[inline(always)]
+pub(super) fn doc_text(vm: &mut Vm<'_>, module: &ModuleIr, doc: Option<DocComment>) -> Value {
+    doc.map_or(Value::NULL, |doc| vm.heap.string(&*doc.text(&module.source)))
 }
 
 fn annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let declared = Declared::of(vm, shown(vm, this));
-    let annotations = declared.annotation_objects(vm)?;
-    Ok(list(vm, annotations))
+    annotation_list(vm, declared.module, declared.annotations)
+}
+
+/// Annotations of a module as a list of objects.
+#[inline(always)]
+pub(super) fn annotation_list(
+    vm: &mut Vm<'_>,
+    module: ModuleId,
+    annotations: ast::List<Annotation>,
+) -> Result<Value> {
+    let objects = vm.annotation_objects(module, &vm.module(module).ir.scope, annotations)?;
+    Ok(Value::List(vm.heap.add_few(objects)))
 }
 
 fn modifiers(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -202,7 +207,9 @@ fn name(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
         Mirror::Module(object) => Arc::clone(&module::ir_of(vm, object).name),
         Mirror::Class(class) => simple_name(vm, class),
         Mirror::Alias(alias) => vm.text_of(vm.heap.alias(alias).name),
-        Mirror::Property { name, .. } | Mirror::Method { name, .. } => vm.text_of(name),
+        Mirror::Property { name, .. } | Mirror::Method { name, .. } => {
+            return Ok(Value::String(vm.name_string(name)));
+        }
         Mirror::Parameter { .. } | Mirror::TypeParameter { .. } => {
             panic!("`pkl:reflect` declares parameters as no declarations")
         }

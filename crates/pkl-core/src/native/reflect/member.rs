@@ -1,7 +1,7 @@
 //! Mirrors of properties, methods and parameters.
 
 use pkl_parser::Symbol;
-use pkl_parser::ast::Variance;
+use pkl_parser::ast::{PropertyId, Variance};
 
 use super::super::Table;
 use super::class::default_value;
@@ -29,7 +29,7 @@ pub(in super::super) static PROPERTIES: Table = &[
 ];
 
 /// The name of a member that reflection shows as a property.
-fn shown_name(member: &Member) -> Option<Symbol> {
+pub(super) fn shown_name(member: &Member) -> Option<Symbol> {
     match (member.key, member.source) {
         (_, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_)) => None,
         (Some(PropertyKey::Named(name)), _) => Some(name),
@@ -37,7 +37,13 @@ fn shown_name(member: &Member) -> Option<Symbol> {
     }
 }
 
-fn declared<'ir>(vm: &Vm<'ir>, class: ClassId) -> &'ir [Member] {
+/// Where a property of a class is in its module's tree.
+pub(super) fn node_of(property: &Member) -> PropertyId {
+    property.ast.expect("a property of a class is declared by a node")
+}
+
+/// What a class itself declares, but for methods.
+pub(super) fn declared<'ir>(vm: &Vm<'ir>, class: ClassId) -> &'ir [Member] {
     &vm.store.class_members(module_ir(vm, class), vm.class(class).ir).properties
 }
 
@@ -88,7 +94,9 @@ fn property_all_annotations(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result
     let Mirror::Property { seen_from, name, .. } = shown(vm, this) else { unreachable_mirror("property") };
     let mut all = Vec::new();
     for member in declarations(vm, seen_from, name) {
-        all.extend(Declared::of_property(vm, member).annotation_objects(vm)?);
+        all.extend(
+            Declared::of_property(vm, vm.module_of(member.module), node_of(member)).annotation_objects(vm)?,
+        );
     }
     Ok(list(vm, all))
 }

@@ -3,6 +3,9 @@
 //! A mirror is an object of a class of that module. Its properties are `external`: they are computed, by the
 //! natives here, when they are first read, so that a mirror costs little until somebody looks into it.
 //! Everything has one mirror in an evaluation, which makes mirrors of the same thing equal at once.
+//!
+//! A schema has thousands of properties, and of most only name, doc comment and annotations are asked for, once. Their
+//! mirrors begin *hollow*, without slots, and get them when more than that is read, or when their members are listed.
 
 mod class;
 mod declaration;
@@ -17,14 +20,18 @@ pub(super) use module::{METHODS as FUNCTIONS, PROPERTIES as MODULE};
 pub(super) use types::{METHODS as TYPE_METHODS, PROPERTIES as TYPE};
 
 use pkl_parser::Symbol;
+use pkl_parser::ast::PropertyId;
 use rustc_hash::FxHashMap;
 use std::mem::{Discriminant, discriminant};
 
 use crate::error::Result;
-use crate::heap::PropertyKey;
+use crate::heap::{Object, PropertyKey, Role};
 use crate::ir::{Member, MemberSource, ModuleIr};
 use crate::value::{ClassId, ObjectId, ShapeId, TypeAliasId, Value};
 use crate::vm::{Vm, amend};
+
+/// How often a hollow mirror makes a value that it does not keep.
+const HOLLOW_READS: u8 = 4;
 
 /// What a mirror shows.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -37,6 +44,7 @@ pub(crate) enum Mirror {
         class: ClassId,
         seen_from: ClassId,
         name: Symbol,
+        node: PropertyId,
     },
     Method {
         class: ClassId,
@@ -67,6 +75,7 @@ type Field<'ir> = (PropertyKey, &'ir Member, ObjectId);
 /// The mirrors of an evaluation.
 #[derive(Default)]
 pub(crate) struct Mirrors {
+    /// All but those of properties, which the mirrors of their classes hold.
     objects: FxHashMap<Mirror, ObjectId>,
     /// What they show, in the order in which they were made.
     shown: Vec<Mirror>,
@@ -75,6 +84,16 @@ pub(crate) struct Mirrors {
     classes: FxHashMap<&'static str, ClassId>,
     /// For each kind a mirror of nothing, which the others are like.
     blanks: FxHashMap<Discriminant<Mirror>, ObjectId>,
+}
+
+impl Mirrors {
+    /// Notes what the newest object shows.
+    fn note(&mut self, object: ObjectId, shown: Mirror) {
+        let position = u32::try_from(self.shown.len()).expect("objects have u32 numbers");
+        self.positions.resize(object.index(), u32::MAX);
+        self.positions.push(position);
+        self.shown.push(shown);
+    }
 }
 
 /// A class of the module of mirrors.
@@ -95,21 +114,68 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     if let Some(&known) = vm.mirrors.objects.get(&shown) {
         return Ok(Value::Object(known));
     }
-    let blank = match vm.mirrors.blanks.get(&discriminant(&shown)) {
-        Some(&known) => known,
-        None => blank(vm, shown)?,
-    };
+    let blank = blank(vm, shown)?;
     let object = vm.twin(blank);
     vm.mirrors.objects.insert(shown, object);
-    let position = u32::try_from(vm.mirrors.shown.len()).expect("objects have u32 numbers");
-    vm.mirrors.positions.resize(object.index(), u32::MAX);
-    vm.mirrors.positions.push(position);
-    vm.mirrors.shown.push(shown);
+    vm.mirrors.note(object, shown);
     Ok(Value::Object(object))
 }
 
-/// Makes the mirror that all of its kind are like.
+/// A new mirror without slots.
+fn hollow_mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
+    let blank = blank(vm, shown)?;
+    let hollow = Object { shape: Vm::EMPTY_SHAPE, role: Role::Hollow { reads: 0 }, ..*vm.heap.object(blank) };
+    let object = vm.heap.add_object(hollow);
+    vm.mirrors.note(object, shown);
+    Ok(Value::Object(object))
+}
+
+/// Gives a hollow mirror its slots.
+pub(crate) fn fill(vm: &mut Vm<'_>, mirror: ObjectId) {
+    let blank = vm.mirrors.blanks[&discriminant(&shown(vm, Value::Object(mirror)))];
+    let Object { shape, slots, role, .. } = *vm.heap.object(blank);
+    let slots = vm.heap.inherit_slots(slots, vm.heap.shapes.get(shape).len());
+    let record = vm.heap.object_mut(mirror);
+    (record.shape, record.slots, record.role) = (shape, slots, role);
+}
+
+/// A property of a hollow mirror, or `None` if it has none of this name.
+pub(crate) fn property_of_hollow(vm: &mut Vm<'_>, mirror: ObjectId, name: Symbol) -> Result<Option<Value>> {
+    let this = Value::Object(mirror);
+    let is_cheap = name == vm.words.annotations || name == vm.words.doc_comment || name == vm.words.name;
+    match &mut vm.heap.object_mut(mirror).role {
+        Role::Hollow { reads } if is_cheap && *reads < HOLLOW_READS => *reads += 1,
+        _ => {
+            fill(vm, mirror);
+            return vm.find_property(this, name);
+        }
+    }
+    let Mirror::Property { class, name: own_name, node, .. } = shown(vm, this) else {
+        panic!("only mirrors of properties are hollow")
+    };
+    let module = vm.class(class).module;
+    let ir = vm.module(module).ir;
+    if name == vm.words.annotations {
+        vm.check_stack()?;
+        declaration::annotation_list(vm, module, ir.ast[node].annotations).map(Some)
+    } else if name == vm.words.doc_comment {
+        Ok(Some(declaration::doc_text(vm, ir, ir.ast[node].doc)))
+    } else {
+        Ok(Some(Value::String(vm.name_string(own_name))))
+    }
+}
+
+/// The mirror that all of its kind are like.
+#[inline]
 fn blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
+    match vm.mirrors.blanks.get(&discriminant(&shown)) {
+        Some(&known) => Ok(known),
+        None => make_blank(vm, shown),
+    }
+}
+
+#[cold]
+fn make_blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     let name = match shown {
         Mirror::Module(_) => "Module",
         Mirror::Class(_) => "Class",

@@ -1,0 +1,135 @@
+//! What a module declares, without anything that is inside of its declarations: all that it takes to load it.
+
+use bitcode::{Decode, Encode};
+use pkl_parser::ast::{self, Ast, ModuleBaseKind, ModuleMember};
+use pkl_parser::{Interner, Span, Symbol};
+use std::sync::Arc;
+
+use crate::ir::{ImportIr, Modifiers, ModuleLink};
+
+/// The outline of a source, wherever that is from. It is kept beside the source's tree, whose nodes it names.
+#[derive(Debug, Default, Encode, Decode)]
+pub(crate) struct Outline {
+    /// The name, if one is declared.
+    pub(super) name: Option<String>,
+    pub(super) modifiers: Modifiers,
+    pub(super) span: Span,
+    pub(super) link: Option<ModuleLink>,
+    /// A `new` of which nothing tells what it amends.
+    pub(super) orphan: Option<Span>,
+    pub(super) imports: Vec<ImportIr>,
+    pub(super) declarations: Vec<Declaration>,
+}
+
+/// A member of a module or class.
+#[derive(Debug, Encode, Decode)]
+pub(super) struct Declaration {
+    pub(super) head: Head,
+    pub(super) kind: Kind,
+}
+
+/// What every declaration has.
+#[derive(Clone, Copy, Debug, Encode, Decode)]
+pub(super) struct Head {
+    pub(super) name: ast::Name,
+    pub(super) modifiers: Modifiers,
+    pub(super) span: Span,
+}
+
+/// What is declared.
+#[derive(Debug, Encode, Decode)]
+pub(super) enum Kind {
+    Class { id: ast::ClassId, type_parameters: Box<[Symbol]>, superclass: Option<ast::TypeId> },
+    Alias { id: ast::TypeAliasId, type_parameters: Box<[Symbol]> },
+    Property { id: ast::PropertyId, ty: Option<ast::TypeId>, value: ast::PropertyValue },
+    Method(Signature),
+}
+
+/// What is known of a method before it is called.
+#[derive(Clone, Copy, Debug, Encode, Decode)]
+pub(super) struct Signature {
+    pub(super) id: ast::MethodId,
+    pub(super) body: Option<ast::ExprId>,
+    pub(super) arity: usize,
+    pub(super) annotated: bool,
+}
+
+impl Outline {
+    /// The outline of a tree.
+    pub(crate) fn of(ast: &Ast, root: ast::Module, interner: &Interner) -> Self {
+        let name = root.decl.map(|decl| &ast[decl.name]).unwrap_or_default();
+        let name: Vec<Arc<str>> = name.iter().map(|part| interner.text(part.symbol)).collect();
+        let link = |base: ast::ModuleBase| ModuleLink {
+            extends: base.kind == ModuleBaseKind::Extends,
+            uri: ast.constant(base.uri).unwrap_or_default().to_owned(),
+            span: base.span,
+        };
+        Self {
+            name: (!name.is_empty()).then(|| name.join(".")),
+            modifiers: root.decl.map(|decl| ast.modifier_set(decl.modifiers)).unwrap_or_default(),
+            span: root.decl.map_or(root.span, |decl| decl.span),
+            link: root.decl.and_then(|decl| decl.base).map(link),
+            orphan: super::parents::orphan(ast, root),
+            imports: ast[root.imports].iter().map(|node| import(ast, node, interner)).collect(),
+            declarations: ast[root.members].iter().map(|member| Declaration::of(ast, *member)).collect(),
+        }
+    }
+}
+
+fn import(ast: &Ast, node: &ast::Import, interner: &Interner) -> ImportIr {
+    let uri = ast.constant(node.uri).unwrap_or_default();
+    // What a scheme without paths says is a name too.
+    let implied = pkl_parser::import_name(uri).rsplit(':').next().unwrap_or_default();
+    let name = node.alias.map_or_else(|| interner.intern(implied), |alias| alias.symbol);
+    ImportIr { name, uri: uri.to_owned(), glob: node.glob, span: node.span }
+}
+
+impl Declaration {
+    fn of(ast: &Ast, member: ModuleMember) -> Self {
+        let declared = |name, modifiers, span, kind| Self {
+            head: Head { name, modifiers: ast.modifier_set(modifiers), span },
+            kind,
+        };
+        let names = |list: ast::List<ast::TypeParameter>| ast[list].iter().map(|it| it.name.symbol).collect();
+        match member {
+            ModuleMember::Class(id) => {
+                let ast::Class { name, modifiers, span, type_params, superclass, .. } = ast[id];
+                declared(
+                    name,
+                    modifiers,
+                    span,
+                    Kind::Class { id, type_parameters: names(type_params), superclass },
+                )
+            }
+            ModuleMember::TypeAlias(id) => {
+                let ast::TypeAlias { name, modifiers, span, type_params, .. } = ast[id];
+                declared(name, modifiers, span, Kind::Alias { id, type_parameters: names(type_params) })
+            }
+            ModuleMember::Property(id) => {
+                let ast::Property { name, modifiers, span, ty, value, .. } = ast[id];
+                declared(name, modifiers, span, Kind::Property { id, ty, value })
+            }
+            ModuleMember::Method(id) => {
+                let ast::Method { name, modifiers, span, .. } = ast[id];
+                declared(name, modifiers, span, Kind::Method(Signature::of(ast, id)))
+            }
+        }
+    }
+
+    /// The members of a class.
+    pub(super) fn of_class(ast: &Ast, class: ast::ClassId) -> Vec<Self> {
+        let members = ast[class].body.map(|body| &ast[body.members]).unwrap_or_default();
+        let declared = |member: &ast::ClassMember| match *member {
+            ast::ClassMember::Property(id) => Self::of(ast, ModuleMember::Property(id)),
+            ast::ClassMember::Method(id) => Self::of(ast, ModuleMember::Method(id)),
+        };
+        members.iter().map(declared).collect()
+    }
+}
+
+impl Signature {
+    pub(super) fn of(ast: &Ast, id: ast::MethodId) -> Self {
+        let node = &ast[id];
+        Self { id, body: node.body, arity: node.params.len(), annotated: !node.annotations.is_empty() }
+    }
+}

@@ -1,0 +1,97 @@
+//! Natives that were called before, by class and name: the next call needs neither the class's tables nor a frame.
+
+use pkl_parser::Symbol;
+
+use super::{Frame, Memo, Vm};
+use crate::error::Result;
+use crate::ir::{Code, ExprIx, Method, MethodCode};
+use crate::native::NativeMethod;
+use crate::value::{ClassId, Value};
+
+/// How many are remembered. One takes the place of another.
+const REMEMBERED: usize = 256;
+/// The most parameters of one.
+const MOST_PARAMETERS: usize = 2;
+
+#[derive(Clone, Copy)]
+struct NativeCall<'ir> {
+    class: ClassId,
+    name: Symbol,
+    native: NativeMethod,
+    declared: &'ir MethodCode,
+}
+
+/// The natives that an evaluation called last.
+pub(super) struct NativeCalls<'ir>(Box<[Option<NativeCall<'ir>>; REMEMBERED]>);
+
+impl Default for NativeCalls<'_> {
+    fn default() -> Self {
+        Self(Box::new([None; REMEMBERED]))
+    }
+}
+
+fn position(class: ClassId, name: Symbol) -> usize {
+    name.index().wrapping_add(class.index().wrapping_mul(31)) % REMEMBERED
+}
+
+/// `receiver.name(args)` as it is written.
+pub(super) struct Call<'ir> {
+    pub(super) code: &'ir Code,
+    pub(super) ix: ExprIx,
+    pub(super) name: Symbol,
+    pub(super) args: &'ir [ExprIx],
+}
+
+impl<'ir> Vm<'ir> {
+    /// Calls a method of a value.
+    #[inline(always)]
+    pub(super) fn call_on(&mut self, receiver: Value, call: &Call<'ir>, frame: &Frame<'ir>) -> Result<Value> {
+        let class = self.class_of(receiver)?;
+        let fits = |known: &NativeCall<'_>| {
+            known.class == class && known.name == call.name && known.declared.params.len() == call.args.len()
+        };
+        let Some(NativeCall { native, declared, .. }) =
+            self.native_calls.0[position(class, call.name)].filter(fits)
+        else {
+            return self.find_and_call(class, receiver, call, frame);
+        };
+        let (mut args, mut admitted) = ([Value::NULL; MOST_PARAMETERS], true);
+        let args = &mut args[..call.args.len()];
+        for ((value, &arg), param) in args.iter_mut().zip(call.args).zip(&declared.params) {
+            *value = self.eval_argument(call.code, arg, frame)?;
+            admitted &= param.ty.is_none_or(|ty| self.admits(*value, &declared.code, ty));
+        }
+        if !admitted {
+            return self.call_method(receiver, call.name, args);
+        }
+        self.enter()?;
+        let result = native(self, receiver, args);
+        self.leave();
+        result
+    }
+
+    #[inline(never)]
+    fn find_and_call(
+        &mut self,
+        class: ClassId,
+        receiver: Value,
+        call: &Call<'ir>,
+        frame: &Frame<'ir>,
+    ) -> Result<Value> {
+        let found = self.method_of(receiver, call.name)?;
+        self.remember_native(class, found.method);
+        let base = self.push_args(call.code, call.args, frame)?;
+        self.call_found(found, receiver, base, Some((call.code, call.ix)))
+    }
+
+    /// One with annotations may be deprecated, which is told for each place that calls it.
+    fn remember_native(&mut self, class: ClassId, method: &'ir Method) {
+        if let Memo::Native(native) = self.memo(method.site)
+            && !method.annotated
+            && method.arity <= MOST_PARAMETERS
+        {
+            let (name, declared) = (method.name, self.store.method_code(method));
+            self.native_calls.0[position(class, name)] = Some(NativeCall { class, name, native, declared });
+        }
+    }
+}
