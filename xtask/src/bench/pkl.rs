@@ -14,6 +14,8 @@ const BEGIN: &str = "<!-- pkl figures: begin -->\n";
 const END: &str = "<!-- pkl figures: end -->\n";
 /// How often each program is run, where the official binary takes less than two seconds.
 const RUNS: usize = 21;
+/// How often growth is measured.
+const ROUNDS: usize = 9;
 /// Modules of the schema package, and properties of the class in each.
 const MODULES: usize = 250;
 const PROPERTIES: usize = 19;
@@ -189,8 +191,6 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     let mut report = String::from(
         "| `eval -f json`, whole process, median | Formwork | official 0.30.2 | faster | memory | bar |\n|---|---|---|---|---|---|\n",
     );
-    // What both take to start.
-    let mut start = (Duration::ZERO, Duration::ZERO);
     let mut formae = Vec::new();
     for (number, row) in ROWS.iter().enumerate() {
         eprintln!("xtask: {}", row.title);
@@ -199,10 +199,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
         let measure = |flags| compare(&ours, oracle.binary(), directory.path(), &name, flags);
         let (mine, official) = measure(&["--no-cache"])?;
         if let Program::Resources(count) = row.program {
-            formae.push((count, mine.time.saturating_sub(start.0), official.time.saturating_sub(start.1)));
-        }
-        if number == 0 {
-            start = (mine.time, official.time);
+            formae.push((count, name.clone()));
         }
         line(&mut report, row.title, &mine, &official, row.bar);
         if row.program == Program::Alone(REFLECTED) {
@@ -227,7 +224,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
         &official,
         "≥ 10×",
     );
-    report.push_str(&slope(&formae));
+    report.push_str(&slope(&ours, oracle.binary(), directory.path(), &formae)?);
     print!("{report}");
     if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
 }
@@ -241,18 +238,44 @@ fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, bar: &st
 }
 
 /// How time grows with resources, from the first to the last of the formae.
-fn slope(formae: &[(usize, Duration, Duration)]) -> String {
-    let [(few, our_few, their_few), .., (many, our_many, their_many)] = formae else { return String::new() };
-    let times = |few: &Duration, many: &Duration| many.as_secs_f64() / few.as_secs_f64();
+fn slope(
+    ours: &Path,
+    official: &Path,
+    directory: &Path,
+    formae: &[(usize, String)],
+) -> Result<String, TaskError> {
+    let [(few, small), .., (many, large)] = formae else { return Ok(String::new()) };
+    let programs = ["row0.pkl", small, large];
+    let mine = growth(ours, &["pkl", "eval", "--no-cache"], directory, programs)?;
+    let theirs = growth(official, &["eval"], directory, programs)?;
     #[expect(clippy::cast_precision_loss, reason = "there are thousands of them")]
     let (few, many) = (*few as f64, *many as f64);
     let linearithmic = many * many.ln() / (few * few.ln());
-    format!(
-        "\nFrom {few} to {many} resources the time beyond that of a trivial module grows {:.1}-fold with Formwork, \
-         {:.1}-fold with the official evaluator. N log N would be {linearithmic:.1}-fold.\n",
-        times(our_few, our_many),
-        times(their_few, their_many),
-    )
+    Ok(format!(
+        "\nFrom {few} to {many} resources the time beyond that of a trivial module grows {mine:.1}-fold with Formwork, \
+         {theirs:.1}-fold with the official evaluator. N log N would be {linearithmic:.1}-fold.\n",
+    ))
+}
+
+/// How much longer a large program takes than a small one, both beyond a trivial one: the median of several rounds.
+/// Each round runs all three, for a machine's speed may change between one row of the table and the next.
+fn growth(
+    binary: &Path,
+    command: &[&str],
+    directory: &Path,
+    [trivial, small, large]: [&str; 3],
+) -> Result<f64, TaskError> {
+    let time = |name: &str| {
+        let arguments = [command, &["-f", "json", name]].concat();
+        run_in(binary, &arguments, directory, directory).map(|(_, took)| took)
+    };
+    let mut ratios = Vec::new();
+    for _ in 0..ROUNDS {
+        let start = time(trivial)?;
+        ratios.push(time(large)?.saturating_sub(start).div_duration_f64(time(small)?.saturating_sub(start)));
+    }
+    ratios.sort_unstable_by(f64::total_cmp);
+    Ok(ratios[ROUNDS / 2])
 }
 
 /// What an evaluation takes.
