@@ -23,13 +23,12 @@ fn main() {
     let interner = Interner::new();
     let mut table = String::from("&[\n");
     let mut form = DefaultHasher::new();
-    // Kept outlines are of no use once the code that makes them has changed.
-    [
-        include_str!("src/lower/outline.rs"),
-        include_str!("src/lower/parents.rs"),
-        include_str!("src/ir/module.rs"),
-    ]
-    .hash(&mut form);
+    // What is kept is of no use once the code that parses, checks or outlines a source has changed.
+    for code in ["../pkl-parser/src", "src/lower/outline.rs", "src/lower/parents.rs", "src/ir/module.rs"] {
+        let path = Path::new(&root).join(code);
+        println!("cargo::rerun-if-changed={}", path.display());
+        hash_files(&path, &mut form);
+    }
     for name in names {
         let source = directory.join(format!("{name}.pkl"));
         let tree = out.join(format!("{name}.tree"));
@@ -51,6 +50,19 @@ fn main() {
     texts.hash(&mut form);
     let form = format!("u64::from_le_bytes({:?})", form.finish().to_le_bytes());
     fs::write(out.join("form.rs"), form).expect("the output directory can be written");
+}
+
+/// Hashes a file, or all below a directory.
+fn hash_files(path: &Path, hasher: &mut DefaultHasher) {
+    if path.is_file() {
+        return fs::read(path).expect("the sources can be read").hash(hasher);
+    }
+    let entries = fs::read_dir(path).expect("the sources can be listed");
+    let mut paths: Vec<_> = entries.map(|entry| entry.expect("the sources can be listed").path()).collect();
+    paths.sort();
+    for path in paths {
+        hash_files(&path, hasher);
+    }
 }
 
 /// The written tree of a module.
