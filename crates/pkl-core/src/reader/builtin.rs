@@ -109,6 +109,9 @@ pub fn file_path(uri: &str) -> Option<PathBuf> {
 /// assert_eq!(percent_decode("100% of %zz"), "100% of %zz");
 /// ```
 pub fn percent_decode(text: &str) -> String {
+    if !text.contains('%') {
+        return text.to_owned();
+    }
     let (bytes, _) = decoded(text);
     String::from_utf8_lossy(&bytes).into_owned()
 }

@@ -155,8 +155,21 @@ fn class(pattern: &str, characters: &mut std::iter::Peekable<std::str::Chars<'_>
     Ok(Token::Class { negated, ranges })
 }
 
+/// Whether a name matches. Most patterns are a wildcard and an extension.
+fn matches(mut pattern: &[Token], mut name: &str) -> bool {
+    while let [before @ .., Token::Char(last)] = pattern {
+        let Some(rest) = name.strip_suffix(*last) else { return false };
+        (pattern, name) = (before, rest);
+    }
+    match pattern {
+        [Token::AnyDeep] => true,
+        [Token::Any] => !name.contains('/'),
+        _ => reaches_end(pattern, name),
+    }
+}
+
 /// Whether a name matches, by the set of places in the pattern that can be reached.
-fn matches(pattern: &[Token], name: &str) -> bool {
+fn reaches_end(pattern: &[Token], name: &str) -> bool {
     let mut reached = vec![false; pattern.len() + 1];
     reached[0] = true;
     skip_empty(pattern, &mut reached);
@@ -341,5 +354,15 @@ mod tests {
     fn a_hostile_pattern_takes_no_longer_than_any() {
         let pattern = "*a".repeat(500);
         assert!(!matched(&pattern, &"a".repeat(499)));
+    }
+
+    #[test]
+    fn beginning_at_the_end_changes_no_answer() {
+        for pattern in ["", "*", "**", "*.é", "**.é", "a.é", "*/*.é", "?.é", "a*", "*[.]é", "**/"] {
+            let tokens = &Glob::parse(pattern, pattern).unwrap().alternatives[0];
+            for name in ["", "é", ".é", "a.é", "a.e", "a/", "a/b.é", "a/b/c.é", "a.é/b"] {
+                assert_eq!(matches(tokens, name), reaches_end(tokens, name), "{pattern} {name}");
+            }
+        }
     }
 }
