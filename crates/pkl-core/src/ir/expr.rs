@@ -210,6 +210,57 @@ pub(crate) enum Expr {
     Misplaced(&'static str),
 }
 
+impl Expr {
+    /// Whether it may use variables from outside of its frame, its operands aside.
+    pub(crate) fn may_use_captured(&self) -> bool {
+        match self {
+            // What is in bodies and in other functions isn't lowered yet.
+            Self::Captured { .. } | Self::Lambda(_) | Self::New { .. } | Self::Amend { .. } => true,
+            Self::Null
+            | Self::Bool(..)
+            | Self::Int(..)
+            | Self::Float(..)
+            | Self::String(..)
+            | Self::Interpolated(..)
+            | Self::Local(..)
+            | Self::This
+            | Self::ThisAt(..)
+            | Self::Lexical(..)
+            | Self::Sometimes { .. }
+            | Self::Implicit { .. }
+            | Self::Base { .. }
+            | Self::Property { .. }
+            | Self::SuperProperty { .. }
+            | Self::SuperSubscript(..)
+            | Self::Inherited
+            | Self::InferredParent(..)
+            | Self::CallLexical { .. }
+            | Self::CallLocal { .. }
+            | Self::CallBase { .. }
+            | Self::CallImplicit { .. }
+            | Self::CallMethod { .. }
+            | Self::CallSuper { .. }
+            | Self::Collect { .. }
+            | Self::Subscript { .. }
+            | Self::NonNull(..)
+            | Self::Unary { .. }
+            | Self::Binary { .. }
+            | Self::Is { .. }
+            | Self::As { .. }
+            | Self::If { .. }
+            | Self::Let { .. }
+            | Self::Throw(..)
+            | Self::Trace(..)
+            | Self::Import { .. }
+            | Self::Read { .. }
+            | Self::TypeDefault
+            | Self::NotConst(..)
+            | Self::ConstMember { .. }
+            | Self::Misplaced(..) => false,
+        }
+    }
+}
+
 /// What may not be used where only const members may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NotConst {

@@ -290,12 +290,8 @@ pub(crate) fn lower_lambda(cx: Context<'_>, lambda: &Lambda) -> LambdaCode {
     let params = lowerer.parameters(lambda.params);
     let root = lowerer.expr_in(lambda.body, Inferred::Unknown);
     let code = lowerer.finish(root);
-    // What is in bodies and in other functions isn't lowered yet.
-    let may_capture = |expr: &Expr| {
-        matches!(expr, Expr::Captured { .. } | Expr::Lambda(_) | Expr::New { .. } | Expr::Amend { .. })
-    };
     let is_plain = code.frame_size as usize == params.len() && params.iter().all(|param| param.ty.is_none());
-    LambdaCode { params, is_plain, captures: code.exprs.iter().any(may_capture), code }
+    LambdaCode { params, is_plain, captures: code.exprs.iter().any(Expr::may_use_captured), code }
 }
 
 /// The context in which parts of a module are lowered.
