@@ -28,8 +28,15 @@ pub(crate) struct MapBuffer {
     /// As many as keys; empty for a set.
     pub(crate) values: Vec<Value>,
     hashes: Vec<u64>,
+    /// Empty unless there are more than [`SCANNED`] keys.
     index: HashTable<u32>,
 }
+
+/// Keys that have one hash, and their positions.
+pub(crate) type Candidates = SmallVec<[(usize, Value); 1]>;
+
+/// Up to so many hashes are looked through, which takes less than making an index of them.
+const SCANNED: usize = 32;
 
 impl MapBuffer {
     /// A buffer for so many keys and values.
@@ -38,7 +45,7 @@ impl MapBuffer {
             keys: Vec::with_capacity(count),
             values: Vec::with_capacity(count),
             hashes: Vec::with_capacity(count),
-            index: HashTable::with_capacity(count),
+            index: HashTable::with_capacity(if count > SCANNED { count } else { 0 }),
         }
     }
 
@@ -47,22 +54,38 @@ impl MapBuffer {
     }
 
     /// The positions of keys with this hash.
-    pub(crate) fn candidates(&self, hash: u64) -> impl Iterator<Item = (usize, Value)> {
-        self.index
-            .iter_hash(hash)
-            .map(|&position| position as usize)
-            .filter(move |&position| self.hashes[position] == hash)
-            .map(|position| (position, self.keys[position]))
+    #[inline]
+    pub(crate) fn candidates(&self, hash: u64) -> Candidates {
+        let mut found = Candidates::new();
+        let mut consider = |position: usize| {
+            if self.hashes[position] == hash {
+                found.push((position, self.keys[position]));
+            }
+        };
+        if self.len() > SCANNED {
+            self.index.iter_hash(hash).for_each(|&position| consider(position as usize));
+        } else if self.hashes.contains(&hash) {
+            (0..self.len()).for_each(consider);
+        }
+        found
     }
 
     /// Adds a key that is known to be absent.
+    #[inline]
     pub(crate) fn push(&mut self, hash: u64, key: Value, value: Option<Value>) {
-        let position = u32::try_from(self.keys.len()).expect("the memory limit is reached first");
         self.keys.push(key);
         self.values.extend(value);
         self.hashes.push(hash);
+        if self.len() > SCANNED {
+            self.complete_index();
+        }
+    }
+
+    fn complete_index(&mut self) {
         let hashes = &self.hashes;
-        self.index.insert_unique(hash, position, |&position| hashes[position as usize]);
+        for (position, &hash) in hashes.iter().enumerate().skip(self.index.len()) {
+            self.index.insert_unique(hash, narrow(position), |&position| hashes[position as usize]);
+        }
     }
 
     fn prefix(&self, len: usize) -> Self {
@@ -205,22 +228,19 @@ impl Heap<'_> {
     }
 
     /// Where keys of a set with this hash are.
-    pub(crate) fn set_candidates(&self, id: SetId, hash: u64) -> impl Iterator<Item = (usize, Value)> {
+    pub(crate) fn set_candidates(&self, id: SetId, hash: u64) -> Candidates {
         self.view_candidates(*self.collections.sets.get(id.index()), hash)
     }
 
     /// Where keys of a map with this hash are.
-    pub(crate) fn map_candidates(&self, id: MapId, hash: u64) -> impl Iterator<Item = (usize, Value)> {
+    pub(crate) fn map_candidates(&self, id: MapId, hash: u64) -> Candidates {
         self.view_candidates(*self.collections.maps.get(id.index()), hash)
     }
 
-    fn view_candidates(&self, view: MapView, hash: u64) -> impl Iterator<Item = (usize, Value)> {
-        let len = view.len as usize;
-        self.collections
-            .map_buffers
-            .get(view.buffer as usize)
-            .candidates(hash)
-            .filter(move |(position, _)| *position < len)
+    fn view_candidates(&self, view: MapView, hash: u64) -> Candidates {
+        let mut found = self.collections.map_buffers.get(view.buffer as usize).candidates(hash);
+        found.retain(|(position, _)| *position < view.len as usize);
+        found
     }
 
     /// A set with one more item, known to be absent.

@@ -245,8 +245,7 @@ impl Vm<'_> {
     pub(crate) fn set_with(&mut self, set: Value, item: Value) -> Result<Value> {
         let Value::Set(id) = set else { return Ok(set) };
         let hash = self.hash(item)?;
-        let candidates: Vec<(usize, Value)> = self.heap.set_candidates(id, hash).collect();
-        for (_, candidate) in candidates {
+        for (_, candidate) in self.heap.set_candidates(id, hash) {
             if self.same(candidate, item)? {
                 return Ok(set);
             }
@@ -258,8 +257,7 @@ impl Vm<'_> {
     pub(crate) fn map_with(&mut self, map: Value, key: Value, value: Value) -> Result<Value> {
         let Value::Map(id) = map else { return Ok(map) };
         let hash = self.hash(key)?;
-        let candidates: Vec<(usize, Value)> = self.heap.map_candidates(id, hash).collect();
-        for (position, candidate) in candidates {
+        for (position, candidate) in self.heap.map_candidates(id, hash) {
             if self.same(candidate, key)? {
                 let mut copy = self.heap.copy_map(id);
                 copy.values[position] = value;
@@ -272,8 +270,7 @@ impl Vm<'_> {
     /// The value of a key in a map.
     pub(crate) fn map_get(&mut self, map: crate::value::MapId, key: Value) -> Result<Option<Value>> {
         let hash = self.hash(key)?;
-        let candidates: Vec<(usize, Value)> = self.heap.map_candidates(map, hash).collect();
-        for (position, candidate) in candidates {
+        for (position, candidate) in self.heap.map_candidates(map, hash) {
             if self.same(candidate, key)? {
                 return Ok(Some(self.heap.map_values(map)[position]));
             }
@@ -284,8 +281,7 @@ impl Vm<'_> {
     /// Whether a set has an item.
     pub(crate) fn set_contains(&mut self, set: crate::value::SetId, item: Value) -> Result<bool> {
         let hash = self.hash(item)?;
-        let candidates: Vec<(usize, Value)> = self.heap.set_candidates(set, hash).collect();
-        for (_, candidate) in candidates {
+        for (_, candidate) in self.heap.set_candidates(set, hash) {
             if self.same(candidate, item)? {
                 return Ok(true);
             }
