@@ -3,14 +3,16 @@
 mod arena;
 mod collections;
 mod objects;
+mod properties;
 mod shapes;
 mod strings;
 
 pub(crate) use collections::{Few, MapBuffer};
 pub(crate) use objects::{
-    Cache, Class, ClassKind, ClassMethod, ClassProperty, Function, FunctionKind, Items, Object, Order, Role,
-    Sharing, Slot, TypeAlias,
+    Cache, Class, ClassKind, ClassMethod, Function, FunctionKind, Items, Object, Order, Role, Sharing, Slot,
+    TypeAlias,
 };
+pub(crate) use properties::{ClassProperty, Properties};
 pub(crate) use shapes::{PropertyKey, Shapes};
 
 use arena::{Arena, Run, Runs};

@@ -3,9 +3,11 @@
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
 use rustc_hash::{FxHashMap, FxHashSet};
+use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use super::properties::Properties;
 use super::shapes::PropertyKey;
 use crate::ir;
 use crate::mutants::mutant;
@@ -290,18 +292,6 @@ pub(crate) enum ClassKind {
     Module,
 }
 
-/// A declared property as a class sees it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct ClassProperty<'ir> {
-    /// The most derived declaration.
-    pub(crate) member: &'ir ir::Member,
-    /// The class that declares it.
-    pub(crate) class: ClassId,
-    /// The nearest declaration with a type, and its class.
-    pub(crate) typed: Option<(&'ir ir::Member, ClassId)>,
-    pub(crate) modifiers: ir::Modifiers,
-}
-
 /// A method as a class sees it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClassMethod<'ir> {
@@ -315,12 +305,15 @@ pub(crate) struct Class<'ir> {
     pub(crate) name: Symbol,
     pub(crate) module: ModuleId,
     pub(crate) ir: &'ir ir::ClassIr,
+    /// What it declares itself.
+    pub(crate) members: &'ir ir::ClassMembers,
     pub(crate) superclass: Option<ClassId>,
     /// Itself and its superclasses, the root first.
     pub(crate) display: Box<[ClassId]>,
     pub(crate) modifiers: ir::Modifiers,
     pub(crate) prototype: ObjectId,
-    pub(crate) properties: FxHashMap<Symbol, ClassProperty<'ir>>,
+    /// Made when it is first asked for, by [`Heap::properties_of`](super::Heap::properties_of).
+    pub(crate) properties: OnceCell<Properties<'ir>>,
     /// Shared with the superclass, unless it declares any.
     pub(crate) methods: Rc<FxHashMap<Symbol, ClassMethod<'ir>>>,
     /// The name as messages show it.

@@ -80,6 +80,17 @@ pub(crate) struct ClassMembers {
     pub(crate) scope: Arc<Scope>,
 }
 
+impl ClassMembers {
+    /// The properties that aren't local, with their names; neither classes, aliases nor imports.
+    pub(crate) fn named_properties(&self) -> impl Iterator<Item = (Symbol, &Member)> {
+        self.properties.iter().filter_map(|member| match (member.key, member.source) {
+            (_, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_)) => None,
+            (Some(PropertyKey::Named(name)), _) => Some((name, member)),
+            _ => None,
+        })
+    }
+}
+
 /// A type alias.
 #[derive(Debug)]
 pub(crate) struct AliasIr {

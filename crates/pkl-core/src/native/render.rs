@@ -121,8 +121,7 @@ fn place_of(vm: &mut Vm<'_>, root: Value, path: &[PathStep]) -> Option<(crate::i
 /// Where the class of an object declares a property and its type.
 fn declaration<'ir>(vm: &Vm<'ir>, object: ObjectId, step: &PathStep) -> Option<&'ir Member> {
     let PathStep::Property(name) = step else { return None };
-    let class = vm.heap.class(vm.heap.object(object).class);
-    let property = class.properties.get(&vm.store.symbol(name))?;
+    let property = vm.heap.properties_of(vm.heap.object(object).class).get(&vm.store.symbol(name))?;
     Some(property.typed.map_or(property.member, |(member, _)| member))
 }
 

@@ -28,7 +28,7 @@ pub(super) fn has_property(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Resu
             vm.heap.slot(index).member.source,
             MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_)
         ),
-        None => vm.class(vm.heap.object(object).class).properties.contains_key(&name),
+        None => vm.heap.properties_of(vm.heap.object(object).class).contains_key(&name),
     };
     Ok(Value::boolean(declares))
 }
@@ -94,5 +94,5 @@ pub(super) fn check_typed(vm: &mut Vm<'_>, class: ClassId) -> Result<()> {
 
 /// Whether `toTyped` sets a property: one that the class declares and doesn't hide.
 pub(super) fn is_converted(vm: &Vm<'_>, class: ClassId, name: Symbol) -> bool {
-    vm.class(class).properties.get(&name).is_some_and(|it| !it.modifiers.contains(ModifierKind::Hidden))
+    vm.heap.properties_of(class).get(&name).is_some_and(|it| !it.modifiers.contains(ModifierKind::Hidden))
 }

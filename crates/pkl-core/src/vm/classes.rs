@@ -3,14 +3,14 @@
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
-use rustc_hash::FxHashMap;
+use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use super::amend::slot;
 use super::{Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, PropertyKey, Role};
+use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, Role};
 use crate::ir::{ClassIr, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
@@ -102,8 +102,8 @@ impl<'ir> Vm<'ir> {
             }
         };
         let id = ClassId::at(self.class_count());
-        let (shape, slots, parent, mut properties, mut methods, mut display) = match superclass {
-            None => (Self::EMPTY_SHAPE, 0, None, FxHashMap::default(), Rc::default(), Vec::new()),
+        let (shape, slots, parent, mut methods, mut display) = match superclass {
+            None => (Self::EMPTY_SHAPE, 0, None, Rc::default(), Vec::new()),
             Some(superclass) => {
                 let class = self.heap.class(superclass);
                 let prototype = self.heap.object(class.prototype);
@@ -111,47 +111,25 @@ impl<'ir> Vm<'ir> {
                     prototype.shape,
                     prototype.slots,
                     Some(class.prototype),
-                    class.properties.clone(),
                     Rc::clone(&class.methods),
                     class.display.to_vec(),
                 )
             }
         };
         display.push(id);
-        self.charge_class(display.len(), properties.len(), methods.len())?;
-        properties.reserve(members.properties.iter().filter(|member| member.ast.is_some()).count());
+        let inherited = superclass.map_or(0, |superclass| self.heap.properties_of(superclass).len());
+        self.charge_class(display.len(), inherited, methods.len())?;
         for method in &members.methods {
             if kind == ClassKind::Declared && method.modifiers.contains(ModifierKind::Local) {
                 continue;
             }
             Rc::make_mut(&mut methods).insert(method.name, ClassMethod { method, class: id });
         }
-        for member in &members.properties {
-            if let (
-                Some(PropertyKey::Named(name)),
-                MemberSource::Expr(_)
-                | MemberSource::Bodies(_)
-                | MemberSource::Default
-                | MemberSource::External
-                | MemberSource::Given,
-            ) = (member.key, member.source)
-            {
-                let inherited = properties.get(&name).copied();
-                if let Some(inherited) = inherited {
-                    self.check_override(ir, member, inherited)?;
-                }
-                let typed = if member.ty.is_some() {
-                    Some((member, id))
-                } else {
-                    inherited.and_then(|known: ClassProperty<'ir>| known.typed)
-                };
-                let mut modifiers = member.modifiers;
-                if let Some(known) = inherited
-                    && known.modifiers.contains(ModifierKind::Hidden)
-                {
-                    modifiers = modifiers.with(ModifierKind::Hidden);
-                }
-                properties.insert(name, ClassProperty { member, class: id, typed, modifiers });
+        if let Some(inherited) = superclass.map(|superclass| self.heap.properties_of(superclass)) {
+            for (name, member) in members.named_properties() {
+                inherited
+                    .get(&name)
+                    .map_or(Ok(()), |&overridden| self.check_override(ir, member, overridden))?;
             }
         }
         let len = self.heap.shapes.get(shape).len();
@@ -180,7 +158,8 @@ impl<'ir> Vm<'ir> {
             display: display.into(),
             modifiers: ir.modifiers,
             prototype,
-            properties,
+            members,
+            properties: OnceCell::new(),
             methods,
             display_name,
             full_name: full_name.into(),
@@ -228,12 +207,16 @@ impl<'ir> Vm<'ir> {
         let keys = members.iter().filter(stored).filter_map(|member| member.key);
         let shape = self.heap.object(prototype).shape;
         let grown = self.heap.shapes.grow_once(shape, keys);
-        let added = self.heap.shapes.get(grown).len() - self.heap.shapes.get(shape).len();
-        self.heap.add_slots(std::iter::repeat_n(slot(self.store.given(), prototype, None), added));
         self.heap.object_mut(prototype).shape = grown;
-        for member in members.iter().filter(stored) {
-            if let Some(key) = member.key {
-                self.put_property(prototype, key, slot(member, prototype, None));
+        // New keys are in the order of their members.
+        let mut filled = self.heap.shapes.get(shape).len();
+        for (key, member) in members.iter().filter(stored).filter_map(|member| Some((member.key?, member))) {
+            let slot = slot(member, prototype, None);
+            if self.heap.shapes.get(grown).keys().get(filled) == Some(&key) {
+                self.heap.add_slots([slot]);
+                filled += 1;
+            } else {
+                self.put_property(prototype, key, slot);
             }
         }
     }
@@ -430,7 +413,7 @@ impl<'ir> Vm<'ir> {
     /// Why a property can't be set by a body, if it can't.
     pub(crate) fn check_assignable(&mut self, class: ClassId, name: Symbol, amends: bool) -> Result<()> {
         let verb = if amends { "amend" } else { "assign to" };
-        let found = self.heap.class(class).properties.get(&name).map(|property| property.modifiers);
+        let found = self.heap.properties_of(class).get(&name).map(|property| property.modifiers);
         match found {
             Some(modifiers)
                 if modifiers.contains(ModifierKind::Fixed) || modifiers.contains(ModifierKind::Const) =>

@@ -11,10 +11,13 @@ impl Vm<'_> {
     /// Fails if a receiver has a member that isn't const; whether it has it at all is seen when it is used.
     pub(super) fn check_const(&mut self, receiver: Value, member: NotConst) -> Result<()> {
         let class = self.class_of(receiver)?;
-        let class = self.heap.class(class);
         let modifiers = match member {
-            NotConst::Property(name) => class.properties.get(&name).map(|property| property.modifiers),
-            NotConst::Method(name) => class.methods.get(&name).map(|found| found.method.modifiers),
+            NotConst::Property(name) => {
+                self.heap.properties_of(class).get(&name).map(|property| property.modifiers)
+            }
+            NotConst::Method(name) => {
+                self.heap.class(class).methods.get(&name).map(|found| found.method.modifiers)
+            }
             NotConst::This | NotConst::Outer | NotConst::Module(_) => None,
         };
         match modifiers {

@@ -77,7 +77,8 @@ impl<'ir> Vm<'ir> {
 
     fn property_names(&self, receiver: Option<ObjectId>, class: ClassId) -> Vec<Arc<str>> {
         let record = self.heap.class(class);
-        let mut names: Vec<Arc<str>> = record.properties.keys().map(|name| self.text_of(*name)).collect();
+        let mut names: Vec<Arc<str>> =
+            self.heap.properties_of(class).keys().map(|name| self.text_of(*name)).collect();
         for object in receiver.into_iter().chain([record.prototype]) {
             let shape = self.heap.shapes.get(self.heap.object(object).shape);
             names.extend(shape.keys().iter().filter_map(|key| match key {

@@ -7,7 +7,7 @@ use super::amend::ObjectKind;
 use super::spread::Spread;
 use super::{MemberRef, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::heap::{Class, Order, PropertyKey};
+use crate::heap::{Order, Properties, PropertyKey};
 use crate::ir::MemberSource;
 use crate::mutants::mutant;
 use crate::value::{ObjectId, Value};
@@ -29,10 +29,10 @@ impl Vm<'_> {
             crate::native::reflect::fill(self, object);
         }
         let record = self.heap.object(object);
-        let class = self.heap.class(record.class);
+        let declared = self.heap.properties_of(record.class);
         let property = |key: PropertyKey, index: u32| -> Option<(MemberKey, MemberRef)> {
             let PropertyKey::Named(name) = key else { return None };
-            self.is_visible_in(class, name, index)
+            self.is_visible_in(declared, name, index)
                 .then_some((MemberKey::Property(name), MemberRef::Property(index)))
         };
         let Some(id) = record.items else {
@@ -71,16 +71,16 @@ impl Vm<'_> {
 
     /// Whether a property is seen by renderers, comparisons and conversions.
     pub(crate) fn is_visible(&self, object: ObjectId, name: Symbol, index: u32) -> bool {
-        self.is_visible_in(self.heap.class(self.heap.object(object).class), name, index)
+        self.is_visible_in(self.heap.properties_of(self.heap.object(object).class), name, index)
     }
 
-    fn is_visible_in(&self, class: &Class<'_>, name: Symbol, index: u32) -> bool {
+    fn is_visible_in(&self, declared: &Properties<'_>, name: Symbol, index: u32) -> bool {
         let member = self.heap.slot(index).member;
         if matches!(member.source, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_))
         {
             return false;
         }
-        match class.properties.get(&name) {
+        match declared.get(&name) {
             Some(property) => !property.modifiers.contains(ModifierKind::Hidden) || mutant!(HiddenVisible),
             None => !member.modifiers.contains(ModifierKind::Hidden) && name != self.words.default,
         }

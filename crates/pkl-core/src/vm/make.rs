@@ -105,7 +105,7 @@ impl<'ir> Vm<'ir> {
     /// `given` follow no other property of the object, whoever amends it.
     pub(crate) fn settle_defaults(&mut self, object: ObjectId, given: &[pkl_parser::Symbol]) {
         let class = self.heap.object(object).class;
-        let properties = self.heap.class(class).properties.iter();
+        let properties = self.heap.properties_of(class).iter();
         let computed = properties.filter(|(_, property)| {
             property.member.source_is_code() && !property.modifiers.contains(ModifierKind::Hidden)
         });

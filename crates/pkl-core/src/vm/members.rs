@@ -296,7 +296,7 @@ impl<'ir> Vm<'ir> {
             Some(PropertyKey::Local(_)) => return Ok(value),
             _ => {
                 let Some(name) = self.slot_name(object, slot) else { return Ok(value) };
-                match self.heap.class(class).properties.get(&name).and_then(|property| property.typed) {
+                match self.heap.properties_of(class).get(&name).and_then(|property| property.typed) {
                     Some((member, declaring)) => (member, self.class_definer(declaring), None),
                     None => return Ok(value),
                 }
@@ -408,7 +408,7 @@ impl<'ir> Vm<'ir> {
     #[inline(never)]
     fn find_computed(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         let class = self.class_of(receiver)?;
-        let Some(property) = self.heap.class(class).properties.get(&name).copied() else { return Ok(None) };
+        let Some(property) = self.heap.properties_of(class).get(&name).copied() else { return Ok(None) };
         let definer = self.class_definer(property.class);
         self.enter()?;
         let result = self.run_member(property.member, definer, None, receiver, Value::NULL);
@@ -439,7 +439,7 @@ impl<'ir> Vm<'ir> {
             None => {
                 let PropertyKey::Named(name) = key else { return Ok(None) };
                 let class = self.heap.object(parent).class;
-                let Some(property) = self.heap.class(class).properties.get(&name).copied() else {
+                let Some(property) = self.heap.properties_of(class).get(&name).copied() else {
                     return Ok(None);
                 };
                 let definer = self.class_definer(property.class);

@@ -207,14 +207,13 @@ impl<'ir> Vm<'ir> {
         let superclass = self.known(super::Known::Module)?;
         let inherited = self.heap.class(superclass);
         let (parent, mut display) = (inherited.prototype, inherited.display.to_vec());
-        let (mut properties, mut methods) = (inherited.properties.clone(), inherited.methods.clone());
+        let mut methods = inherited.methods.clone();
         let record = self.heap.class_mut(class);
         display.push(class);
-        properties.extend(std::mem::take(&mut record.properties));
         Rc::make_mut(&mut methods).extend(record.methods.iter());
         record.superclass = Some(superclass);
         record.display = display.into();
-        record.properties = properties;
+        record.properties.take();
         record.methods = methods;
         let prototype = record.prototype;
         self.heap.object_mut(prototype).parent = Some(parent);

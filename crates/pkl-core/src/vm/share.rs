@@ -23,7 +23,7 @@ impl Vm<'_> {
         let class = self.heap.object(object).class;
         let typed = match member.key {
             Some(PropertyKey::Named(name)) => {
-                let property = self.heap.class(class).properties.get(&name);
+                let property = self.heap.properties_of(class).get(&name);
                 property.and_then(|property| property.typed).map(|(typed, _)| typed)
             }
             Some(PropertyKey::Local(_)) => Some(member),

@@ -207,7 +207,7 @@ impl<'ir> Vm<'ir> {
                 let class = self.class_of(this)?;
                 let typed = member
                     .name
-                    .and_then(|name| self.heap.class(class).properties.get(&name))
+                    .and_then(|name| self.heap.properties_of(class).get(&name))
                     .and_then(|property| property.typed);
                 typed.map(|(member, class)| (member, self.class_definer(class), None))
             }

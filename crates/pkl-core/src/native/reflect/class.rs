@@ -79,9 +79,7 @@ fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let Some(superclass) = record.superclass else { return Ok(Value::NULL) };
     match record.ir.superclass {
         Some(ty) => {
-            let module = module_ir(vm, class);
-            let scope = &vm.store.class_members(module, record.ir).scope;
-            let code = vm.store.supertype_code(module, ty, scope);
+            let code = vm.store.supertype_code(module_ir(vm, class), ty, &record.members.scope);
             types::of_code(vm, code, Context::Class(class))
         }
         None => types::of_class(vm, superclass),
@@ -90,10 +88,9 @@ fn supertype(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let class = class_of(vm, this);
-    let declared = member::declared(vm, class);
-    let mut pairs = Vec::with_capacity(declared.len());
-    for property in declared {
-        let Some(name) = member::shown_name(property) else { continue };
+    let members = vm.class(class).members;
+    let mut pairs = Vec::with_capacity(members.properties.len());
+    for (name, property) in members.named_properties() {
         let shown = Mirror::Property { class, seen_from: class, name, node: member::node_of(property) };
         pairs.push((Value::String(vm.name_string(name)), hollow_mirror(vm, shown)?));
     }
@@ -106,7 +103,7 @@ fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let own = args::map(vm.read_property(this, vm.words.properties)?);
     let mut pairs = Vec::new();
     for name in names_from_the_top(vm, seen_from, member::property_names) {
-        let property = vm.class(seen_from).properties[&name];
+        let property = vm.heap.properties_of(seen_from)[&name];
         let (declared, class) = property.typed.unwrap_or((property.member, property.class));
         let key = Value::String(vm.name_string(name));
         let mirror = match vm.map_get(own, key)? {
@@ -122,7 +119,7 @@ fn all_properties(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 }
 
 fn method_names(vm: &Vm<'_>, class: ClassId) -> Vec<Symbol> {
-    let declared = &vm.store.class_members(module_ir(vm, class), vm.class(class).ir).methods;
+    let declared = &vm.class(class).members.methods;
     let visible = declared.iter().filter(|method| !method.modifiers.contains(ModifierKind::Local));
     visible.map(|method| method.name).collect()
 }

@@ -9,8 +9,7 @@ use super::declaration::{Declared, all_modifiers, modifier_names};
 use super::types::{self, Context};
 use super::{Generic, Mirror, by_name, list, module_ir, shown};
 use crate::error::Result;
-use crate::heap::PropertyKey;
-use crate::ir::{Member, MemberSource, Method};
+use crate::ir::{Member, Method};
 use crate::value::{ClassId, Value};
 use crate::vm::Vm;
 
@@ -28,46 +27,31 @@ pub(in super::super) static PROPERTIES: Table = &[
     ("pkl.reflect#TypeParameter.variance", type_parameter_variance),
 ];
 
-/// The name of a member that reflection shows as a property.
-pub(super) fn shown_name(member: &Member) -> Option<Symbol> {
-    match (member.key, member.source) {
-        (_, MemberSource::Class(_) | MemberSource::Alias(_) | MemberSource::Import(_)) => None,
-        (Some(PropertyKey::Named(name)), _) => Some(name),
-        _ => None,
-    }
-}
-
 /// Where a property of a class is in its module's tree.
 pub(super) fn node_of(property: &Member) -> PropertyId {
     property.ast.expect("a property of a class is declared by a node")
 }
 
-/// What a class itself declares, but for methods.
-pub(super) fn declared<'ir>(vm: &Vm<'ir>, class: ClassId) -> &'ir [Member] {
-    &vm.store.class_members(module_ir(vm, class), vm.class(class).ir).properties
-}
-
 /// The names of the properties that a class itself declares.
 pub(super) fn property_names(vm: &Vm<'_>, class: ClassId) -> Vec<Symbol> {
-    declared(vm, class).iter().filter_map(shown_name).collect()
+    vm.class(class).members.named_properties().map(|(name, _)| name).collect()
 }
 
 /// A property that a class itself declares.
 pub(super) fn property<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> &'ir Member {
-    vm.class(class).properties.get(&name).expect("a mirror of a property shows a declared one").member
+    vm.heap.properties_of(class).get(&name).expect("a mirror of a property shows a declared one").member
 }
 
 /// The declarations of a property in a class and those above it, the lowest first.
 pub(super) fn declarations<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> Vec<&'ir Member> {
     let classes = vm.class(class).display.iter().rev();
-    let found = classes
-        .filter_map(|&class| declared(vm, class).iter().find(|member| shown_name(member) == Some(name)));
-    found.collect()
+    let declared = |&class| vm.class(class).members.named_properties().find(|(own, _)| *own == name);
+    classes.filter_map(declared).map(|(_, member)| member).collect()
 }
 
 /// A method that a class itself declares.
 pub(super) fn method<'ir>(vm: &Vm<'ir>, class: ClassId, name: Symbol) -> &'ir Method {
-    let declared = &vm.store.class_members(module_ir(vm, class), vm.class(class).ir).methods;
+    let declared = &vm.class(class).members.methods;
     declared.iter().find(|method| method.name == name).expect("a mirror of a method shows a declared one")
 }
 

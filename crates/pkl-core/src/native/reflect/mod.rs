@@ -200,9 +200,9 @@ fn make_blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
 fn layout<'ir>(vm: &mut Vm<'ir>, object: ObjectId, class: ClassId) -> (ShapeId, Vec<Field<'ir>>) {
     let mut fields: Vec<Field<'ir>> = Vec::new();
     for &class in &vm.class(class).display {
-        let (module, record) = (module_ir(vm, class), vm.class(class));
+        let record = vm.class(class);
         let definer = record.prototype;
-        for member in &vm.store.class_members(module, record.ir).properties {
+        for member in &record.members.properties {
             if let (Some(key), MemberSource::External) = (member.key, member.source) {
                 fields.retain(|(known, ..)| *known != key);
                 fields.push((key, member, definer));
