@@ -6,8 +6,8 @@ use rustc_hash::FxHashMap;
 use crate::error::{ErrorCode, Raised, Result};
 use crate::mutants::mutant;
 use crate::value::{ClassId, Value};
-use crate::vm::Vm;
 use crate::vm::amend::ObjectKind;
+use crate::vm::{MemberKey, Vm};
 
 /// One step of the way from the rendered value to a value in it.
 #[derive(Clone, Copy, Debug)]
@@ -15,6 +15,16 @@ pub(crate) enum Step {
     Property(Symbol),
     Entry(Value),
     Element(u32),
+}
+
+impl From<MemberKey> for Step {
+    fn from(key: MemberKey) -> Self {
+        match key {
+            MemberKey::Property(name) => Self::Property(name),
+            MemberKey::Entry(key) => Self::Entry(key),
+            MemberKey::Element(index) => Self::Element(index),
+        }
+    }
 }
 
 /// A part of a path that selects values.

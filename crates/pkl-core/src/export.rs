@@ -1,5 +1,7 @@
 //! Values as owned trees, converted on the way.
 
+mod json;
+
 use pkl_data::error::{PathStep, RenderError, RenderErrorCode};
 use pkl_data::tree::{ClassName, ErrorNode, IntSeq, MAX_DEPTH, Member, Place, Tree, Typed};
 use pkl_parser::Symbol;
@@ -10,9 +12,9 @@ use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::evaluator::{resolve_error, source_place};
 use crate::heap::Heap;
 use crate::value::{ObjectId, Value};
-use crate::vm::Vm;
 use crate::vm::amend::ObjectKind;
 use crate::vm::iterate::MemberKey;
+use crate::vm::{MemberRef, Vm};
 
 /// What an export does with a member that fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,8 +65,9 @@ impl<'r> Exporter<'r> {
         Self { refusal: Some(refusal), refuses_lists, ..Self::new(Export::Strict, converters) }
     }
 
-    /// Notes what is refused.
+    /// Notes what is refused, at or below the end of the path.
     fn refuse(&mut self, vm: &mut Vm<'_>, mut error: RenderError) -> Result<Failure> {
+        let below = std::mem::take(&mut error.path);
         for step in self.path.clone() {
             error.path.push(match step {
                 Step::Property(name) => PathStep::Property(vm.text_of(name)),
@@ -72,6 +75,7 @@ impl<'r> Exporter<'r> {
                 Step::Entry(key) => PathStep::Entry(Exporter::new(Export::Strict, None).export(vm, key)?),
             });
         }
+        error.path.extend(below);
         let failure = Raised::new(ErrorCode::Render, error.message.clone());
         self.refused = Some(error);
         Ok(failure)
@@ -178,6 +182,15 @@ impl<'r> Exporter<'r> {
     }
 
     fn export_converted(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<Tree> {
+        self.descend(vm, value)?;
+        let tree = self.tree(vm, value);
+        self.depth -= 1;
+        tree
+    }
+
+    /// Goes one level down, into a value.
+    #[inline]
+    fn descend(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         vm.check_stack()?;
         vm.tick()?;
         if self.depth >= MAX_DEPTH {
@@ -188,15 +201,19 @@ impl<'r> Exporter<'r> {
         if self.depth == 1 && self.path.is_empty() {
             self.check_document(vm, value)?;
         }
-        let tree = self.tree(vm, value);
-        self.depth -= 1;
-        tree
+        Ok(())
+    }
+
+    /// Whether a value that is no object is rendered as it is, wherever in the value that is being walked it stands.
+    #[inline(always)]
+    fn stays(&self, vm: &Vm<'_>, value: Value) -> bool {
+        self.depth < MAX_DEPTH && !self.converters.as_ref().is_some_and(|all| all.may_convert(vm, value))
     }
 
     /// The tree of a member that nothing can go wrong with and that no converter is for: its path does not matter.
     #[inline(always)]
     fn plain(&self, vm: &Vm<'_>, value: Value) -> Option<Tree> {
-        if self.depth >= MAX_DEPTH || self.converters.as_ref().is_some_and(|all| all.may_convert(vm, value)) {
+        if !self.stays(vm, value) {
             return None;
         }
         match value {
@@ -234,16 +251,8 @@ impl<'r> Exporter<'r> {
         converted: Result<Value>,
     ) -> Result<Tree> {
         let depth = self.depth;
-        let mut result = converted.and_then(|converted| self.export_converted(vm, converted));
-        if let Err(error) = &mut result
-            && error.code == ErrorCode::UndefinedValue
-            && error.hint.is_none()
-            && self.mode == Export::Strict
-            && let Some((object, name)) = error.undefined
-            && owner.is_some_and(|owner| vm.shows(owner, object))
-        {
-            error.hint = self.rendering_hint(vm, name);
-        }
+        let result = converted.and_then(|converted| self.export_converted(vm, converted));
+        let result = result.map_err(|error| self.hinted(vm, owner, error));
         self.path.pop();
         match result {
             Err(error) if self.mode == Export::Collecting && error.code != ErrorCode::LimitExceeded => {
@@ -252,6 +261,20 @@ impl<'r> Exporter<'r> {
             }
             result => result,
         }
+    }
+
+    /// The error of the member at the end of the path, which tells that path if a value is missing in its owner.
+    #[cold]
+    fn hinted(&self, vm: &mut Vm<'_>, owner: Option<ObjectId>, mut error: Failure) -> Failure {
+        if error.code == ErrorCode::UndefinedValue
+            && error.hint.is_none()
+            && self.mode == Export::Strict
+            && let Some((object, name)) = error.undefined
+            && owner.is_some_and(|owner| vm.shows(owner, object))
+        {
+            error.hint = self.rendering_hint(vm, name);
+        }
+        error
     }
 
     /// On which way the value that is missing was reached: it is a property of the object that has the member
@@ -267,6 +290,7 @@ impl<'r> Exporter<'r> {
                     }
                     path.push_str(&vm.text_of(name));
                 }
+                Step::Entry(Value::String(key)) => path.extend(["[", vm.heap.text(key), "]"]),
                 Step::Entry(key) => {
                     let key = vm.show_shallow(key).ok()?;
                     path.extend(["[", &key, "]"]);
@@ -390,10 +414,29 @@ impl<'r> Exporter<'r> {
         Ok(exported)
     }
 
-    fn object(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
-        if vm.heap.object(object).is_module() && self.mode == Export::Strict {
+    /// Evaluates all members of an object, before any of them is gone into.
+    fn force_members(
+        &mut self,
+        vm: &mut Vm<'_>,
+        object: ObjectId,
+        listed: &[(MemberKey, MemberRef)],
+    ) -> Result<()> {
+        if vm.heap.object(object).is_module() {
             vm.verify(object)?;
         }
+        let ordered = vm.are_waiting(listed).then(|| vm.reordered(object, listed)).flatten();
+        for &(key, place) in ordered.as_deref().unwrap_or(listed) {
+            if let Err(error) = vm.force(object, place) {
+                self.path.push(key.into());
+                let error = self.hinted(vm, Some(object), error);
+                self.path.pop();
+                return Err(error);
+            }
+        }
+        Ok(())
+    }
+
+    fn object(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
         let class = vm.heap.object(object).class;
         let kind = vm.object_kind(class)?;
         let listed = vm.members_of(object);
@@ -402,22 +445,8 @@ impl<'r> Exporter<'r> {
         let mut entries = Vec::with_capacity(room(ObjectKind::Mapping));
         let mut elements = Vec::with_capacity(room(ObjectKind::Listing));
         let mut members = Vec::with_capacity(room(ObjectKind::Dynamic));
-        // All members are evaluated before any of them is gone into.
-        let ordered = vm.are_waiting(&listed).then(|| vm.reordered(object, &listed)).flatten();
-        let to_force = match (self.mode, &ordered) {
-            (Export::Collecting, _) => &[],
-            (Export::Strict, Some(ordered)) => &ordered[..],
-            (Export::Strict, None) => &listed[..],
-        };
-        for &(key, place) in to_force {
-            if let Err(error) = vm.force(object, place) {
-                let step = match key {
-                    MemberKey::Property(name) => Step::Property(name),
-                    MemberKey::Entry(key) => Step::Entry(key),
-                    MemberKey::Element(index) => Step::Element(index),
-                };
-                return self.member(vm, Some(object), step, Err(error));
-            }
+        if self.mode == Export::Strict {
+            self.force_members(vm, object, &listed)?;
         }
         if kind == ObjectKind::Listing && self.refuses_lists {
             self.check_value(vm, Value::Object(object))?;

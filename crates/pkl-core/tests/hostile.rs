@@ -171,3 +171,13 @@ fn comparing_what_is_shared_ends_in_time() {
         assert_eq!(code(evaluator.output_text(&ModuleSource::text(program))), ErrorCode::LimitExceeded);
     }
 }
+
+#[test]
+fn json_that_is_too_long_ends_before_the_rest_is_evaluated() {
+    let limits = Limits { output: 10_000, ..Limits::default() };
+    let evaluator = Evaluator::builder().properties([("pkl.outputFormat", "json")]).limits(limits).build();
+    let program = "first = 1\nlong = IntSeq(1, 10000).toList()\nlast { never = throw(\"reached\") }";
+    let error = evaluator.output_text(&ModuleSource::text(program)).expect_err("it is too long");
+    assert_eq!(error.message, "The JSON output is longer than 10000 bytes.");
+    assert_eq!(error.trace[0].place.line, 2);
+}

@@ -171,6 +171,11 @@ impl ClassName {
     pub fn is(&self, module: &str, name: &str) -> bool {
         !self.is_module_class && &*self.module == module && &*self.name == name
     }
+
+    /// Whether it is `RenderDirective`, whose text renderers write as it is.
+    pub fn is_render_directive(&self) -> bool {
+        self.is("pkl.base", "RenderDirective")
+    }
 }
 
 /// As messages show it: `String`, `birds#Parrot`, or for the class of a module the module's name.
@@ -245,7 +250,7 @@ impl Tree {
     /// The text of a `RenderDirective`: what every renderer writes as it is.
     pub fn render_directive(&self) -> Option<&str> {
         let Self::Typed(typed) = self else { return None };
-        if !typed.class.is("pkl.base", "RenderDirective") {
+        if !typed.class.is_render_directive() {
             return None;
         }
         match typed.property("text") {
@@ -257,7 +262,7 @@ impl Tree {
     /// The bytes that stand in for a `RenderDirective` where a format is one of bytes.
     pub fn render_directive_bytes(&self) -> Option<&[u8]> {
         let Self::Typed(typed) = self else { return None };
-        if !typed.class.is("pkl.base", "RenderDirective") {
+        if !typed.class.is_render_directive() {
             return None;
         }
         match typed.property("bytes") {

@@ -40,19 +40,46 @@ pub(crate) fn render(
     mixed: Option<&'static str>,
     rendering: Rendering<'_>,
 ) -> Result<Value> {
+    let tree = walk(vm, renderer, value, mixed, rendering, |exporter, vm| exporter.export(vm, value))?;
+    rendered(vm, value, rendering(&tree))
+}
+
+/// Lets an exporter go through a value for a renderer. What that refuses is an error at the place of its definition.
+fn walk<T>(
+    vm: &mut Vm<'_>,
+    renderer: Value,
+    value: Value,
+    mixed: Option<&'static str>,
+    rendering: Rendering<'_>,
+    work: impl FnOnce(&mut Exporter<'_>, &mut Vm<'_>) -> Result<T>,
+) -> Result<T> {
     let converters = Converters::of_renderer(vm, renderer)?;
     let render = |tree: &Tree| rendering(tree).err();
     let mut exporter = Exporter::refusing(converters, Refusal { mixed, render: &render });
-    let tree = match exporter.export(vm, value) {
-        Ok(tree) => tree,
-        Err(failure) => {
-            return Err(match exporter.refused.take() {
-                Some(error) => render_failure(vm, value, &error),
-                None => failure,
-            });
-        }
-    };
-    rendered(vm, value, rendering(&tree))
+    work(&mut exporter, vm).map_err(|failure| match exporter.refused.take() {
+        Some(error) => render_failure(vm, value, &error),
+        None => failure,
+    })
+}
+
+fn json_document(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
+    let text = json_text(vm, this, args[0])? + "\n";
+    Ok(vm.heap.string(text))
+}
+
+fn json_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
+    let text = json_text(vm, this, args[0])?;
+    Ok(vm.heap.string(text))
+}
+
+fn json_text(vm: &mut Vm<'_>, renderer: Value, value: Value) -> Result<String> {
+    let options = json_options(vm, renderer)?;
+    let mut writer = json::Writer::new(&options);
+    let rendering = |tree: &Tree| json::value(tree, &options);
+    walk(vm, renderer, value, Some("JSON"), &rendering, |exporter, vm| {
+        exporter.write_json(vm, value, &mut writer)
+    })?;
+    Ok(writer.finish())
 }
 
 /// A value as a tree, converted as `renderer` says.
@@ -200,8 +227,6 @@ macro_rules! renderers {
 renderers! {
     pcf_document: pcf_options, pcf::document, None;
     pcf_value: pcf_options, pcf::value, None;
-    json_document: json_options, json::document, Some("JSON");
-    json_value: json_options, json::value, Some("JSON");
     yaml_document: yaml_options, yaml::document, Some("YAML");
     yaml_value: yaml_options, yaml::value, Some("YAML");
     plist_document: plist_options, plist::document, Some("XML property list");

@@ -30,14 +30,9 @@ impl Default for Options {
 /// # Errors
 /// If JSON can't hold the value.
 pub fn value(value: &Tree, options: &Options) -> Result<String, RenderError> {
-    let mut writer = Writer {
-        options,
-        out: String::new(),
-        indent: String::new(),
-        walk: Walk::new("JSON", options.max_bytes),
-    };
-    writer.value(value)?;
-    Ok(writer.out)
+    let mut writer = Writer::new(options);
+    writer.tree(value)?;
+    Ok(writer.finish())
 }
 
 /// `renderDocument`: the value and a newline.
@@ -50,6 +45,207 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     Ok(text)
 }
 
+/// A JSON text that is written piece by piece, for who has values that aren't trees.
+///
+/// ```
+/// use pkl_data::render::json::{Container, Options, Writer};
+///
+/// let options = Options { indent: String::new(), ..Options::default() };
+/// let mut writer = Writer::new(&options);
+/// let mut bird = writer.open(Container::Object);
+/// writer.key(&mut bird, "wings");
+/// writer.int(2);
+/// writer.close(bird);
+/// assert_eq!(writer.finish(), r#"{"wings":2}"#);
+/// ```
+#[derive(Debug)]
+pub struct Writer<'o> {
+    options: &'o Options,
+    out: String,
+    /// What ends a line and begins the next at the present depth; nothing without an indent.
+    line: String,
+}
+
+/// What holds other values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Container {
+    /// `[…]`
+    Array,
+    /// `{…}`
+    Object,
+    /// A `Map` that has entries: an object that gets its line even if all of them are left out.
+    FilledMap,
+}
+
+/// A container that is being written.
+#[derive(Debug)]
+#[must_use = "it must be closed"]
+pub struct Open {
+    container: Container,
+    has_members: bool,
+}
+
+impl<'o> Writer<'o> {
+    /// An empty text.
+    pub fn new(options: &'o Options) -> Self {
+        let line = if options.indent.is_empty() { "" } else { "\n" };
+        Self { options, out: String::new(), line: line.to_owned() }
+    }
+
+    /// What was written.
+    pub fn finish(self) -> String {
+        self.out
+    }
+
+    /// Whether members whose value is null are to be left out.
+    pub fn omits_nulls(&self) -> bool {
+        self.options.omit_null_properties
+    }
+
+    /// Whether more may be written.
+    ///
+    /// # Errors
+    /// If the text is longer than [`Options::max_bytes`].
+    #[inline]
+    pub fn check_length(&self) -> Result<(), RenderError> {
+        if self.out.len() > self.options.max_bytes { Err(self.walk().too_long()) } else { Ok(()) }
+    }
+
+    /// Begins a container.
+    #[inline]
+    pub fn open(&mut self, container: Container) -> Open {
+        self.out.push(if container == Container::Array { '[' } else { '{' });
+        self.line.push_str(&self.options.indent);
+        Open { container, has_members: false }
+    }
+
+    /// Begins an element of an array; its value follows.
+    #[inline]
+    pub fn element(&mut self, open: &mut Open) {
+        if std::mem::replace(&mut open.has_members, true) {
+            self.out.push(',');
+        }
+        self.out.push_str(&self.line);
+    }
+
+    /// Begins a member of an object; its value follows.
+    pub fn key(&mut self, open: &mut Open, key: &str) {
+        self.element(open);
+        self.string(key);
+        self.colon();
+    }
+
+    /// Ends the container that was begun last.
+    #[inline]
+    #[expect(clippy::needless_pass_by_value, reason = "what is closed is not open any more")]
+    pub fn close(&mut self, open: Open) {
+        self.line.truncate(self.line.len() - self.options.indent.len());
+        if open.has_members || open.container == Container::FilledMap {
+            self.out.push_str(&self.line);
+        }
+        self.out.push(if open.container == Container::Array { ']' } else { '}' });
+    }
+
+    /// Writes a string.
+    #[inline]
+    pub fn string(&mut self, text: &str) {
+        push_string(&mut self.out, text);
+    }
+
+    /// Writes an integer.
+    pub fn int(&mut self, value: i64) {
+        self.out.push_str(itoa::Buffer::new().format(value));
+    }
+
+    /// Writes any value.
+    ///
+    /// # Errors
+    /// If JSON can't hold it; the error's path begins at this value.
+    pub fn tree(&mut self, value: &Tree) -> Result<(), RenderError> {
+        self.value(&mut self.walk(), value)
+    }
+
+    fn walk<'a>(&self) -> Walk<'a> {
+        Walk::new("JSON", self.options.max_bytes)
+    }
+
+    fn colon(&mut self) {
+        self.out.push(':');
+        if !self.options.indent.is_empty() {
+            self.out.push(' ');
+        }
+    }
+
+    fn value<'a>(&mut self, walk: &mut Walk<'a>, value: &'a Tree) -> Result<(), RenderError> {
+        match shape::of(walk, value)? {
+            Shape::Directive(text) => self.out.push_str(text),
+            Shape::Sequence(items) => self.sequence(walk, &items)?,
+            Shape::Members(members) => self.members(walk, value, &members)?,
+            Shape::Scalar => self.scalar(walk, value)?,
+        }
+        Ok(())
+    }
+
+    fn scalar(&mut self, walk: &Walk<'_>, value: &Tree) -> Result<(), RenderError> {
+        match value {
+            Tree::Null => self.out.push_str("null"),
+            Tree::Bool(value) => self.out.push_str(if *value { "true" } else { "false" }),
+            Tree::Int(value) => self.int(*value),
+            Tree::Float(value) if !value.is_finite() => return Err(walk.not_finite(*value)),
+            Tree::Float(value) => self.out.push_str(&float_to_string(*value)),
+            Tree::String(text) => self.string(text),
+            other => return Err(walk.unsupported(other)),
+        }
+        Ok(())
+    }
+
+    fn sequence<'a>(&mut self, walk: &mut Walk<'a>, items: &[&'a Tree]) -> Result<(), RenderError> {
+        let mut open = self.open(Container::Array);
+        for (index, item) in items.iter().enumerate() {
+            self.element(&mut open);
+            walk.enter(Step::Element(index), self.out.len())?;
+            self.value(walk, item)?;
+            walk.leave();
+        }
+        self.close(open);
+        Ok(())
+    }
+
+    fn members<'a>(
+        &mut self,
+        walk: &mut Walk<'a>,
+        owner: &'a Tree,
+        members: &[(Key<'a>, &'a Tree)],
+    ) -> Result<(), RenderError> {
+        let is_filled_map = matches!(owner, Tree::Map(_)) && !members.is_empty();
+        let mut open = self.open(if is_filled_map { Container::FilledMap } else { Container::Object });
+        let omit = self.omits_nulls();
+        for (key, value) in members.iter().filter(|(_, value)| !(omit && matches!(value, Tree::Null))) {
+            match key.text() {
+                Some(KeyText::Text(text)) => self.key(&mut open, text),
+                Some(KeyText::Directive(text)) => {
+                    self.element(&mut open);
+                    self.out.push_str(text);
+                    self.colon();
+                }
+                None => return Err(key_error(walk, owner, *key)),
+            }
+            walk.enter(key.step(), self.out.len())?;
+            self.value(walk, value)?;
+            walk.leave();
+        }
+        self.close(open);
+        Ok(())
+    }
+}
+
+fn key_error(walk: &Walk<'_>, owner: &Tree, key: Key<'_>) -> RenderError {
+    match key {
+        Key::Entry(key) => walk.unsupported_key(owner, key, KeyKind::NonString),
+        Key::Property(name) => walk.unsupported_key(owner, &Tree::from(name), KeyKind::NonString),
+    }
+}
+
 /// The bytes that surely stand for themselves in a string.
 const PLAIN: [bool; 256] = {
     let (mut plain, mut byte) = ([false; 256], b' ');
@@ -60,115 +256,6 @@ const PLAIN: [bool; 256] = {
     plain
 };
 
-struct Writer<'a> {
-    options: &'a Options,
-    out: String,
-    indent: String,
-    walk: Walk<'a>,
-}
-
-impl<'a> Writer<'a> {
-    fn value(&mut self, value: &'a Tree) -> Result<(), RenderError> {
-        match shape::of(&self.walk, value)? {
-            Shape::Directive(text) => self.out.push_str(text),
-            Shape::Sequence(items) => self.sequence(&items)?,
-            Shape::Members(members) => self.members(value, &members)?,
-            Shape::Scalar => self.scalar(value)?,
-        }
-        Ok(())
-    }
-
-    fn scalar(&mut self, value: &Tree) -> Result<(), RenderError> {
-        match value {
-            Tree::Null => self.out.push_str("null"),
-            Tree::Bool(value) => self.out.push_str(if *value { "true" } else { "false" }),
-            Tree::Int(value) => self.out.push_str(itoa::Buffer::new().format(*value)),
-            Tree::Float(value) if !value.is_finite() => return Err(self.walk.not_finite(*value)),
-            Tree::Float(value) => self.out.push_str(&float_to_string(*value)),
-            Tree::String(text) => push_string(&mut self.out, text),
-            other => return Err(self.walk.unsupported(other)),
-        }
-        Ok(())
-    }
-
-    fn sequence(&mut self, items: &[&'a Tree]) -> Result<(), RenderError> {
-        if items.is_empty() {
-            self.out.push_str("[]");
-            return Ok(());
-        }
-        self.open('[');
-        for (index, item) in items.iter().enumerate() {
-            self.separate(index == 0);
-            self.walk.enter(Step::Element(index), self.out.len())?;
-            self.value(item)?;
-            self.walk.leave();
-        }
-        self.close(']');
-        Ok(())
-    }
-
-    fn members(&mut self, owner: &'a Tree, members: &[(Key<'a>, &'a Tree)]) -> Result<(), RenderError> {
-        let omit = self.options.omit_null_properties;
-        let mut shown = members.iter().filter(|(_, value)| !(omit && matches!(value, Tree::Null))).peekable();
-        // A map that holds nothing but nulls still gets its line.
-        let empty = if matches!(owner, Tree::Map(_)) { members.is_empty() } else { shown.peek().is_none() };
-        if empty {
-            self.out.push_str("{}");
-            return Ok(());
-        }
-        self.open('{');
-        for (index, (key, value)) in shown.enumerate() {
-            self.separate(index == 0);
-            match key.text() {
-                Some(KeyText::Text(text)) => push_string(&mut self.out, text),
-                Some(KeyText::Directive(text)) => self.out.push_str(text),
-                None => return Err(self.key_error(owner, *key)),
-            }
-            self.out.push_str(if self.options.indent.is_empty() { ":" } else { ": " });
-            self.walk.enter(key.step(), self.out.len())?;
-            match value {
-                Tree::String(text) => push_string(&mut self.out, text),
-                other => self.value(other)?,
-            }
-            self.walk.leave();
-        }
-        self.close('}');
-        Ok(())
-    }
-
-    fn key_error(&self, owner: &Tree, key: Key<'_>) -> RenderError {
-        match key {
-            Key::Entry(key) => self.walk.unsupported_key(owner, key, KeyKind::NonString),
-            Key::Property(name) => self.walk.unsupported_key(owner, &Tree::from(name), KeyKind::NonString),
-        }
-    }
-
-    fn open(&mut self, bracket: char) {
-        self.out.push(bracket);
-        self.indent.push_str(&self.options.indent);
-    }
-
-    fn separate(&mut self, first: bool) {
-        if !first {
-            self.out.push(',');
-        }
-        self.start_line();
-    }
-
-    fn close(&mut self, bracket: char) {
-        self.indent.truncate(self.indent.len() - self.options.indent.len());
-        self.start_line();
-        self.out.push(bracket);
-    }
-
-    fn start_line(&mut self) {
-        if !self.options.indent.is_empty() {
-            self.out.push('\n');
-            self.out.push_str(&self.indent);
-        }
-    }
-}
-
 /// A JSON string. The two line separators of Unicode are escaped, for readers that take them for
 /// line ends.
 pub(super) fn push_string(out: &mut String, text: &str) {
@@ -176,9 +263,14 @@ pub(super) fn push_string(out: &mut String, text: &str) {
     // Most strings need no escapes, which is seen without decoding them.
     if text.bytes().fold(true, |plain, byte| plain & PLAIN[usize::from(byte)]) {
         out.push_str(text);
-        out.push('"');
-        return;
+    } else {
+        push_escaped(out, text);
     }
+    out.push('"');
+}
+
+#[inline(never)]
+fn push_escaped(out: &mut String, text: &str) {
     let mut written = 0;
     for (at, character) in text.char_indices() {
         let short = match character {
@@ -201,5 +293,4 @@ pub(super) fn push_string(out: &mut String, text: &str) {
         }
     }
     out.push_str(&text[written..]);
-    out.push('"');
 }

@@ -55,6 +55,11 @@ impl<'a> Walk<'a> {
                 format!("Cannot render a value nested more than {MAX_DEPTH} levels deep as {}.", self.format);
             return self.error(RenderErrorCode::TooDeep, message);
         }
+        self.too_long()
+    }
+
+    #[cold]
+    pub(super) fn too_long(&self) -> RenderError {
         let message = format!("The {} output is longer than {} bytes.", self.format, self.max_bytes);
         self.error(RenderErrorCode::TooLong, message)
     }

@@ -1,0 +1,154 @@
+//! JSON, written while a value is walked: a tree in between would take as long as the text, and several times its
+//! memory.
+//!
+//! Only what JSON plainly has a place for is written so: sequences, and members whose keys are strings. Of anything else
+//! a tree is made, so that what is refused, and in which words, is decided in one place.
+
+use pkl_data::error::RenderError;
+use pkl_data::render::json::{Container, Open, Writer};
+
+use super::Exporter;
+use crate::convert::Step;
+use crate::error::Result;
+use crate::heap::Heap;
+use crate::value::{MapId, ObjectId, Value};
+use crate::vm::amend::ObjectKind;
+use crate::vm::{MemberKey, MemberRef, Vm};
+
+impl Exporter<'_> {
+    /// Writes a value, and all values in it.
+    pub(crate) fn write_json(&mut self, vm: &mut Vm<'_>, value: Value, out: &mut Writer<'_>) -> Result<()> {
+        let converted = self.converted(vm, value)?;
+        self.write_converted(vm, converted, out)
+    }
+
+    fn write_converted(&mut self, vm: &mut Vm<'_>, value: Value, out: &mut Writer<'_>) -> Result<()> {
+        self.descend(vm, value)?;
+        match value {
+            Value::String(id) => out.string(vm.heap.text(id)),
+            Value::Int(number) => out.int(number),
+            Value::List(id) => self.write_items(vm, |heap| heap.list(id), out)?,
+            Value::Set(id) => self.write_items(vm, |heap| heap.set(id), out)?,
+            Value::Map(id) if vm.heap.map_keys(id).iter().all(|&key| self.is_plain_key(vm, key)) => {
+                self.write_map(vm, id, out)?;
+            }
+            Value::Object(object) => self.write_object(vm, object, out)?,
+            _ => self.write_tree(vm, value, out)?,
+        }
+        self.depth -= 1;
+        Ok(())
+    }
+
+    #[inline(never)]
+    fn write_tree(&mut self, vm: &mut Vm<'_>, value: Value, out: &mut Writer<'_>) -> Result<()> {
+        let tree = self.tree(vm, value)?;
+        self.accept(vm, out.tree(&tree))
+    }
+
+    fn write_items(
+        &mut self,
+        vm: &mut Vm<'_>,
+        items: impl for<'h> Fn(&'h Heap<'_>) -> &'h [Value],
+        out: &mut Writer<'_>,
+    ) -> Result<()> {
+        let mut open = out.open(Container::Array);
+        for index in (0..).take(items(&vm.heap).len()) {
+            let item = items(&vm.heap)[index as usize];
+            self.write_member(vm, None, (Step::Element(index), item), out, &mut open)?;
+        }
+        out.close(open);
+        Ok(())
+    }
+
+    fn write_map(&mut self, vm: &mut Vm<'_>, map: MapId, out: &mut Writer<'_>) -> Result<()> {
+        let count = vm.heap.map_keys(map).len();
+        let mut open = out.open(if count == 0 { Container::Object } else { Container::FilledMap });
+        for position in 0..count {
+            let (key, value) = (vm.heap.map_keys(map)[position], vm.heap.map_values(map)[position]);
+            self.write_member(vm, None, (Step::Entry(key), value), out, &mut open)?;
+        }
+        out.close(open);
+        Ok(())
+    }
+
+    fn write_object(&mut self, vm: &mut Vm<'_>, object: ObjectId, out: &mut Writer<'_>) -> Result<()> {
+        let listed = vm.members_of(object);
+        let Some(container) = self.container_for(vm, object, &listed)? else {
+            return self.write_tree(vm, Value::Object(object), out);
+        };
+        self.force_members(vm, object, &listed)?;
+        let mut open = out.open(container);
+        for (key, place) in listed {
+            let value = vm.force(object, place)?;
+            self.write_member(vm, Some(object), (key.into(), value), out, &mut open)?;
+        }
+        out.close(open);
+        Ok(())
+    }
+
+    /// What an object with these members is in JSON, if that is plain to see.
+    fn container_for(
+        &self,
+        vm: &mut Vm<'_>,
+        object: ObjectId,
+        listed: &[(MemberKey, MemberRef)],
+    ) -> Result<Option<Container>> {
+        let class = vm.heap.object(object).class;
+        let kind = vm.object_kind(class)?;
+        let is_element = |(key, _): &(MemberKey, _)| matches!(key, MemberKey::Element(_));
+        let is_named = |(key, _): &(MemberKey, _)| match *key {
+            MemberKey::Property(_) => true,
+            MemberKey::Entry(key) => self.is_plain_key(vm, key),
+            MemberKey::Element(_) => false,
+        };
+        Ok(match kind {
+            ObjectKind::Typed if vm.heap.class(class).full_name.is_render_directive() => None,
+            ObjectKind::Typed => Some(Container::Object),
+            ObjectKind::Listing => Some(Container::Array),
+            _ if listed.iter().all(is_named) => Some(Container::Object),
+            _ => listed.iter().all(is_element).then_some(Container::Array),
+        })
+    }
+
+    /// Whether a key is a string, and remains that string.
+    fn is_plain_key(&self, vm: &Vm<'_>, key: Value) -> bool {
+        matches!(key, Value::String(_)) && self.stays(vm, key)
+    }
+
+    /// Writes a member of an object, or of a collection.
+    fn write_member(
+        &mut self,
+        vm: &mut Vm<'_>,
+        owner: Option<ObjectId>,
+        (step, value): (Step, Value),
+        out: &mut Writer<'_>,
+        open: &mut Open,
+    ) -> Result<()> {
+        self.path.push(step);
+        let written = self.converted(vm, value).and_then(|value| {
+            match step {
+                Step::Element(_) => out.element(open),
+                // It is not written, but is as deep as any other member.
+                _ if value.is_null() && out.omits_nulls() => {
+                    return self.export_converted(vm, value).map(drop);
+                }
+                Step::Entry(key) => out.key(open, vm.str(key)),
+                Step::Property(name) => {
+                    let name = vm.name_string(name);
+                    out.key(open, vm.heap.text(name));
+                }
+            }
+            self.accept(vm, out.check_length())?;
+            self.write_converted(vm, value, out)
+        });
+        let written = written.map_err(|error| self.hinted(vm, owner, error));
+        self.path.pop();
+        written
+    }
+
+    /// What the writer says of the value at the end of the path.
+    #[inline]
+    fn accept(&mut self, vm: &mut Vm<'_>, written: std::result::Result<(), RenderError>) -> Result<()> {
+        written.or_else(|error| Err(self.refuse(vm, error)?))
+    }
+}
