@@ -2,7 +2,7 @@
 
 use pkl_data::tree::ClassName;
 use pkl_parser::Symbol;
-use pkl_parser::ast::ModifierKind;
+use pkl_parser::ast::{ModifierKind, TypeId, TypeKind};
 use std::cell::OnceCell;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use super::amend::slot;
 use super::{Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, Role};
-use crate::ir::{ClassIr, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
+use crate::ir::{ClassIr, ClassMembers, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
 /// How many aliases may stand for one another.
@@ -48,21 +48,12 @@ impl<'ir> Vm<'ir> {
         self.make_class(Owner::Declared(module), ir, superclass, ClassKind::Declared)
     }
 
-    fn superclass(&mut self, module: ModuleId, ty: pkl_parser::ast::TypeId) -> Result<ClassId> {
+    fn superclass(&mut self, module: ModuleId, ty: TypeId) -> Result<ClassId> {
         let module_ir = self.module(module).ir;
         let node = module_ir.ast[ty];
         let locate =
             |error: Failure| error.locate(module_ir.id, node.span).leave(|| module_ir.name.to_string());
-        let path: Vec<Symbol> = match node.kind {
-            pkl_parser::ast::TypeKind::Declared { name, .. } => {
-                module_ir.ast[name].iter().map(|part| part.symbol).collect()
-            }
-            _ => {
-                return Err(locate(Raised::new(ErrorCode::InvalidClass, "Not a valid superclass.")));
-            }
-        };
-        let resolved = self.resolve_path(module, &path).map_err(locate)?;
-        let superclass = self.class_behind(resolved).map_err(locate)?;
+        let superclass = self.extended_class(module, ty).map_err(locate)?;
         let modifiers = self.heap.class(superclass).modifiers;
         let own = &*module_ir.uri;
         let open = modifiers.contains(ModifierKind::Open) || modifiers.contains(ModifierKind::Abstract);
@@ -81,6 +72,27 @@ impl<'ir> Vm<'ir> {
             return Err(locate(Raised::new(ErrorCode::InvalidClass, message).with_hint(hint)));
         }
         Ok(superclass)
+    }
+
+    /// The class that a type after `extends` stands for.
+    fn extended_class(&mut self, module: ModuleId, mut ty: TypeId) -> Result<ClassId> {
+        let ast = &self.module(module).ir.ast;
+        while let TypeKind::Parenthesized(inner) = ast[ty].kind {
+            ty = inner;
+        }
+        match ast[ty].kind {
+            TypeKind::Module => self.class_of_module(module),
+            TypeKind::Declared { name, .. } => {
+                let path: Vec<Symbol> = ast[name].iter().map(|part| part.symbol).collect();
+                let resolved = self.resolve_path(module, &path)?;
+                self.class_behind(resolved)
+            }
+            _ => Err(Raised::new(ErrorCode::InvalidClass, "Not a valid superclass.")),
+        }
+    }
+
+    fn class_of_module(&self, module: ModuleId) -> Result<ClassId> {
+        Ok(self.heap.object(self.module_object(module)?).class)
     }
 
     /// Makes a class and its prototype.
@@ -117,20 +129,17 @@ impl<'ir> Vm<'ir> {
             }
         };
         display.push(id);
+        // Asking for these here keeps `Heap::properties_of` from recursing up a long chain of classes later.
         let inherited = superclass.map_or(0, |superclass| self.heap.properties_of(superclass).len());
         self.charge_class(display.len(), inherited, methods.len())?;
+        if let Some(superclass) = superclass {
+            self.check_overrides(ir, members, superclass)?;
+        }
         for method in &members.methods {
             if kind == ClassKind::Declared && method.modifiers.contains(ModifierKind::Local) {
                 continue;
             }
             Rc::make_mut(&mut methods).insert(method.name, ClassMethod { method, class: id });
-        }
-        if let Some(inherited) = superclass.map(|superclass| self.heap.properties_of(superclass)) {
-            for (name, member) in members.named_properties() {
-                inherited
-                    .get(&name)
-                    .map_or(Ok(()), |&overridden| self.check_override(ir, member, overridden))?;
-            }
         }
         let len = self.heap.shapes.get(shape).len();
         let slots = self.heap.inherit_slots_of_superclass(slots, len);
@@ -221,6 +230,16 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    fn check_overrides(&self, class: &ClassIr, members: &ClassMembers, superclass: ClassId) -> Result<()> {
+        let inherited = self.heap.properties_of(superclass);
+        for (name, member) in members.named_properties() {
+            if let Some(&overridden) = inherited.get(&name) {
+                self.check_override(class, member, overridden)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Whether a class may declare a property as it does, given what it inherits.
     fn check_override(
         &self,
@@ -265,6 +284,9 @@ impl<'ir> Vm<'ir> {
             };
             let code = self.store.alias_type(self.heap.alias(alias).ir);
             let ty = code.ty.expect("the code of a type has a type");
+            if let Ty::Module(_) = code.types[ty as usize] {
+                return self.class_of_module(self.heap.alias(alias).module);
+            }
             match self.resolve_type(code, ty)? {
                 Some(next) => resolved = next,
                 None => break,
@@ -318,8 +340,7 @@ impl<'ir> Vm<'ir> {
             return Ok(Some(found));
         }
         if let Some(imported) = self.find_import(module, name)? {
-            let object = self.module_object(imported)?;
-            return Ok(Some(Resolved::Class(self.heap.object(object).class)));
+            return Ok(Some(Resolved::Class(self.class_of_module(imported)?)));
         }
         let base = self.base_module()?;
         if let Some(found) = self.declared_type(base, name)? {
