@@ -1,31 +1,18 @@
 //! Converters of renderers: functions that replace values before they are rendered.
 
-use pkl_parser::Symbol;
+use pkl_data::tree::ClassName;
 use rustc_hash::FxHashMap;
+use std::sync::Arc;
 
 use crate::error::{ErrorCode, Raised, Result};
+use crate::heap::PropertyKey;
 use crate::mutants::mutant;
-use crate::value::{ClassId, Value};
+use crate::value::{ClassId, ObjectId, Value};
 use crate::vm::amend::ObjectKind;
 use crate::vm::{MemberKey, Vm};
 
 /// One step of the way from the rendered value to a value in it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Step {
-    Property(Symbol),
-    Entry(Value),
-    Element(u32),
-}
-
-impl From<MemberKey> for Step {
-    fn from(key: MemberKey) -> Self {
-        match key {
-            MemberKey::Property(name) => Self::Property(name),
-            MemberKey::Entry(key) => Self::Entry(key),
-            MemberKey::Element(index) => Self::Element(index),
-        }
-    }
-}
+pub(crate) type Step = MemberKey;
 
 /// A part of a path that selects values.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,8 +31,10 @@ struct PathPattern {
 }
 
 /// The converters of one renderer.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct Converters {
+    /// The class of the renderer.
+    renderer: Arc<ClassName>,
     by_class: FxHashMap<ClassId, Value>,
     by_path: Vec<(PathPattern, Value)>,
 }
@@ -59,7 +48,9 @@ impl Converters {
         if entries.is_empty() {
             return Ok(None);
         }
-        let mut converters = Self::default();
+        let class = vm.class_of(renderer)?;
+        let mut converters =
+            Self { renderer: vm.class_name_of(class), by_class: FxHashMap::default(), by_path: Vec::new() };
         for (key, function) in entries {
             match key {
                 Value::Class(class) => {
@@ -76,6 +67,19 @@ impl Converters {
             }
         }
         Ok(Some(converters))
+    }
+
+    /// Whether an object tells this renderer what to write, instead of being data: its members are not converted.
+    pub(crate) fn is_directive(&self, vm: &Vm<'_>, object: ObjectId) -> bool {
+        let class = &vm.heap.class(vm.heap.object(object).class).full_name;
+        let is_element = || vm.heap.find_property(object, PropertyKey::Named(vm.words.xml_marker)).is_some();
+        class.is_render_directive()
+            || match (&*self.renderer.module, &*self.renderer.name) {
+                ("pkl.base", "PcfRenderer") => class.is("pkl.base", "PcfRenderDirective"),
+                ("pkl.jsonnet", _) => class.module == self.renderer.module,
+                ("pkl.xml", _) => class.module == self.renderer.module || is_element(),
+                _ => false,
+            }
     }
 
     /// Whether a value that is no object may be rendered as another one.

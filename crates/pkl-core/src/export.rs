@@ -1,8 +1,11 @@
 //! Values as owned trees, converted on the way.
 
 mod json;
+mod refusal;
 
-use pkl_data::error::{PathStep, RenderError, RenderErrorCode};
+pub(crate) use refusal::Refusal;
+
+use pkl_data::error::RenderError;
 use pkl_data::tree::{ClassName, ErrorNode, IntSeq, MAX_DEPTH, Member, Place, Tree, Typed};
 use pkl_parser::Symbol;
 use std::sync::Arc;
@@ -15,6 +18,7 @@ use crate::value::{ObjectId, Value};
 use crate::vm::amend::ObjectKind;
 use crate::vm::iterate::MemberKey;
 use crate::vm::{MemberRef, Vm};
+use refusal::may_be_refused;
 
 /// What an export does with a member that fails.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,14 +27,6 @@ pub(crate) enum Export {
     Strict,
     /// It goes on, with an error node in the member's place.
     Collecting,
-}
-
-/// What a renderer refuses before it looks any further, so that messages show values as they are then.
-pub(crate) struct Refusal<'r> {
-    /// The format's name, if it has no objects with both elements and other members.
-    pub(crate) mixed: Option<&'static str>,
-    /// What is wrong with a value, or with a document, whose members are left out but for one key.
-    pub(crate) render: &'r dyn Fn(&Tree) -> Option<RenderError>,
 }
 
 /// Walks a value.
@@ -57,115 +53,6 @@ impl<'r> Exporter<'r> {
             path: Vec::new(),
             depth: 0,
         }
-    }
-
-    /// For a renderer that refuses some values.
-    pub(crate) fn refusing(converters: Option<Converters>, refusal: Refusal<'r>) -> Self {
-        let refuses_lists = refused_member(&refusal, Tree::Listing(Vec::new())).is_some();
-        Self { refusal: Some(refusal), refuses_lists, ..Self::new(Export::Strict, converters) }
-    }
-
-    /// Notes what is refused, at or below the end of the path.
-    fn refuse(&mut self, vm: &mut Vm<'_>, mut error: RenderError) -> Result<Failure> {
-        let below = std::mem::take(&mut error.path);
-        for step in self.path.clone() {
-            error.path.push(match step {
-                Step::Property(name) => PathStep::Property(vm.text_of(name)),
-                Step::Element(index) => PathStep::Element(index as usize),
-                Step::Entry(key) => PathStep::Entry(Exporter::new(Export::Strict, None).export(vm, key)?),
-            });
-        }
-        error.path.extend(below);
-        let failure = Raised::new(ErrorCode::Render, error.message.clone());
-        self.refused = Some(error);
-        Ok(failure)
-    }
-
-    /// Whether a whole document of this kind is refused.
-    fn check_document(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
-        let Some(refusal) = &self.refusal else { return Ok(()) };
-        let Some(error) = (refusal.render)(&without_members(vm, value)?) else { return Ok(()) };
-        if error.code != RenderErrorCode::UnsupportedDocument {
-            return Ok(());
-        }
-        let sentence = error.message.lines().next().unwrap_or_default();
-        let message = if error.message.contains('\n') {
-            format!("{sentence}\nValue: {}", vm.show_shallow(value)?)
-        } else {
-            sentence.to_owned()
-        };
-        Err(self.refuse(vm, RenderError { message, ..error })?)
-    }
-
-    /// Whether the format has nothing for a value.
-    fn check_value(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
-        if self.refusal.is_none() {
-            return Ok(());
-        }
-        let tree = without_members(vm, value)?;
-        self.check_value_as(vm, value, tree)
-    }
-
-    /// The same for a value that is rendered like another kind of value.
-    fn check_value_as(&mut self, vm: &mut Vm<'_>, value: Value, tree: Tree) -> Result<()> {
-        let Some(refusal) = &self.refusal else { return Ok(()) };
-        let is_listing = matches!(tree, Tree::Listing(_));
-        let refused = match (refusal.render)(&tree) {
-            // It is no document, which it may not be either.
-            Some(error) if error.code == RenderErrorCode::UnsupportedDocument && !self.path.is_empty() => {
-                refused_member(refusal, tree)
-            }
-            refused => refused,
-        };
-        let Some(mut error) = refused else { return Ok(()) };
-        if error.code != RenderErrorCode::UnsupportedValue {
-            return Ok(());
-        }
-        if let (true, Some((sentence, _))) = (has_members(value), error.message.split_once('\n')) {
-            let mut shown = vm.show_shallow(value)?;
-            if let (true, Some(body)) = (is_listing, shown.strip_prefix("new Dynamic")) {
-                shown = format!("new Listing{body}");
-            }
-            error.message = format!("{sentence}\nValue: {shown}");
-            error.path.clear();
-        }
-        Err(self.refuse(vm, error)?)
-    }
-
-    /// Whether the format has no place for a key of this object or map.
-    fn check_key(&mut self, vm: &mut Vm<'_>, owner: Value, key: &Tree) -> Result<()> {
-        let Some(refusal) = &self.refusal else { return Ok(()) };
-        let entry = vec![(key.clone(), Tree::Bool(true))];
-        let alone = match without_members(vm, owner)? {
-            Tree::Map(_) => Tree::Map(entry),
-            Tree::Dynamic(_) => Tree::Dynamic(vec![Member::Entry(key.clone(), Tree::Bool(true))]),
-            _ => Tree::Mapping(entry),
-        };
-        let Some(mut error) = (refusal.render)(&alone) else { return Ok(()) };
-        if error.code != RenderErrorCode::UnsupportedKey {
-            return Ok(());
-        }
-        error.path.clear();
-        error.message = with_owner(&error.message, &vm.show_shallow(owner)?);
-        Err(self.refuse(vm, error)?)
-    }
-
-    /// Whether a `Dynamic` with these members is refused.
-    fn check_mixed(&mut self, vm: &mut Vm<'_>, object: ObjectId, listed: &[MemberKey]) -> Result<()> {
-        let Some(format) = self.refusal.as_ref().and_then(|refusal| refusal.mixed) else { return Ok(()) };
-        let shown = listed.iter().filter(|key| matches!(key, MemberKey::Element(_))).count();
-        let marker = vm.words.xml_marker;
-        let is_element = listed.iter().any(|key| matches!(key, MemberKey::Property(name) if *name == marker));
-        // Elements that are shown as entries count too.
-        if vm.element_count(object) == 0 || shown == listed.len() || is_element {
-            return Ok(());
-        }
-        let shown = vm.show_shallow(Value::Object(object))?;
-        let message = format!(
-            "Cannot render object with both elements and properties/entries as {format}.\nObject: {shown}"
-        );
-        let code = RenderErrorCode::MixedMembers;
-        Err(self.refuse(vm, RenderError { code, message, hint: None, path: Vec::new() })?)
     }
 
     /// A value, and all values in it, as a tree.
@@ -241,6 +128,22 @@ impl<'r> Exporter<'r> {
         self.path.push(step);
         let converted = value.and_then(|value| self.converted(vm, value));
         self.converted_member(vm, owner, converted)
+    }
+
+    /// A member of a directive. What is inside of it is converted, unless it is the attributes of an XML element.
+    fn member_of_directive(
+        &mut self,
+        vm: &mut Vm<'_>,
+        owner: Option<ObjectId>,
+        step: Step,
+        value: Result<Value>,
+    ) -> Result<Tree> {
+        let is_attributes = matches!(step, Step::Property(name) if name == vm.words.attributes);
+        let suspended = self.converters.take_if(|_| is_attributes);
+        self.path.push(step);
+        let tree = self.converted_member(vm, owner, value);
+        self.converters = self.converters.take().or(suspended);
+        tree
     }
 
     /// The member at the end of the path, which ends with it.
@@ -389,7 +292,7 @@ impl<'r> Exporter<'r> {
         let converted = value.and_then(|value| self.converted(vm, value));
         let exported = match converted {
             Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
-            _ => self.key(vm, owner, converted_key),
+            _ => self.key(vm, owner, converted_key, matches!(converted, Ok(Value::Null(_)))),
         };
         match exported {
             Ok(exported) => Ok((exported, self.converted_member(vm, object, converted)?)),
@@ -400,8 +303,8 @@ impl<'r> Exporter<'r> {
         }
     }
 
-    /// A converted key of an object or map.
-    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value) -> Result<Tree> {
+    /// A converted key of an object or map, whose value is null or not.
+    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, is_null: bool) -> Result<Tree> {
         let path = std::mem::take(&mut self.path);
         let refusal = self.refusal.take();
         let exported = self.export_converted(vm, key);
@@ -409,7 +312,7 @@ impl<'r> Exporter<'r> {
         self.path = path;
         let exported = exported?;
         if !matches!(exported, Tree::String(_)) {
-            self.check_key(vm, owner, &exported)?;
+            self.check_key(vm, owner, &exported, is_null)?;
         }
         Ok(exported)
     }
@@ -427,7 +330,7 @@ impl<'r> Exporter<'r> {
         let ordered = vm.are_waiting(listed).then(|| vm.reordered(object, listed)).flatten();
         for &(key, place) in ordered.as_deref().unwrap_or(listed) {
             if let Err(error) = vm.force(object, place) {
-                self.path.push(key.into());
+                self.path.push(key);
                 let error = self.hinted(vm, Some(object), error);
                 self.path.pop();
                 return Err(error);
@@ -460,13 +363,15 @@ impl<'r> Exporter<'r> {
                 self.check_value_as(vm, Value::Object(object), Tree::Listing(Vec::new()))?;
             }
         }
+        let is_directive = self.converters.as_ref().is_some_and(|all| all.is_directive(vm, object));
+        let member = if is_directive { Self::member_of_directive } else { Self::member };
         for (key, place) in listed {
             let value = vm.force(object, place);
             match key {
                 MemberKey::Property(symbol) => {
                     let name = vm.name_string(symbol);
                     let name = vm.heap.shared_text(name);
-                    let tree = self.member(vm, Some(object), Step::Property(symbol), value)?;
+                    let tree = member(self, vm, Some(object), key, value)?;
                     if kind == ObjectKind::Dynamic {
                         members.push(Member::Property(name, tree));
                     } else {
@@ -481,8 +386,8 @@ impl<'r> Exporter<'r> {
                         entries.push((exported, tree));
                     }
                 }
-                MemberKey::Element(index) => {
-                    let tree = self.member(vm, Some(object), Step::Element(index), value)?;
+                MemberKey::Element(_) => {
+                    let tree = member(self, vm, Some(object), key, value)?;
                     if kind == ObjectKind::Dynamic {
                         members.push(Member::Element(tree));
                     } else {
@@ -498,69 +403,6 @@ impl<'r> Exporter<'r> {
             ObjectKind::Typed => Tree::Typed(Box::new(Typed { class: vm.class_name_of(class), properties })),
         })
     }
-}
-
-/// Whether some format has nothing for values like this one, whatever is in it. Bytes have a place in what is
-/// rendered as it is.
-fn may_be_refused(value: Value) -> bool {
-    match value {
-        Value::Null(_)
-        | Value::False
-        | Value::True
-        | Value::Int(_)
-        | Value::String(_)
-        | Value::Bytes(_)
-        | Value::List(_)
-        | Value::Set(_)
-        | Value::Map(_)
-        | Value::Object(_) => false,
-        Value::Float(value) => !value.is_finite(),
-        _ => true,
-    }
-}
-
-/// Whether messages show other values in a value.
-fn has_members(value: Value) -> bool {
-    matches!(value, Value::Pair(_) | Value::List(_) | Value::Set(_) | Value::Object(_))
-}
-
-/// What is wrong with a value as a property.
-fn refused_member(refusal: &Refusal<'_>, value: Tree) -> Option<RenderError> {
-    let error = (refusal.render)(&Tree::Dynamic(vec![Member::Property("member".into(), value)]))?;
-    Some(RenderError { path: Vec::new(), ..error })
-}
-
-/// A message about a key, of its three lines the second about the object as it is.
-fn with_owner(message: &str, owner: &str) -> String {
-    let mut lines: Vec<String> = message.split('\n').map(str::to_owned).collect();
-    if let [_, shown, .., _] = &mut lines[..]
-        && let Some((label, _)) = shown.split_once(": ")
-    {
-        *shown = format!("{label}: {owner}");
-    }
-    lines.join("\n")
-}
-
-/// A value of the same kind, with nothing in it.
-fn without_members(vm: &mut Vm<'_>, value: Value) -> Result<Tree> {
-    Ok(match value {
-        Value::List(_) => Tree::List(Vec::new()),
-        Value::Set(_) => Tree::Set(Vec::new()),
-        Value::Map(_) => Tree::Map(Vec::new()),
-        Value::Pair(_) => Tree::Pair(Box::new((Tree::Null, Tree::Null))),
-        Value::Object(object) => {
-            let class = vm.heap.object(object).class;
-            match vm.object_kind(class)? {
-                ObjectKind::Dynamic => Tree::Dynamic(Vec::new()),
-                ObjectKind::Listing => Tree::Listing(Vec::new()),
-                ObjectKind::Mapping => Tree::Mapping(Vec::new()),
-                ObjectKind::Typed => {
-                    Tree::Typed(Box::new(Typed { class: vm.class_name_of(class), properties: Vec::new() }))
-                }
-            }
-        }
-        scalar => Exporter::new(Export::Strict, None).tree(vm, scalar)?,
-    })
 }
 
 fn error_node(vm: &Vm<'_>, failure: Failure) -> Tree {

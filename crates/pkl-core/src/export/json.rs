@@ -80,7 +80,7 @@ impl Exporter<'_> {
         let mut open = out.open(container);
         for (key, place) in listed {
             let value = vm.force(object, place)?;
-            self.write_member(vm, Some(object), (key.into(), value), out, &mut open)?;
+            self.write_member(vm, Some(object), (key, value), out, &mut open)?;
         }
         out.close(open);
         Ok(())

@@ -63,23 +63,29 @@ fn walk<T>(
 }
 
 fn json_document(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let text = json_text(vm, this, args[0])? + "\n";
+    let options = json_options(vm, this)?;
+    let text = written_json(vm, this, args[0], &options)?.into_document();
     Ok(vm.heap.string(text))
 }
 
 fn json_value(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let text = json_text(vm, this, args[0])?;
+    let options = json_options(vm, this)?;
+    let text = written_json(vm, this, args[0], &options)?.into_value();
     Ok(vm.heap.string(text))
 }
 
-fn json_text(vm: &mut Vm<'_>, renderer: Value, value: Value) -> Result<String> {
-    let options = json_options(vm, renderer)?;
-    let mut writer = json::Writer::new(&options);
-    let rendering = |tree: &Tree| json::value(tree, &options);
+fn written_json<'o>(
+    vm: &mut Vm<'_>,
+    renderer: Value,
+    value: Value,
+    options: &'o json::Options,
+) -> Result<json::Writer<'o>> {
+    let mut writer = json::Writer::new(options);
+    let rendering = |tree: &Tree| json::value(tree, options);
     walk(vm, renderer, value, Some("JSON"), &rendering, |exporter, vm| {
         exporter.write_json(vm, value, &mut writer)
     })?;
-    Ok(writer.finish())
+    Ok(writer)
 }
 
 /// A value as a tree, converted as `renderer` says.

@@ -80,6 +80,7 @@ words! {
     files = "files", converters = "converters", uri = "uri",
     mixin = "Mixin", apply = "apply", start = "start", end = "end", groups = "groups", xml_marker = "_isXmlElement",
     annotations = "annotations", doc_comment = "docComment", name = "name", properties = "properties",
+    attributes = "attributes",
 }
 
 impl Vm<'_> {

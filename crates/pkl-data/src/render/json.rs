@@ -32,7 +32,7 @@ impl Default for Options {
 pub fn value(value: &Tree, options: &Options) -> Result<String, RenderError> {
     let mut writer = Writer::new(options);
     writer.tree(value)?;
-    Ok(writer.finish())
+    Ok(writer.into_value())
 }
 
 /// `renderDocument`: the value and a newline.
@@ -40,9 +40,9 @@ pub fn value(value: &Tree, options: &Options) -> Result<String, RenderError> {
 /// # Errors
 /// If JSON can't hold the value.
 pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> {
-    let mut text = self::value(value, options)?;
-    text.push('\n');
-    Ok(text)
+    let mut writer = Writer::new(options);
+    writer.tree(value)?;
+    Ok(writer.into_document())
 }
 
 /// A JSON text that is written piece by piece, for who has values that aren't trees.
@@ -56,7 +56,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
 /// writer.key(&mut bird, "wings");
 /// writer.int(2);
 /// writer.close(bird);
-/// assert_eq!(writer.finish(), r#"{"wings":2}"#);
+/// assert_eq!(writer.into_value(), r#"{"wings":2}"#);
 /// ```
 #[derive(Debug)]
 pub struct Writer<'o> {
@@ -93,8 +93,13 @@ impl<'o> Writer<'o> {
     }
 
     /// What was written.
-    pub fn finish(self) -> String {
+    pub fn into_value(self) -> String {
         self.out
+    }
+
+    /// What was written, and a newline.
+    pub fn into_document(self) -> String {
+        self.out + "\n"
     }
 
     /// Whether members whose value is null are to be left out.
