@@ -1,15 +1,16 @@
 //! Converters of renderers: functions that replace values before they are rendered.
 
+use pkl_data::render::{jsonnet, xml};
 use pkl_data::tree::ClassName;
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::PropertyKey;
+use crate::heap::{Cache, PropertyKey};
 use crate::mutants::mutant;
 use crate::value::{ClassId, ObjectId, Value};
 use crate::vm::amend::ObjectKind;
-use crate::vm::{MemberKey, Vm};
+use crate::vm::{Known, MemberKey, Vm};
 
 /// One step of the way from the rendered value to a value in it.
 pub(crate) type Step = MemberKey;
@@ -61,7 +62,7 @@ impl Converters {
                     converters.by_path.push((pattern, function));
                 }
                 other => {
-                    let class = vm.known(crate::vm::Known::String)?;
+                    let class = vm.known(Known::String)?;
                     return Err(vm.mismatch(class, other)?);
                 }
             }
@@ -69,15 +70,14 @@ impl Converters {
         Ok(Some(converters))
     }
 
-    /// Whether an object tells this renderer what to write, instead of being data: its members are not converted.
-    pub(crate) fn is_directive(&self, vm: &Vm<'_>, object: ObjectId) -> bool {
+    /// Whether a member of an evaluated object tells this renderer what to write, instead of being data.
+    pub(crate) fn is_of_directive(&self, vm: &Vm<'_>, object: ObjectId, member: MemberKey) -> bool {
         let class = &vm.heap.class(vm.heap.object(object).class).full_name;
-        let is_element = || vm.heap.find_property(object, PropertyKey::Named(vm.words.xml_marker)).is_some();
         class.is_render_directive()
             || match (&*self.renderer.module, &*self.renderer.name) {
                 ("pkl.base", "PcfRenderer") => class.is("pkl.base", "PcfRenderDirective"),
-                ("pkl.jsonnet", _) => class.module == self.renderer.module,
-                ("pkl.xml", _) => class.module == self.renderer.module || is_element(),
+                ("pkl.jsonnet", _) => jsonnet::is_directive(class),
+                ("pkl.xml", _) => xml::is_directive(class) || is_of_xml_element(vm, object, member),
                 _ => false,
             }
     }
@@ -113,6 +113,17 @@ impl Converters {
             None => Ok(value),
         }
     }
+}
+
+fn is_of_xml_element(vm: &Vm<'_>, object: ObjectId, member: MemberKey) -> bool {
+    let marker = vm.heap.find_property(object, PropertyKey::Named(vm.words.xml_marker));
+    marker.is_some_and(|index| matches!(vm.heap.slot(index).cache, Cache::Ready(Value::True)))
+        && vm.is_known(vm.heap.object(object).class, Known::Dynamic)
+        && match member {
+            MemberKey::Property(name) => xml::ELEMENT_PROPERTIES.contains(&&*vm.text_of(name)),
+            MemberKey::Element(_) => true,
+            MemberKey::Entry(_) => false,
+        }
 }
 
 impl PathPattern {

@@ -42,7 +42,7 @@ pub(crate) struct Exporter<'r> {
     depth: usize,
 }
 
-impl<'r> Exporter<'r> {
+impl Exporter<'_> {
     pub(crate) fn new(mode: Export, converters: Option<Converters>) -> Self {
         Self {
             mode,
@@ -130,18 +130,21 @@ impl<'r> Exporter<'r> {
         self.converted_member(vm, owner, converted)
     }
 
-    /// A member of a directive. What is inside of it is converted, unless it is the attributes of an XML element.
-    fn member_of_directive(
+    /// A property or element. That of a directive is not converted, and is no step of a path; what is inside of it is
+    /// converted, but for the attributes of an XML element.
+    fn member_of_object(
         &mut self,
         vm: &mut Vm<'_>,
-        owner: Option<ObjectId>,
+        object: ObjectId,
         step: Step,
         value: Result<Value>,
     ) -> Result<Tree> {
+        if !self.converters.as_ref().is_some_and(|all| all.is_of_directive(vm, object, step)) {
+            return self.member(vm, Some(object), step, value);
+        }
         let is_attributes = matches!(step, Step::Property(name) if name == vm.words.attributes);
         let suspended = self.converters.take_if(|_| is_attributes);
-        self.path.push(step);
-        let tree = self.converted_member(vm, owner, value);
+        let tree = value.and_then(|value| self.export_converted(vm, value));
         self.converters = self.converters.take().or(suspended);
         tree
     }
@@ -292,7 +295,7 @@ impl<'r> Exporter<'r> {
         let converted = value.and_then(|value| self.converted(vm, value));
         let exported = match converted {
             Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
-            _ => self.key(vm, owner, converted_key, matches!(converted, Ok(Value::Null(_)))),
+            _ => self.key(vm, owner, converted_key, converted.as_ref().ok().copied()),
         };
         match exported {
             Ok(exported) => Ok((exported, self.converted_member(vm, object, converted)?)),
@@ -303,8 +306,8 @@ impl<'r> Exporter<'r> {
         }
     }
 
-    /// A converted key of an object or map, whose value is null or not.
-    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, is_null: bool) -> Result<Tree> {
+    /// A converted key of an object or map, with its converted value if it has one.
+    fn key(&mut self, vm: &mut Vm<'_>, owner: Value, key: Value, value: Option<Value>) -> Result<Tree> {
         let path = std::mem::take(&mut self.path);
         let refusal = self.refusal.take();
         let exported = self.export_converted(vm, key);
@@ -312,7 +315,7 @@ impl<'r> Exporter<'r> {
         self.path = path;
         let exported = exported?;
         if !matches!(exported, Tree::String(_)) {
-            self.check_key(vm, owner, &exported, is_null)?;
+            self.check_key(vm, owner, &exported, value)?;
         }
         Ok(exported)
     }
@@ -363,15 +366,13 @@ impl<'r> Exporter<'r> {
                 self.check_value_as(vm, Value::Object(object), Tree::Listing(Vec::new()))?;
             }
         }
-        let is_directive = self.converters.as_ref().is_some_and(|all| all.is_directive(vm, object));
-        let member = if is_directive { Self::member_of_directive } else { Self::member };
         for (key, place) in listed {
             let value = vm.force(object, place);
             match key {
                 MemberKey::Property(symbol) => {
                     let name = vm.name_string(symbol);
                     let name = vm.heap.shared_text(name);
-                    let tree = member(self, vm, Some(object), key, value)?;
+                    let tree = self.member_of_object(vm, object, key, value)?;
                     if kind == ObjectKind::Dynamic {
                         members.push(Member::Property(name, tree));
                     } else {
@@ -387,7 +388,7 @@ impl<'r> Exporter<'r> {
                     }
                 }
                 MemberKey::Element(_) => {
-                    let tree = member(self, vm, Some(object), key, value)?;
+                    let tree = self.member_of_object(vm, object, key, value)?;
                     if kind == ObjectKind::Dynamic {
                         members.push(Member::Element(tree));
                     } else {

@@ -6,7 +6,7 @@ use super::shape::{self, Key, KeyText, Shape};
 use super::walk::{KeyKind, Step, Walk};
 use crate::error::RenderError;
 use crate::number::float_to_string;
-use crate::tree::{Tree, Typed};
+use crate::tree::{ClassName, Tree, Typed};
 
 /// The options of `jsonnet.Renderer`.
 #[derive(Clone, Debug)]
@@ -213,6 +213,11 @@ impl<'a> Writer<'a> {
         self.start_line();
         self.out.push_str("|||");
     }
+}
+
+/// Whether objects of a class say what is written, instead of being data.
+pub fn is_directive(class: &ClassName) -> bool {
+    class.is("pkl.jsonnet", "ImportStr") || class.is("pkl.jsonnet", "ExtVar")
 }
 
 /// The expression that `ImportStr` and `ExtVar` stand for, in three parts.

@@ -7,7 +7,7 @@ use super::walk::{KeyKind, Step, Walk};
 use crate::display::{excerpt, one_line};
 use crate::error::{RenderError, RenderErrorCode};
 use crate::number::float_to_string;
-use crate::tree::{Member, Tree, Typed};
+use crate::tree::{ClassName, Member, Tree, Typed};
 
 mod names;
 
@@ -78,7 +78,7 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
     } else {
         let root = Element {
             name: &options.root_element_name,
-            attributes: &options.root_element_attributes,
+            attributes: Ok(&options.root_element_attributes),
             is_block: true,
         };
         writer.element(root, |writer| writer.top_level(value))?;
@@ -91,10 +91,14 @@ pub fn document(value: &Tree, options: &Options) -> Result<String, RenderError> 
 #[derive(Clone, Copy)]
 struct Element<'a> {
     name: &'a str,
-    attributes: &'a [(Tree, Tree)],
+    /// Or what stands in their place, and has no entries.
+    attributes: Result<&'a [(Tree, Tree)], &'a Tree>,
     /// Whether it begins a line.
     is_block: bool,
 }
+
+/// The properties of an `xml.Element` that say what is written; others are ignored.
+pub const ELEMENT_PROPERTIES: [&str; 4] = ["_isXmlElement", "name", "attributes", "isBlockFormat"];
 
 /// The element that a value made by `xml.Element(…)` stands for.
 fn element(value: &Tree) -> Option<Element<'_>> {
@@ -109,9 +113,10 @@ fn element(value: &Tree) -> Option<Element<'_>> {
         return None;
     }
     let Some(Tree::String(name)) = property("name") else { return None };
-    let attributes: &[(Tree, Tree)] = match property("attributes") {
-        Some(Tree::Mapping(entries) | Tree::Map(entries)) => entries,
-        _ => &[],
+    let attributes = match property("attributes") {
+        Some(Tree::Mapping(entries) | Tree::Map(entries)) => Ok(&entries[..]),
+        Some(other) => Err(other),
+        None => Ok(&[][..]),
     };
     Some(Element {
         name,
@@ -125,6 +130,11 @@ enum Special<'a> {
     Comment { text: &'a str, is_block: bool },
     CData(&'a str),
     Inline(&'a Tree),
+}
+
+/// Whether objects of a class say what is written, instead of being data.
+pub fn is_directive(class: &ClassName) -> bool {
+    ["Comment", "CData", "Inline"].iter().any(|name| class.is("pkl.xml", name))
 }
 
 fn special(typed: &Typed) -> Option<Special<'_>> {
@@ -236,7 +246,9 @@ impl<'a> Writer<'a> {
             | Tree::Dynamic(_) => value.class_name(),
             scalar => return self.scalar(scalar),
         };
-        self.element(Element { name: &name, attributes: &[], is_block: true }, |writer| writer.content(value))
+        self.element(Element { name: &name, attributes: Ok(&[]), is_block: true }, |writer| {
+            writer.content(value)
+        })
     }
 
     /// The elements of a value made by `xml.Element(…)`; it has no other content.
@@ -280,7 +292,7 @@ impl<'a> Writer<'a> {
         if let Some(Special::Inline(inner)) = special {
             return self.content(inner);
         }
-        self.element(Element { name, attributes: &[], is_block: true }, |writer| match special {
+        self.element(Element { name, attributes: Ok(&[]), is_block: true }, |writer| match special {
             Some(special) => writer.special(&special),
             None => writer.content(value),
         })
@@ -328,7 +340,13 @@ impl<'a> Writer<'a> {
     }
 
     fn attributes(&mut self, element: Element<'_>) -> Result<(), RenderError> {
-        for (name, value) in element.attributes {
+        let attributes = element.attributes.map_err(|other| {
+            let (class, shown) = (other.class_name(), excerpt(other));
+            let message =
+                format!("Expected value of type `Mapping`, but got type `{class}`.\nValue: {shown}");
+            self.walk.error(RenderErrorCode::UnsupportedValue, message)
+        })?;
+        for (name, value) in attributes {
             let Tree::String(name) = name else {
                 return Err(self.wrong_attribute("`String`", element.name));
             };
