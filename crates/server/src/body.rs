@@ -1,7 +1,7 @@
 //! Bodies: bounded, JSON, and with exactly the fields that a route takes.
 
 use crate::failure::ApiFailure;
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::http::{HeaderMap, StatusCode, header};
 use formwork_api::json::{self, JsonError};
 use formwork_model::Json;
@@ -52,19 +52,25 @@ pub(crate) async fn read_json(
     within: Duration,
     optional: bool,
 ) -> Result<Json, ApiFailure> {
-    let bytes = tokio::time::timeout(within, axum::body::to_bytes(body, limit));
-    let bytes = match bytes.await {
-        Ok(Ok(bytes)) => bytes,
-        Ok(Err(error)) => return Err(unread(&error, limit)),
-        Err(_) => {
-            return Err(ApiFailure::rejected(StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time"));
-        }
-    };
+    let bytes = read_bytes(body, limit, within).await?;
     if bytes.is_empty() && optional {
         return Ok(Json::Object(serde_json::Map::new()));
     }
     demand_json(headers)?;
-    json::parse(&bytes, json::REQUEST_DEPTH).map_err(|error| malformed(&error))
+    parse_json(&bytes)
+}
+
+/// Reads a body of at most `limit` bytes, if it arrives `within` a time.
+pub(crate) async fn read_bytes(body: Body, limit: usize, within: Duration) -> Result<Bytes, ApiFailure> {
+    match tokio::time::timeout(within, axum::body::to_bytes(body, limit)).await {
+        Ok(read) => read.map_err(|error| unread(&error, limit)),
+        Err(_) => Err(ApiFailure::rejected(StatusCode::REQUEST_TIMEOUT, "The body did not arrive in time")),
+    }
+}
+
+/// Parses JSON that came in a request.
+pub(crate) fn parse_json(bytes: &[u8]) -> Result<Json, ApiFailure> {
+    json::parse(bytes, json::REQUEST_DEPTH).map_err(|error| malformed(&error))
 }
 
 /// Reads a body as the type that a route takes: unknown fields first, then missing ones, then

@@ -10,8 +10,9 @@ use formwork_model::Json;
 /// One route: what the router serves and what the OpenAPI document says of it.
 pub(crate) struct Endpoint {
     pub(crate) method: Method,
-    /// Below `/api/v1`, but for `/health`.
+    /// Below `/api/v1`, unless `unversioned`.
     pub(crate) path: String,
+    unversioned: bool,
     pub(crate) operation_id: String,
     pub(crate) tag: &'static str,
     pub(crate) summary: String,
@@ -24,6 +25,8 @@ pub(crate) struct Endpoint {
     pub(crate) body: Option<Body>,
     /// Whether the body may be left out.
     pub(crate) body_optional: bool,
+    /// The schema of its body as `multipart/form-data`, if it accepts that too.
+    pub(crate) form: Option<Json>,
     /// Statuses of success, with the schemas of their bodies.
     pub(crate) success: Vec<(u16, Option<Json>)>,
     /// Statuses of errors.
@@ -131,6 +134,7 @@ impl Endpoint {
         Self {
             method,
             path: path.into(),
+            unversioned: false,
             operation_id: operation_id.into(),
             tag: "",
             summary: summary.into(),
@@ -139,6 +143,7 @@ impl Endpoint {
             query: Vec::new(),
             body: None,
             body_optional: false,
+            form: None,
             success: Vec::new(),
             errors: Vec::new(),
             pace: Pace::Prompt,
@@ -185,6 +190,17 @@ impl Endpoint {
         self.body(schema)
     }
 
+    pub(crate) fn form(mut self, schema: Json) -> Self {
+        self.form = Some(schema);
+        self
+    }
+
+    /// Serves the route at its own path, outside `/api/v1`.
+    pub(crate) fn unversioned(mut self) -> Self {
+        self.unversioned = true;
+        self
+    }
+
     pub(crate) fn answers(mut self, status: u16, schema: Json) -> Self {
         self.success.push((status, Some(schema)));
         self
@@ -207,6 +223,6 @@ impl Endpoint {
 
     /// The path that clients ask for.
     pub(crate) fn full_path(&self) -> String {
-        if self.path == "/health" { self.path.clone() } else { format!("/api/v1{}", self.path) }
+        if self.unversioned { self.path.clone() } else { format!("/api/v1{}", self.path) }
     }
 }

@@ -47,6 +47,9 @@ fn operation(endpoint: &Endpoint) -> Json {
         let required = !endpoint.body_optional;
         operation["requestBody"] = json!({ "required": required, "content": content(&body.schema()) });
     }
+    if let Some(form) = &endpoint.form {
+        operation["requestBody"]["content"]["multipart/form-data"] = json!({ "schema": form });
+    }
     if let Some(action) = &endpoint.permission {
         operation["x-permission"] = json!(action);
     }

@@ -1,7 +1,48 @@
 //! Arguments of the commands about commands.
 
 use super::FormaOutput;
-use clap::{Args, Subcommand};
+use clap::{Args, Subcommand, ValueEnum};
+
+/// How much of a command is shown.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Layout {
+    /// The command's state
+    #[default]
+    Summary,
+    /// Also the state of each resource
+    Detailed,
+}
+
+/// Flags of the commands that start an operation and follow it.
+#[derive(Debug, Args)]
+#[group(skip)]
+pub(crate) struct Watch {
+    /// Follow the operation until it ends; this is the default
+    #[arg(long)]
+    watch: bool,
+    /// How much of the finished operation to show
+    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    pub(crate) status_output_layout: Layout,
+}
+
+/// formae's older names for `command list` and `agent status`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Status {
+    /// Show recent commands; a program also gets the state of each resource
+    Command(RecentCommands),
+    /// Same as `agent status`
+    Agent(FormaOutput),
+}
+
+#[derive(Debug, Args)]
+#[command(mut_arg("max_results", |arg| arg.default_value("10")))]
+pub(crate) struct RecentCommands {
+    #[command(flatten)]
+    pub(crate) list: CommandList,
+    /// Wait until the commands have ended
+    #[arg(long)]
+    pub(crate) watch: bool,
+}
 
 /// What can be asked about commands.
 #[derive(Debug, Subcommand)]
@@ -20,6 +61,9 @@ pub(crate) struct CommandStatus {
     /// Follow it until it ends, and end as it does
     #[arg(long)]
     pub(crate) watch: bool,
+    /// How much to show a person
+    #[arg(long, value_enum, default_value_t = Layout::Detailed, value_name = "LAYOUT")]
+    pub(crate) output_layout: Layout,
     /// The project of your last one
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -35,6 +79,9 @@ pub(crate) struct CommandList {
     /// How many at most, up to 200
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub(crate) max_results: u32,
+    /// How much of each command to show
+    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    pub(crate) output_layout: Layout,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -56,6 +103,12 @@ pub(crate) struct Cancel {
     /// Don't ask
     #[arg(long, short)]
     pub(crate) yes: bool,
+    /// Wait until the commands have stopped
+    #[arg(long)]
+    pub(crate) watch: bool,
+    /// With `--watch`: how much of each stopped command to show
+    #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
+    pub(crate) status_output_layout: Layout,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,

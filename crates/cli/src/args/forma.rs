@@ -1,31 +1,32 @@
 //! Arguments of the commands on formae.
 
 use super::pkl::assignment;
-use super::{Assignment, Static, kebab};
-use clap::{Arg, ArgAction, ArgMatches, Args, Command, Subcommand, ValueEnum};
+use super::{Assignment, Watch};
+use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
-use std::ffi::OsString;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// A forma, and what its properties are.
 #[derive(Debug, Args)]
 pub(crate) struct FormaFile {
-    /// The module that declares what should exist
+    /// The forma: a Pkl module, or an evaluated forma in a `.json` file
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
     /// A property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
 }
 
 /// The same, where something else may stand in its place.
 #[derive(Debug, Args)]
 pub(crate) struct MaybeForma {
-    /// The module that declares what should exist
+    /// The forma: a Pkl module, or an evaluated forma in a `.json` file
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
     /// A property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
+    #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
 }
 
@@ -100,6 +101,8 @@ pub(crate) struct FormaApply {
     pub(crate) detailed_exitcode: bool,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
+    #[command(flatten)]
+    pub(crate) watch: Watch,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -167,6 +170,8 @@ pub(crate) struct FormaDestroy {
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
+    #[command(flatten)]
+    pub(crate) watch: Watch,
 }
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
@@ -301,19 +306,45 @@ pub(crate) struct FormaEval {
     pub(crate) forma: FormaFile,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
+    /// Evaluate the forma as `apply` would in this mode
+    #[arg(long, value_enum, value_name = "MODE")]
+    mode: Option<Mode>,
+    /// Accepted for formae's scripts; schemas always come from the forma's project
+    #[arg(long, value_enum, value_name = "WHERE", hide = true)]
+    schema_location: Option<SchemasFrom>,
+}
+
+impl FormaEval {
+    /// The mode as the forma reads it.
+    pub(crate) fn mode(&self) -> &'static str {
+        match self.mode {
+            None => "none",
+            Some(Mode::Reconcile) => "reconcile",
+            Some(Mode::Patch) => "patch",
+        }
+    }
 }
 
 /// What can be asked about what formae made.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Inventory {
     /// List the resources of all stacks
-    Resources(InventoryOf),
+    Resources(InventoryList),
     /// List stacks
-    Stacks(InventoryOf),
+    Stacks(InventoryList),
     /// List targets
-    Targets(InventoryOf),
+    Targets(InventoryList),
     /// List the policies of stacks
-    Policies(InventoryOf),
+    Policies(InventoryList),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct InventoryList {
+    #[command(flatten)]
+    pub(crate) of: InventoryOf,
+    /// Show at most this many; 0 shows all
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    pub(crate) max_results: usize,
 }
 
 #[derive(Debug, Args)]
@@ -326,108 +357,4 @@ pub(crate) struct InventoryOf {
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
     pub(crate) output: FormaOutput,
-}
-
-/// A typed property of a forma, which is a flag of the commands on it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Parameter {
-    /// The flag, without its dashes.
-    pub(crate) flag: String,
-    /// The type of its values.
-    pub(crate) type_name: String,
-    /// What its doc comment says.
-    pub(crate) doc: Option<String>,
-    /// The value if none is given.
-    pub(crate) default: Option<String>,
-}
-
-/// The commands that take a forma.
-const ON_FORMAE: [&str; 3] = ["apply", "destroy", "eval"];
-
-/// The forma that a command line names, if it is one on formae: a module that is not the value of a flag.
-pub(super) fn file_of(line: &[OsString], tree: &Command) -> Option<PathBuf> {
-    let at = line.iter().position(|word| ON_FORMAE.iter().any(|name| word == *name))?;
-    let command = tree.find_subcommand(&line[at])?;
-    let is_module = |word: &OsString| {
-        let path = Path::new(word);
-        path.extension().is_some_and(|extension| extension == "pkl") && path.is_file()
-    };
-    let mut perhaps = None;
-    for pair in line[at..].windows(2) {
-        let [before, word] = pair else { continue };
-        if !is_module(word) {
-            continue;
-        }
-        let flag = before.to_str().filter(|text| text.starts_with('-') && !text.contains('='));
-        match flag.map(|flag| takes_value(flag, [command, tree])) {
-            None | Some(Some(false)) => return Some(PathBuf::from(word)),
-            Some(Some(true)) => {}
-            // A flag that only the forma knows, which has a value as a rule.
-            Some(None) => _ = perhaps.get_or_insert_with(|| PathBuf::from(word)),
-        }
-    }
-    perhaps
-}
-
-/// Whether a flag has a value; `None` if there is no such flag.
-fn takes_value(flag: &str, commands: [&Command; 2]) -> Option<bool> {
-    let is_it = |arg: &&Arg| match flag.strip_prefix("--") {
-        Some(long) => arg.get_long() == Some(long),
-        None => flag.chars().nth(1).is_some_and(|short| arg.get_short() == Some(short)),
-    };
-    let arg = commands.into_iter().flat_map(Command::get_arguments).find(is_it)?;
-    Some(arg.get_action().takes_values())
-}
-
-/// The commands with a forma's properties as flags. A flag that they have already keeps its meaning: such a property
-/// is given by `-p`.
-pub(super) fn with_parameters(tree: Command, parameters: &[Parameter]) -> Command {
-    ON_FORMAE.iter().fold(tree, |tree, name| {
-        tree.mut_subcommand(name, |command| {
-            parameters.iter().fold(command, |command, parameter| {
-                let long = kebab(&parameter.flag);
-                let is_taken = |known: &Arg| known.get_long() == Some(long.as_str());
-                if command.get_arguments().any(is_taken)
-                    || ["help", "profile", "progress", "color"].contains(&&*long)
-                {
-                    return command;
-                }
-                command.arg(flag(parameter, long))
-            })
-        })
-    })
-}
-
-fn flag(parameter: &Parameter, long: String) -> Arg {
-    let mut help = parameter.doc.clone().unwrap_or_else(|| format!("The property `{}`", parameter.flag));
-    if let Some(default) = &parameter.default {
-        help = format!("{} [default: {default}]", help.trim_end());
-    }
-    Arg::new(id(&parameter.flag))
-        .long(long)
-        .value_name(parameter.type_name.to_uppercase())
-        .help(help)
-        .help_heading("Properties of the forma")
-        .action(ArgAction::Set)
-        .allow_hyphen_values(true)
-}
-
-fn id(flag: &str) -> String {
-    format!("property:{flag}")
-}
-
-/// Adds what the flags of a forma's properties say to those that `-p` gives.
-pub(super) fn take_parameters(command: &mut Static, matches: &ArgMatches, parameters: &[Parameter]) {
-    let (given, name) = match command {
-        Static::Apply(arguments) => (&mut arguments.forma.property, "apply"),
-        Static::Destroy(arguments) => (&mut arguments.forma.property, "destroy"),
-        Static::Eval(arguments) => (&mut arguments.forma.property, "eval"),
-        _ => return,
-    };
-    let Some(matches) = matches.subcommand_matches(name) else { return };
-    for parameter in parameters {
-        if let Ok(Some(value)) = matches.try_get_one::<String>(&id(&parameter.flag)) {
-            given.push(Assignment { name: parameter.flag.clone(), value: Some(value.clone()) });
-        }
-    }
 }

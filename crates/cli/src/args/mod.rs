@@ -5,12 +5,14 @@ mod drift;
 mod family;
 mod files;
 mod forma;
+mod formae_habits;
 mod formation;
 mod graph;
 mod only_pkl;
 mod pkl;
 mod plugin;
 mod project;
+mod properties;
 mod resource;
 mod spelling;
 mod subjects;
@@ -19,13 +21,15 @@ mod user;
 
 use family::{Family, NOT_SOAT, family};
 
-pub(crate) use command::{Cancel, CommandList, CommandStatus, Commands};
+pub(crate) use command::{
+    Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
+};
 pub(crate) use drift::Drift;
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
     Consumer, ExtractAs, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput,
-    FormaSync, Inventory, Machine, Parameter,
+    FormaSync, Inventory, Machine,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,
@@ -42,11 +46,11 @@ pub(crate) use plugin::{
     Plugin, PluginInfo, PluginInit, PluginList, PluginTest, PluginVerify, Schema, SchemaDiff,
 };
 pub(crate) use project::{Project, ProjectInit};
+pub(crate) use properties::Parameter;
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use spelling::kebab;
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
 
-use clap::error::ErrorKind;
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use formwork_secret::Secret;
 use std::ffi::OsString;
@@ -153,6 +157,9 @@ pub(crate) enum Static {
     Command(Commands),
     /// Ask commands to stop
     Cancel(Cancel),
+    /// Show the state of recent commands, or of the agent
+    #[command(subcommand, hide = true)]
+    Status(Status),
     /// Begin a project of formae
     #[command(subcommand)]
     Project(Project),
@@ -409,7 +416,7 @@ pub(crate) enum Agent {
         listen: Option<String>,
     },
     /// Say who serves the data directory, and what runs
-    Status,
+    Status(FormaOutput),
     /// Stop the agent; what runs is finished first, within a bound
     Stop,
 }
@@ -459,7 +466,7 @@ fn tree_for(family: Family) -> clap::Command {
     let mut tree = command_tree();
     if family == Family::Soat {
         tree = tree.name("soat").mut_subcommands(|command| {
-            let hidden = NOT_SOAT.contains(&command.get_name());
+            let hidden = command.is_hide_set() || NOT_SOAT.contains(&command.get_name());
             command.hide(hidden)
         });
     }
@@ -478,27 +485,14 @@ pub(crate) fn parse(
     let mut arguments = arguments.into_iter();
     let program = arguments.next().unwrap_or_else(|| "formwork".into());
     let family = family(&program);
-    let line: Vec<OsString> = std::iter::once(program).chain(spelling::normalised(arguments)).collect();
+    let mut line: Vec<OsString> = std::iter::once(program).chain(spelling::normalised(arguments)).collect();
     if let Some(invocation) = only_pkl::parse(&line) {
         return Ok(invocation);
     }
-    let mut tree = tree_for(family);
-    let mut parameters = Vec::new();
-    let matches = match tree.try_get_matches_from_mut(&line) {
-        // The forma is looked into only where its flags may be meant.
-        Err(error) if matches!(error.kind(), ErrorKind::UnknownArgument | ErrorKind::DisplayHelp) => {
-            if let Some(file) = forma::file_of(&line, &tree) {
-                parameters = parameters_of(&file);
-            }
-            if parameters.is_empty() {
-                return Err(suggestions::fewer(error));
-            }
-            tree = forma::with_parameters(tree_for(family), &parameters);
-            tree.try_get_matches_from_mut(&line)
-        }
-        matches => matches,
-    };
-    let matches = matches.map_err(suggestions::fewer)?;
+    formae_habits::ask_for_version(&mut line);
+    let (mut tree, parameters) = properties::prepare(tree_for(family), &mut line, parameters_of);
+    let matches = tree.try_get_matches_from_mut(&line);
+    let matches = matches.map_err(|error| formae_habits::with_tip(suggestions::fewer(error), &line))?;
     if let Some((name, sub)) = matches.subcommand()
         && !Static::has_subcommand(name)
         && let Some(call) = resource::call(name, sub)
@@ -507,13 +501,17 @@ pub(crate) fn parse(
         return Ok(Invocation { global, command: Command::Resource(call) });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
-    forma::take_parameters(&mut cli.command, &matches, &parameters);
+    properties::take(&mut cli.command, &matches, &parameters);
+    if let Static::Status(Status::Agent(output)) = cli.command {
+        cli.command = Static::Agent(Agent::Status(output));
+    }
     Ok(Invocation { global: cli.global, command: Command::Static(cli.command) })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::error::ErrorKind;
 
     fn parsed(line: &str) -> Result<Invocation, clap::Error> {
         parse(line.split(' ').map(OsString::from), |_| Vec::new())

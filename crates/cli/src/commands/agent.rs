@@ -1,10 +1,10 @@
 //! The agent: the process that serves a data directory until it is stopped.
 
 use super::CommandError;
-use crate::args::{Agent, Global};
+use crate::args::{Agent, FormaOutput, Global};
 use crate::exit::Exit;
 use crate::session::{Holder, Host, SessionError, StopRequest, current};
-use crate::ui::{json, say};
+use crate::ui::say;
 use formwork_config::{Environment, Settings};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
@@ -18,7 +18,7 @@ pub(crate) async fn run(_: &Global, command: Agent) -> Result<Exit, CommandError
     let settings = Settings::from_environment(&Environment::from_process())?;
     match command {
         Agent::Start { listen } => start(settings, listen.as_deref()).await,
-        Agent::Status => status(&settings),
+        Agent::Status(output) => status(&settings, &output),
         Agent::Stop => stop(&settings).await,
     }
 }
@@ -63,12 +63,14 @@ fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
     current(&path).map_err(|source| SessionError::Lock { path, source }.into())
 }
 
-fn status(settings: &Settings) -> Result<Exit, CommandError> {
+fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
+    // People get the same document as programs.
+    let print = |document| super::forma::print(&document, output.output_schema);
     let Some(holder) = holder(settings)? else {
-        json::print(&json!({ "running": false }))?;
+        print(json!({ "running": false }))?;
         return Ok(Exit::Failed);
     };
-    json::print(&json!({
+    print(json!({
         "running": true,
         "resident": holder.resident,
         "pid": holder.pid,

@@ -3,7 +3,7 @@
 use super::CommandError;
 use super::deploy::follow;
 use super::forma::{asked, ended, in_query, told};
-use crate::args::{self, Cancel, CommandList, CommandStatus, Commands};
+use crate::args::{self, Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{command as shown, say};
@@ -29,14 +29,24 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
     {
         return Ok(exit);
     }
-    let path = format!("/commands/{}/status", Client::segment(&id));
-    let found = asked(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await?;
-    told(&arguments.output, &found, || shown::print_one(&found["Commands"][0]))?;
+    let found = fetch(session, &id).await?;
     let command = &found["Commands"][0];
+    told(&arguments.output, &found, || shown::print_one(command, arguments.output_layout))?;
     if !arguments.watch {
         return Ok(Exit::Done);
     }
     Ok(ended(session, command["State"] == "Success", command["Error"]["code"].as_str()))
+}
+
+/// One command with the state of each resource, as a list of one.
+async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
+    let path = format!("/commands/{}/status", Client::segment(id));
+    asked(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
+}
+
+/// Prints a command with the state of each resource.
+pub(super) async fn print_detailed(session: &Session, id: &str) -> Result<(), CommandError> {
+    Ok(shown::print_one(&fetch(session, id).await?["Commands"][0], Layout::Detailed)?)
 }
 
 /// The caller's last command.
@@ -50,14 +60,47 @@ async fn last(session: &Session, project: Option<&str>) -> Result<String, Comman
 }
 
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
+    let mut found = search(session, arguments).await?;
+    if arguments.output_layout == Layout::Detailed {
+        fetch_details(session, &mut found).await?;
+    }
+    told(&arguments.output, &found, || shown::print_all(&found, arguments.output_layout))?;
+    Ok(Exit::Done)
+}
+
+/// `status command`: scripts read `ResourceUpdates` from its document, whatever the layout.
+pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Result<Exit, CommandError> {
+    let RecentCommands { list, watch } = arguments;
+    let mut found = search(session, list).await?;
+    if *watch {
+        let commands = found["Commands"].as_array().into_iter().flatten();
+        for id in commands.filter(|it| it["EndTs"].is_null()).filter_map(|it| it["CommandId"].as_str()) {
+            if let Some(exit) = follow(session, id, None).await? {
+                return Ok(exit);
+            }
+        }
+    }
+    fetch_details(session, &mut found).await?;
+    told(&list.output, &found, || shown::print_all(&found, list.output_layout))?;
+    Ok(Exit::Done)
+}
+
+/// Replaces each command of a list with its current, detailed state.
+async fn fetch_details(session: &Session, found: &mut Value) -> Result<(), CommandError> {
+    for command in found["Commands"].as_array_mut().into_iter().flatten() {
+        let detailed = fetch(session, command["CommandId"].as_str().unwrap_or_default()).await?;
+        *command = detailed["Commands"][0].clone();
+    }
+    Ok(())
+}
+
+async fn search(session: &Session, arguments: &CommandList) -> Result<Value, CommandError> {
     let most = arguments.max_results.to_string();
     let mut parameters = vec![("max_results", most.as_str())];
     parameters.extend(arguments.project_id.iter().map(|project| ("project_id", project.as_str())));
     parameters.extend(arguments.query.iter().map(|query| ("query", query.as_str())));
     let source = in_query(arguments.query.as_deref().unwrap_or_default());
-    let found = asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &source).await?;
-    told(&arguments.output, &found, || shown::print_all(&found))?;
-    Ok(Exit::Done)
+    asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &source).await
 }
 
 pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit, CommandError> {
@@ -74,8 +117,17 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     };
     let body = serde_json::to_value(body).unwrap_or_default();
     let canceled = asked(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await?;
+    let ids = || canceled["CommandIds"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    for id in ids().filter(|_| arguments.watch) {
+        if let Some(exit) = follow(session, id, None).await? {
+            return Ok(exit);
+        }
+        if arguments.output.output_consumer == Consumer::Human {
+            shown::print_one(&fetch(session, id).await?["Commands"][0], arguments.status_output_layout)?;
+        }
+    }
     told(&arguments.output, &canceled, || {
-        for id in canceled["CommandIds"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        for id in ids().filter(|_| !arguments.watch) {
             let program = args::program();
             say(format_args!("{id} was asked to stop; `{program} command status {id} --watch` follows it"));
         }

@@ -21,6 +21,9 @@ pub(crate) enum CommandError {
     /// What a forma declares is wrong.
     #[error("the forma can't be used")]
     Forma { diagnostics: Diagnostics, map: Box<SourceMap> },
+    /// A JSON file is not an evaluated forma.
+    #[error("`{}` is not a valid forma: {problem}", path.display())]
+    JsonForma { path: PathBuf, problem: String },
     /// There is no answer.
     #[error(transparent)]
     Transport(#[from] TransportError),

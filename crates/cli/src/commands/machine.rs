@@ -3,7 +3,7 @@
 
 use super::pkl::PklError;
 use super::{CommandError, forma};
-use crate::args::{Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static};
+use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static, Status};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_model::{Diagnostics, WireCode};
 use std::error::Error;
@@ -26,6 +26,8 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Eval(arguments) => Some(&arguments.output),
         Static::Command(Commands::Status(arguments)) => Some(&arguments.output),
         Static::Command(Commands::List(arguments)) => Some(&arguments.output),
+        Static::Status(Status::Command(arguments)) => Some(&arguments.list.output),
+        Static::Agent(Agent::Status(output)) => Some(output),
         Static::Cancel(arguments) => Some(&arguments.output),
         Static::Discover(arguments) => Some(&arguments.output),
         Static::Sync(arguments) => Some(&arguments.of.output),
@@ -34,7 +36,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
             | Inventory::Stacks(arguments)
             | Inventory::Targets(arguments)
             | Inventory::Policies(arguments),
-        ) => Some(&arguments.output),
+        ) => Some(&arguments.of.output),
         _ => None,
     }
 }
@@ -57,6 +59,7 @@ fn detail(error: &CommandError) -> ErrorDetail {
             ErrorDetail { meta: Some(details(diagnostics)), ..of(WireCode::ValidationFailed) }
         }
         CommandError::Argument(_)
+        | CommandError::JsonForma { .. }
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Evaluation(_) | PklError::Project(_)) => of(WireCode::ValidationFailed),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),

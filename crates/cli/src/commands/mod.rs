@@ -26,7 +26,7 @@ mod users;
 
 pub(crate) use error::CommandError;
 
-use crate::args::{Command, Commands, Invocation, Static};
+use crate::args::{Command, Commands, Invocation, Static, Status};
 use crate::exit::Exit;
 use crate::session::{Need, Session};
 use crate::ui::style;
@@ -102,10 +102,12 @@ fn need(command: &Command) -> Need {
         }
         Command::Static(Static::PlanFormation(arguments)) if arguments.save => Need::Write,
         Command::Static(Static::Command(Commands::Status(arguments))) if arguments.watch => Need::Follow,
+        Command::Static(Static::Status(Status::Command(arguments))) if arguments.watch => Need::Follow,
         Command::Static(
             Static::Inventory(_)
             | Static::Extract(_)
             | Static::Command(_)
+            | Static::Status(_)
             | Static::PlanFormation(_)
             | Static::ListFormations(_)
             | Static::GetFormation(_)
@@ -157,6 +159,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::Discover(arguments) => forma::discover(session, &arguments).await,
         Static::Extract(arguments) => forma::extract(session, &arguments).await,
         Static::Command(command) => command::run(session, &command).await,
+        Static::Status(Status::Command(arguments)) => command::recent(session, &arguments).await,
         Static::Cancel(arguments) => command::cancel(session, &arguments).await,
         Static::ValidateFormation(arguments) => formation::validate(session, &arguments).await,
         Static::FormationSchema => formation::schema(session).await,
@@ -201,6 +204,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::ListAuditEntries(arguments) => users::audit(session, &arguments).await,
         Static::Graph(arguments) => graph::run(session, &arguments).await,
         Static::Agent(_)
+        | Static::Status(Status::Agent(_))
         | Static::Plugin(_)
         | Static::Schema(_)
         | Static::Project(_)

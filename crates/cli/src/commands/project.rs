@@ -54,12 +54,15 @@ fn included(installed: &[Plugin], names: &[String]) -> Result<Vec<Included>, Com
     }
     let mut included: Vec<Included> = Vec::new();
     for name in names {
-        let plugin = installed.iter().find(|plugin| plugin.name == *name).ok_or_else(|| {
+        // formae names a plugin by its namespace here.
+        let by_namespace = || installed.iter().find(|plugin| plugin.namespace.eq_ignore_ascii_case(name));
+        let plugin = installed.iter().find(|plugin| plugin.name == *name).or_else(by_namespace);
+        let plugin = plugin.ok_or_else(|| {
             let known = installed.iter().map(|plugin| plugin.name.as_str());
             let near = Suggest::default().nearest(name, known).map(str::to_owned);
             PluginError::Unknown { name: name.clone(), near }
         })?;
-        if !included.iter().any(|known| known.name == *name) {
+        if !included.iter().any(|known| known.name == plugin.name) {
             included.push(schema_of(plugin)?);
         }
     }

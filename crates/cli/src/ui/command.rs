@@ -1,6 +1,7 @@
 //! Commands, as people read them on stdout.
 
 use super::{json, table, text};
+use crate::args::Layout;
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::io;
@@ -9,25 +10,29 @@ use std::io;
 ///
 /// # Errors
 /// Stdout can't be written.
-pub(crate) fn print_all(found: &Value) -> io::Result<()> {
+pub(crate) fn print_all(found: &Value, layout: Layout) -> io::Result<()> {
     let commands = found["Commands"].as_array().into_iter().flatten();
     let columns = ["CommandId", "Command", "State", "Stacks", "StartTs", "Subject"];
-    let mut text = table::of_items(&columns, commands, "no commands");
+    let mut text = if layout == Layout::Detailed && found["Commands"][0].is_object() {
+        commands.map(|command| one(command, layout)).collect::<Vec<_>>().join("\n")
+    } else {
+        table::of_items(&columns, commands, "no commands")
+    };
     if found["More"] == true {
         text.push_str("there are more: `--max-results` shows up to 200, `--query` looks for some\n");
     }
     json::print_text(&text)
 }
 
-/// Prints one with what becomes of each resource.
+/// Prints one command.
 ///
 /// # Errors
 /// Stdout can't be written.
-pub(crate) fn print_one(command: &Value) -> io::Result<()> {
-    json::print_text(&one(command))
+pub(crate) fn print_one(command: &Value, layout: Layout) -> io::Result<()> {
+    json::print_text(&one(command, layout))
 }
 
-fn one(command: &Value) -> String {
+fn one(command: &Value, layout: Layout) -> String {
     let field = |key: &str| formwork_formation::clean(command[key].as_str().unwrap_or_default());
     let mut shown =
         format!("{}  {} by {}, {}\n", field("CommandId"), field("Command"), field("Subject"), field("State"));
@@ -38,6 +43,9 @@ fn one(command: &Value) -> String {
     if let Some(message) = command["Error"]["message"].as_str() {
         let code = formwork_formation::clean(command["Error"]["code"].as_str().unwrap_or_default());
         let _ = writeln!(shown, "{code}: {}", text::lines(message));
+    }
+    if layout == Layout::Summary {
+        return shown;
     }
     let updates = command["ResourceUpdates"].as_array().into_iter().flatten();
     let columns = ["Operation", "ResourceType", "ResourceLabel", "StackName", "State", "ErrorMessage"];
@@ -64,7 +72,7 @@ mod tests {
                   "State": "Rejected", "ErrorMessage": "`one` failed" },
             ],
         });
-        insta::assert_snapshot!(one(&command), @r"
+        insta::assert_snapshot!(one(&command, Layout::Detailed), @r"
         op_1  apply by token_1, Failed
         began 2026-01-01T00:00:00Z
         ended 2026-01-01T00:00:01Z

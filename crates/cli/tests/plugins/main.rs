@@ -11,6 +11,7 @@ mod deployed;
 mod drift;
 mod extract;
 mod formae;
+mod formae_scripts;
 mod library;
 mod matrix;
 mod mixed;

@@ -25,6 +25,11 @@ const QUERY: Parameter = Parameter {
     kind: "string",
     doc: "Those that it finds: `status:Failed client:me`. All if not given.",
 };
+const ID: Parameter = Parameter {
+    name: "id",
+    kind: "string",
+    doc: "Only this command, with the state of each resource. Excludes `query`.",
+};
 const MAX_RESULTS: Parameter = Parameter {
     name: "max_results",
     kind: "integer",
@@ -41,9 +46,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     };
     vec![
         route(Method::GET, "/commands/status", "listCommands", "List commands, newest first", get(list))
-            .query([PROJECT, QUERY, MAX_RESULTS])
+            .query([PROJECT, QUERY, MAX_RESULTS, ID])
             .answers(200, reference("CommandStatuses"))
-            .refuses(&[400, 401, 403]),
+            .refuses(&[400, 401, 403, 404]),
         route(
             Method::GET,
             "/commands/{command_id}/status",
@@ -61,6 +66,12 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    if let Some(id) = query.text(ID.name) {
+        if query.text(QUERY.name).is_some() {
+            return Err(ApiFailure::validation("Pass either `id` or `query`, not both"));
+        }
+        return show(State(app), Caller(principal), Id(id.to_owned())).await;
+    }
     let asked = CommandQuery {
         project_id: query.text(PROJECT.name).map(ProjectId::from),
         query: query.text(QUERY.name).map(str::to_owned),
@@ -82,7 +93,7 @@ async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> 
 }
 
 async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading { optional: true, ..Reading::open(app.options.body) };
+    let reading = Reading::open(app.options.body).or_empty();
     let body: wire::CancelCommands = reading.read(&app, &principal, request).await?;
     let which = match (body.command_id, body.query) {
         (Some(id), None) => Canceling::One(id.into()),

@@ -1,6 +1,6 @@
 //! `/commands`, `/extract`, `/admin/discover`: formae (`forma-behaviour.md` §8.4).
 
-use super::{Answer, Reading, detached, json};
+use super::{Answer, Reading, command_form, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -69,6 +69,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("formae")
             .permission("stacks:ApplyStack")
             .body(reference("FormaCommand"))
+            .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
             .answers(202, reference("FormaAnswer"))
             .refuses(&[400, 401, 403, 404, 409, 413])
@@ -82,7 +83,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:ApplyStack")
-        .body(reference("Discover"))
+        .optional_body(reference("Discover"))
         .answers(200, reference("DiscoverAnswer"))
         .refuses(&[400, 401, 403, 404])
         .patient(),
@@ -105,7 +106,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn submit(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
-    let body: wire::FormaCommand = reading.read(&app, &principal, request).await?;
+    if command_form::is_form(request.headers()) {
+        return command_form::submit(&app, principal, &reading, request).await;
+    }
+    let body = reading.read(&app, &principal, request).await?;
+    run(app, principal, body).await
+}
+
+/// Applies or destroys, as the body says.
+pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand) -> Answer {
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body).await,
@@ -150,7 +159,7 @@ async fn apply(app: &App, principal: Principal, body: wire::FormaCommand) -> Ans
 }
 
 async fn discover(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
+    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body).or_empty();
     let body: wire::Discover = reading.read(&app, &principal, request).await?;
     let project = body.project_id.map(ProjectId::from);
     let control = app.control.clone();

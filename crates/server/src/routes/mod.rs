@@ -1,6 +1,7 @@
 //! The routes, by what they are about.
 
 pub(crate) mod audit;
+mod command_form;
 pub(crate) mod commands;
 pub(crate) mod drift;
 pub(crate) mod files;
@@ -66,6 +67,11 @@ impl Reading {
     /// For a route that nobody needs a permission for.
     fn open(limit: usize) -> Self {
         Self::new(Gate::Open, limit)
+    }
+
+    /// Accepts an empty body as an empty object.
+    fn or_empty(self) -> Self {
+        Self { optional: true, ..self }
     }
 
     /// Reads a body as the type that the route takes.

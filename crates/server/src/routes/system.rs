@@ -12,6 +12,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::GET, "/health", "getHealth", "Whether the server is there", get(health))
             .tag("system")
             .answers(200, object())
+            .unversioned()
+            .open(),
+        Endpoint::new(Method::GET, "/health", "getApiHealth", "The same as `/health`", get(health))
+            .tag("system")
+            .answers(200, object())
             .open(),
         Endpoint::new(Method::GET, "/openapi.json", "getOpenapi", "This document", get(document))
             .tag("system")

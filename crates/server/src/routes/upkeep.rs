@@ -26,7 +26,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:PlanStack")
-        .body(reference("Synchronize"))
+        .optional_body(reference("Synchronize"))
         .answers(200, reference("Synchronized"))
         .refuses(&[400, 401, 403])
         .patient(),
@@ -74,7 +74,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn synchronize(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
-    let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body);
+    let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body).or_empty();
     let body: wire::Synchronize = reading.read(&app, &principal, request).await?;
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Whoever goes away has no need of it any more: nothing is half done.

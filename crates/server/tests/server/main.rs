@@ -7,6 +7,7 @@ mod commands;
 mod drift;
 mod errors;
 mod following;
+mod formae_clients;
 mod formations_of_rules;
 mod formations_of_types;
 mod going_along;

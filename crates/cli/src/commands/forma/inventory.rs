@@ -5,22 +5,28 @@ use crate::args::{FormaDiscover, FormaSync, Inventory};
 use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{inventory as shown, sync as seen};
+use crate::ui::{inventory as shown, say, sync as seen};
 use formwork_api::{Discover, HttpMethod, Synchronize};
 use serde_json::Value;
 
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
-    let (path, arguments) = match command {
+    let (path, list) = match command {
         Inventory::Resources(arguments) => ("/resources", arguments),
         Inventory::Stacks(arguments) => ("/stacks", arguments),
         Inventory::Targets(arguments) => ("/targets", arguments),
         Inventory::Policies(arguments) => ("/stacks/policies", arguments),
     };
+    let arguments = &list.of;
     let project = arguments.project_id.iter().map(|project| ("project_id", project.as_str()));
     let wanted = arguments.query.iter().map(|query| ("query", query.as_str()));
     let parameters: Vec<(&str, &str)> = project.chain(wanted).collect();
     let source = in_query(arguments.query.as_deref().unwrap_or_default());
-    let found = asked(session, HttpMethod::Get, path, &parameters, None, &source).await?;
+    let mut found = asked(session, HttpMethod::Get, path, &parameters, None, &source).await?;
+    let most = list.max_results;
+    if let Some(items) = found.as_array_mut().filter(|items| most > 0 && items.len() > most) {
+        say(format_args!("showing {most} of {}; `--max-results 0` shows all", items.len()));
+        items.truncate(most);
+    }
     told(&arguments.output, &found, || shown::print(command, &found))?;
     Ok(Exit::Done)
 }

@@ -2,6 +2,7 @@
 
 mod extract;
 mod inventory;
+mod json_file;
 mod plan_file;
 mod work;
 
@@ -44,6 +45,10 @@ fn evaluated(
     command: &str,
     mode: &str,
 ) -> Result<Evaluated, CommandError> {
+    if file.extension().is_some_and(|extension| extension == "json") {
+        let forma = json_file::read(file, property)?;
+        return Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma });
+    }
     let host = FormaHost::new(file, property, command, mode)?;
     demand_values(file, property)?;
     evaluated_by(&host, property)
@@ -137,7 +142,7 @@ fn with_cause(error: &dyn std::error::Error) -> String {
 
 pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
     let Evaluated { forma, .. } =
-        evaluated(&arguments.forma.file, &arguments.forma.property, "eval", "none")?;
+        evaluated(&arguments.forma.file, &arguments.forma.property, "eval", arguments.mode())?;
     demand_versions(&forma)?;
     let document = wire::masked(&forma);
     let schema = match arguments.output.output_consumer {
@@ -228,6 +233,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
         output: &arguments.output,
+        layout: arguments.watch.status_output_layout,
         confirm: forma.description.as_ref(),
         again: again(&arguments.forma.property, || {
             let mut again = format!("{} apply {} --mode {mode}", args::program(), word(file));
@@ -256,6 +262,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         plan_out: None,
         yes: arguments.yes,
         output: &arguments.output,
+        layout: arguments.watch.status_output_layout,
         confirm: None,
         // A plan that was carried out in part is outdated.
         again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), word(file))),
@@ -298,6 +305,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         plan_out: None,
         yes: arguments.yes,
         output: &arguments.output,
+        layout: arguments.watch.status_output_layout,
         confirm: None,
         again,
     };

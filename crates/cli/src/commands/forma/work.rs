@@ -1,7 +1,7 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
 use super::{answered, plan_file, print};
-use crate::args::{self, Consumer, FormaOutput};
+use crate::args::{self, Consumer, FormaOutput, Layout};
 use crate::commands::CommandError;
 use crate::commands::deploy::follow;
 use crate::exit::Exit;
@@ -24,6 +24,7 @@ pub(super) struct Work<'a> {
     pub(super) plan_out: Option<&'a Path>,
     pub(super) yes: bool,
     pub(super) output: &'a FormaOutput,
+    pub(super) layout: Layout,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
     /// What to run after a failure; none: the same command.
     pub(super) again: Option<String>,
@@ -87,6 +88,9 @@ impl Work<'_> {
         };
         if let Some(exit) = follow(session, operation, Some(self.next())).await? {
             return Ok(exit);
+        }
+        if !machine && self.layout == Layout::Detailed {
+            crate::commands::command::print_detailed(session, operation).await?;
         }
         let operation = session.client().get_operation(operation).await?.operation;
         if machine {
