@@ -11,7 +11,7 @@ pub(crate) const DIRECTORY: &str = "crates/plugin/proto";
 const FILE: &str = "formwork.plugin.v1.rs";
 
 /// Messages that may hold secrets: `wire/redacted.rs` says how they are printed.
-const SECRET: [&str; 10] = [
+const SECRET: &[&str] = &[
     "CreateRequest",
     "ReadRequest",
     "UpdateRequest",
@@ -22,6 +22,7 @@ const SECRET: [&str; 10] = [
     "ProgressResult",
     "ReadResult",
     "Announcement",
+    "ScopeRequest",
 ];
 
 /// The file's path in the workspace, and its text.
@@ -30,7 +31,9 @@ pub(crate) fn generated() -> Result<(String, String), TaskError> {
     let scratch = tempfile::tempdir().map_err(|source| file("a temporary directory", source))?;
     tonic_prost_build::configure()
         .build_transport(false)
-        .skip_debug(SECRET.map(|message| format!(".formwork.plugin.v1.{message}")))
+        // A call that is added to the protocol must not break those who implement the service.
+        .generate_default_stubs(true)
+        .skip_debug(SECRET.iter().map(|message| format!(".formwork.plugin.v1.{message}")))
         .out_dir(scratch.path())
         .compile_fds(descriptors)
         .map_err(|source| file(PROTO, source))?;

@@ -13,7 +13,8 @@ use formwork_plugin::wire::{Announcement, LARGEST_MESSAGE, TRACEPARENT, pb};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteBlocker, DeleteRequest, LabelConfig, ListRequest, ListResult,
     MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem, RateLimitConfig,
-    ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest, ValidateRequest,
+    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest, UpdateRequest,
+    ValidateRequest,
 };
 use prost::Message;
 use std::sync::Arc;
@@ -246,6 +247,19 @@ impl ResourcePlugin for Hosted {
 
     fn label_config(&self) -> LabelConfig {
         self.announced(|said| said.label_config.clone()).unwrap_or_default()
+    }
+
+    async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let message = pb::ScopeRequest::from((context, request));
+        let send = async |mut client: Client, it| match client.scope(it).await {
+            // The call is optional, and plugins built before it existed do not know it.
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(Response::new(pb::ScopeResponse::from(Ok(Scope::default()))))
+            }
+            answered => answered,
+        };
+        let (answer, millis) = self.call(context, message, send).await.map_err(Unanswered::into_error)?;
+        answer.into_outcome(&self.named(), millis)
     }
 
     async fn create(

@@ -14,6 +14,7 @@ mod context;
 mod error;
 mod request;
 mod result;
+mod scope;
 #[cfg(feature = "serve")]
 mod serve;
 #[cfg(feature = "wire")]
@@ -31,6 +32,7 @@ pub use request::{
 pub use result::{
     DeleteBlocker, ListResult, Operation, OperationStatus, ProgressResult, PropertyProblem, ReadResult,
 };
+pub use scope::{Scope, ScopeRequest};
 #[cfg(feature = "serve")]
 pub use serve::{About, ServeError, run, serve, serve_as};
 
@@ -67,6 +69,16 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     /// How found resources get their labels.
     fn label_config(&self) -> LabelConfig {
         LabelConfig::default()
+    }
+
+    /// Returns a stable id of the place behind a target; see [`Scope`]. It must change nothing at the provider.
+    /// The default is the empty scope: resources then never move between targets without being replaced.
+    ///
+    /// # Errors
+    /// [`PluginError`] if the target cannot be reached or rejects the credentials. Never guess a scope.
+    async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let _ = (context, request);
+        Ok(Scope::default())
     }
 
     /// Makes an object.

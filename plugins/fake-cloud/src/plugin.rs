@@ -9,7 +9,8 @@ use async_trait::async_trait;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeName};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, ListRequest, ListResult, Operation, PluginError, PluginType,
-    ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
+    ProgressResult, ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest,
+    UpdateRequest,
 };
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -207,6 +208,13 @@ impl ResourcePlugin for FakeCloudProcess {
     fn types(&self) -> Vec<PluginType> {
         let types = kinds().into_iter();
         types.map(|kind| PluginType { name: kind.name.into(), capabilities: kind.capabilities() }).collect()
+    }
+
+    /// The cloud's directory with all links resolved. The call is not logged, and no script applies to it.
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let directory = request.target_config.expose()["Directory"].as_str().unwrap_or_default();
+        let resolved = std::fs::canonicalize(directory).map_err(|error| failed(error.into()))?;
+        Ok(Scope::new(resolved.to_string_lossy()))
     }
 
     async fn create(

@@ -6,14 +6,14 @@ use crate::fs::{DirectoryType, FileType, SymlinkType};
 use crate::kept::Kept;
 use crate::local_type::{LocalType, Object, Page, Site, View};
 use crate::random::{IdMaker, PasswordMaker};
-use crate::target::root_of;
+use crate::target::{root_of, scope_of};
 use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, Secret, TypeName};
+use formwork_model::{Json, NativeId, Secret, TypeName, WireCode};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest, ListResult,
     MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem, ReadRequest,
-    ReadResult, ResourcePlugin, UpdateRequest, ValidateRequest,
+    ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -152,6 +152,14 @@ impl ResourcePlugin for LocalPlugin {
             default_query: "$.path".to_owned(),
             resource_overrides: overrides.into_iter().map(owned).collect(),
         }
+    }
+
+    async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        let failed =
+            |message| PluginError::Failed { code: WireCode::RequestRejected, message, meta: Json::Null };
+        let resolving = tokio::task::spawn_blocking(move || scope_of(request.target_config.expose()));
+        let scope = resolving.await.map_err(|error| failed(error.to_string()))?;
+        scope.map_err(|fault| failed(fault.message))
     }
 
     async fn create(

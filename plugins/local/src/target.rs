@@ -3,7 +3,8 @@
 use crate::confined::Root;
 use crate::fault::Fault;
 use crate::fields::{self, text};
-use formwork_model::Json;
+use formwork_model::{Json, sha256_hex};
+use formwork_plugin::Scope;
 
 /// What a target's configuration says its type is.
 const TYPE: &str = "LOCAL";
@@ -13,14 +14,28 @@ const TYPE: &str = "LOCAL";
 /// # Errors
 /// `INVALID_REQUEST` if the configuration is not one, or the root not a directory.
 pub(crate) fn root_of(config: &Json) -> Result<Root, Fault> {
-    let path = fields::read("the target's configuration", config, |fields| {
+    Root::open(configured_root(config)?)
+}
+
+/// The scope of a target: a hash of its root's path with all links resolved. Inode numbers would not do, because a
+/// file system reuses them.
+///
+/// # Errors
+/// `INVALID_REQUEST` if the configuration is invalid or the root does not exist.
+pub(crate) fn scope_of(config: &Json) -> Result<Scope, Fault> {
+    let root = std::fs::canonicalize(configured_root(config)?)
+        .map_err(|error| Fault::invalid(format!("cannot resolve the target's root: {error}")))?;
+    Ok(Scope::new(sha256_hex(root.as_os_str().as_encoded_bytes())))
+}
+
+fn configured_root(config: &Json) -> Result<&str, Fault> {
+    fields::read("the target's configuration", config, |fields| {
         fields.optional("Type", |value| match text(value)? {
             found if found.eq_ignore_ascii_case(TYPE) => Ok(()),
             _ => Err(format!("must be `{TYPE}`")),
         });
         fields.required("Root", root_path)
-    })?;
-    Root::open(path)
+    })
 }
 
 fn root_path(value: &Json) -> Result<&str, String> {
@@ -39,6 +54,20 @@ mod tests {
     use super::*;
     use formwork_plugin::OperationErrorCode;
     use serde_json::json;
+
+    #[test]
+    fn every_path_to_a_directory_has_its_scope() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| format!("{}/{name}", directory.path().display());
+        std::fs::create_dir(path("a")).unwrap();
+        std::fs::create_dir(path("b")).unwrap();
+        std::os::unix::fs::symlink(path("a"), path("link")).unwrap();
+        let scope = |name: &str| scope_of(&json!({ "Root": path(name) })).ok();
+        assert!(scope("a").is_some_and(|scope| !scope.is_empty()));
+        assert_eq!([scope("a/"), scope("./a"), scope("link")], [scope("a"), scope("a"), scope("a")]);
+        assert_ne!(scope("b"), scope("a"));
+        assert_eq!(scope("missing"), None);
+    }
 
     #[test]
     fn only_a_directory_that_is_there_is_a_root() {

@@ -2,7 +2,9 @@
 
 use crate::world::{Made, THING, World, context, create, hosted, only};
 use formwork_model::{Catalog as _, Kind, Secret, UpdateMethod};
-use formwork_plugin::{OperationErrorCode, OperationStatus, ReadRequest, ValidateRequest};
+use formwork_plugin::{
+    OperationErrorCode, OperationStatus, ReadRequest, Scope, ScopeRequest, ValidateRequest,
+};
 use formwork_plugin_host::{PluginOptions, Plugins};
 use serde_json::json;
 use std::time::Duration;
@@ -40,6 +42,18 @@ async fn a_call_arrives_whole_and_so_does_its_answer() {
     assert_eq!(plugin.validate(request).await, Ok(Vec::new()));
     plugins.stop().await;
     assert_eq!(world.sockets(), 0, "the directory of its socket is removed");
+}
+
+#[tokio::test]
+async fn a_plugin_without_the_scope_call_has_the_empty_scope() {
+    // The `rude` process does not use the SDK and answers `UNIMPLEMENTED`.
+    for (behaviour, expected) in [("", "eu-1"), ("rude", "")] {
+        let world = World::with(behaviour);
+        let plugins = world.load().await;
+        let request = ScopeRequest::new(Secret::new(json!({ "Region": "eu-1" })));
+        assert_eq!(hosted(&plugins).scope(&context(LONG), request).await, Ok(Scope::new(expected)));
+        plugins.stop().await;
+    }
 }
 
 #[tokio::test]

@@ -135,6 +135,14 @@ impl ResourcePlugin for Unruly {
         types()
     }
 
+    async fn scope(
+        &self,
+        _: &CallContext,
+        request: formwork_plugin::ScopeRequest,
+    ) -> Result<formwork_plugin::Scope, PluginError> {
+        Ok(formwork_plugin::Scope::new(request.target_config.expose()["Region"].as_str().unwrap_or_default()))
+    }
+
     async fn create(
         &self,
         context: &CallContext,

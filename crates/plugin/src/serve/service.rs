@@ -48,6 +48,11 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(announcement.into_message(token.into_exposed())))
     }
 
+    async fn scope(&self, request: Request<pb::ScopeRequest>) -> Result<Response<pb::ScopeResponse>, Status> {
+        let (context, request) = read(request)?;
+        Ok(Response::new(self.outcome(self.plugin.scope(&context, request)).await.into()))
+    }
+
     async fn create(
         &self,
         request: Request<pb::CreateRequest>,

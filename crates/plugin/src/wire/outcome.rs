@@ -256,6 +256,7 @@ macro_rules! response {
 }
 
 response!(ProgressResponse, progress_response, ProgressResult);
+response!(ScopeResponse, scope_response, crate::Scope);
 response!(ReadResponse, read_response, ReadResult);
 response!(ListResponse, list_response, ListResult);
 response!(DeleteBlockersResponse, delete_blockers_response, Vec<DeleteBlocker>);

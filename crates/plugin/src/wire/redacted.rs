@@ -21,6 +21,7 @@ redacted! {
     StatusRequest
     ListRequest
     ValidateRequest
+    ScopeRequest
     ProgressResult
     ReadResult
     Announcement

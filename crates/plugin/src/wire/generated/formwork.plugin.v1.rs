@@ -432,6 +432,45 @@ pub struct ValidateRequest {
     #[prost(message, repeated, tag = "4")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
 }
+/// Asks for the scope of a target.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ScopeRequest {
+    /// Who calls, for what.
+    #[prost(message, optional, tag = "1")]
+    pub context: ::core::option::Option<CallContext>,
+    /// Credentials and endpoint, as JSON.
+    #[prost(bytes = "vec", tag = "2")]
+    pub target_config: ::prost::alloc::vec::Vec<u8>,
+}
+/// The answer to `Scope`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScopeResponse {
+    /// How it went.
+    #[prost(oneof = "scope_response::Outcome", tags = "1, 2")]
+    pub outcome: ::core::option::Option<scope_response::Outcome>,
+}
+/// Nested message and enum types in `ScopeResponse`.
+pub mod scope_response {
+    /// How it went.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Outcome {
+        /// The scope.
+        #[prost(message, tag = "1")]
+        Result(super::ScopeResult),
+        /// Why the scope could not be determined.
+        #[prost(message, tag = "2")]
+        Failure(super::CallFailure),
+    }
+}
+/// The place behind a target, within which a type and a native id name one object.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ScopeResult {
+    /// The same for every address of the place, and different for every other place; empty if the plugin cannot tell.
+    /// At most 1,024 bytes, and never a secret.
+    #[prost(string, tag = "1")]
+    pub scope: ::prost::alloc::string::String,
+}
 /// The answer to a call that has an effect, or that asks about one.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProgressResponse {
@@ -1310,6 +1349,28 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Validate"));
             self.inner.unary(req, path, codec).await
         }
+        /// Returns a stable id of the place behind a target. Optional: the status `UNIMPLEMENTED` means the empty scope.
+        pub async fn scope(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ScopeRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScopeResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/Scope",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Scope"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1329,7 +1390,9 @@ pub mod plugin_server {
         async fn announce(
             &self,
             request: tonic::Request<super::AnnounceRequest>,
-        ) -> std::result::Result<tonic::Response<super::Announcement>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::Announcement>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Makes an object. A repeated `CallContext.token` is the same call again.
         async fn create(
             &self,
@@ -1337,12 +1400,16 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::ProgressResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Reads an object.
         async fn read(
             &self,
             request: tonic::Request<super::ReadRequest>,
-        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Changes an object in place.
         async fn update(
             &self,
@@ -1350,7 +1417,9 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::ProgressResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Deletes an object. One that is not there counts as deleted.
         async fn delete(
             &self,
@@ -1358,7 +1427,9 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::ProgressResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Asks how a call goes that answered `IN_PROGRESS`.
         async fn status(
             &self,
@@ -1366,12 +1437,16 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::ProgressResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Lists the native ids of a type, a page at a time.
         async fn list(
             &self,
             request: tonic::Request<super::ListRequest>,
-        ) -> std::result::Result<tonic::Response<super::ListResponse>, tonic::Status>;
+        ) -> std::result::Result<tonic::Response<super::ListResponse>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Asks why deleting some objects would be refused. Only called if a type's capabilities say `delete_blockers`.
         async fn delete_blockers(
             &self,
@@ -1379,7 +1454,9 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::DeleteBlockersResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Asks what is wrong with declared properties. Only called if the type's capabilities say `validate`.
         async fn validate(
             &self,
@@ -1387,7 +1464,16 @@ pub mod plugin_server {
         ) -> std::result::Result<
             tonic::Response<super::ValidateResponse>,
             tonic::Status,
-        >;
+        > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Returns a stable id of the place behind a target. Optional: the status `UNIMPLEMENTED` means the empty scope.
+        async fn scope(
+            &self,
+            request: tonic::Request<super::ScopeRequest>,
+        ) -> std::result::Result<tonic::Response<super::ScopeResponse>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
     }
     /// A plugin.
     ///
@@ -1844,6 +1930,49 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ValidateSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/Scope" => {
+                    #[allow(non_camel_case_types)]
+                    struct ScopeSvc<T: Plugin>(pub Arc<T>);
+                    impl<T: Plugin> tonic::server::UnaryService<super::ScopeRequest>
+                    for ScopeSvc<T> {
+                        type Response = super::ScopeResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ScopeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::scope(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ScopeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
