@@ -1,5 +1,6 @@
 //! Making objects: a body amends a parent.
 
+use pkl_parser::ast::ModifierKind;
 use rustc_hash::FxHashSet;
 use std::ptr::from_ref;
 
@@ -67,7 +68,16 @@ impl<'ir> Vm<'ir> {
     /// `parent { … }`
     pub(crate) fn amend(&mut self, parent: Value, lazy: &'ir LazyBody, frame: &Frame<'ir>) -> Result<Value> {
         match parent {
-            Value::Object(id) => self.amend_object(id, lazy, frame, &[]).map(Value::Object),
+            Value::Object(id) => {
+                let object = self.heap.object(id);
+                // An abstract module can be read, but amending it would instantiate its class.
+                if object.role == Role::Module
+                    && self.heap.class(object.class).modifiers.contains(ModifierKind::Abstract)
+                {
+                    self.check_instantiable(object.class)?;
+                }
+                self.amend_object(id, lazy, frame, &[]).map(Value::Object)
+            }
             Value::Null(Some(id)) => {
                 let default = *self.heap.null_default(id);
                 self.amend(default, lazy, frame)
@@ -173,7 +183,7 @@ impl<'ir> Vm<'ir> {
         };
         let parent_object = self.heap.object(parent);
         let (class, check) = (parent_object.class, None);
-        if self.heap.class(class).modifiers.contains(pkl_parser::ast::ModifierKind::External) {
+        if self.heap.class(class).modifiers.contains(ModifierKind::External) {
             return Err(self.not_instantiable(class));
         }
         let object = self.heap.add_object(Object {
@@ -205,7 +215,7 @@ impl<'ir> Vm<'ir> {
     fn stays_itself(&mut self, object: ObjectId) -> Result<bool> {
         let record = self.heap.object(object);
         let (class, role) = (record.class, record.role);
-        if self.heap.class(class).modifiers.contains(pkl_parser::ast::ModifierKind::External) {
+        if self.heap.class(class).modifiers.contains(ModifierKind::External) {
             return Ok(false);
         }
         Ok(match role {

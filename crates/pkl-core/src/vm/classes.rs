@@ -15,7 +15,7 @@ use crate::ir::{ClassIr, ClassMembers, Code, ImportIr, IrId, MemberSource, Modul
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
 /// How many aliases may stand for one another.
-const MAX_ALIASES: usize = 100;
+pub(super) const MAX_ALIASES: usize = 100;
 
 const NOT_OPEN: &str = "By default, classes are closed for extension.\nTo make a class extensible, add an `open` modifier: `open class MyClass { ... }`";
 

@@ -22,11 +22,7 @@ impl<'ir> Vm<'ir> {
         }
         let absolute = self.resolve_uri(module, uri)?;
         let id = self.load_module(&absolute)?;
-        let object = self.module_object(id)?;
-        if !absolute.starts_with("pkl:") {
-            self.check_instantiable(self.heap.object(object).class)?;
-        }
-        Ok(Value::Object(object))
+        self.module_object(id).map(Value::Object)
     }
 
     fn import_glob(&mut self, module: &'ir ModuleIr, pattern: &str) -> Result<Value> {

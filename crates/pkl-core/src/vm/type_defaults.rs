@@ -1,11 +1,12 @@
 //! Default values of types and properties, and what `new` amends.
 
+use pkl_parser::Symbol;
 use pkl_parser::ast::ModifierKind;
 
 use super::amend::ObjectKind;
 use super::{Frame, Known, MemberRef, Resolved, Vm};
 use crate::error::{ErrorCode, Raised, Result};
-use crate::heap::{ClassKind, Function, FunctionKind, PropertyKey};
+use crate::heap::{Cache, ClassKind, Function, FunctionKind, PropertyKey};
 use crate::ir::{Code, Member, MemberSource, Ty, TyIx};
 use crate::value::{CheckId, ClassId, ObjectId, Value};
 
@@ -288,11 +289,30 @@ impl<'ir> Vm<'ir> {
         };
         let prototype = self.class_definer(class);
         match self.heap.find_property(prototype, PropertyKey::Named(name)) {
-            Some(index) => match self.force(prototype, MemberRef::Property(index)) {
+            Some(index) => match self.unchecked_default(prototype, name, index) {
                 Err(error) if error.code == ErrorCode::UndefinedValue => Err(super::eval::unknown_parent()),
                 value => value,
             },
             None => Ok(Value::Object(self.empty_dynamic()?)),
         }
+    }
+
+    /// The value of a prototype's property, not checked against its type: a constraint applies to the finished
+    /// object, not to the default that it amends.
+    fn unchecked_default(&mut self, prototype: ObjectId, name: Symbol, index: u32) -> Result<Value> {
+        let slot = *self.heap.slot(index);
+        if matches!(slot.cache, Cache::Ready(_)) {
+            return self.force(prototype, MemberRef::Property(index));
+        }
+        if let Some(&known) = self.checks.parents.get(&(prototype, name)) {
+            return Ok(known);
+        }
+        self.enter()?;
+        let value =
+            self.run_member(slot.member, slot.definer, slot.env, Value::Object(prototype), Value::NULL);
+        self.leave();
+        let value = value?;
+        self.checks.parents.insert((prototype, name), value);
+        Ok(value)
     }
 }

@@ -43,6 +43,8 @@ pub(crate) struct Checks<'ir> {
     applied: Vec<Applied<'ir>>,
     /// The default instances of classes.
     pub(super) instances: FxHashMap<ClassId, ObjectId>,
+    /// Unchecked defaults of properties, which `new { … }` amends, by prototype and property name.
+    pub(super) parents: FxHashMap<(ObjectId, pkl_parser::Symbol), Value>,
     /// Calls of deprecated methods that have been told: module, place and method.
     pub(super) warned: FxHashSet<(crate::ir::IrId, u32, usize)>,
     /// Modules whose declarations have been verified.
