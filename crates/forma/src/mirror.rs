@@ -29,6 +29,10 @@ impl Mirror for FormaeMirror {
     fn replaces_local(&self, _name: &str, id: &PackageId) -> bool {
         package::answers(&id.to_string())
     }
+
+    fn canonical_uri(&self, id: &PackageId, path: &str) -> Option<String> {
+        package::answers(&id.to_string()).then(|| format!("{}:{path}", package::SCHEME))
+    }
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ pub struct ProjectDependencies {
     /// Projects that the project depends on, by what they would be published as.
     locals: HashMap<CanonicalId, Project>,
     lockfile: OnceLock<Result<Lockfile, ReadError>>,
+    /// Whether a missing or outdated lockfile is replaced by a resolution in memory.
+    resolves: bool,
     warnings: Option<WarningSink>,
     /// The dependencies that were warned of: once each.
     warned: Mutex<HashSet<String>>,
@@ -60,6 +62,7 @@ impl ProjectDependencies {
             project,
             locals,
             lockfile: OnceLock::new(),
+            resolves: false,
             warnings: None,
             warned: Mutex::default(),
         }
@@ -70,6 +73,18 @@ impl ProjectDependencies {
     pub fn warnings(mut self, sink: WarningSink) -> Self {
         self.warnings = Some(sink);
         self
+    }
+
+    /// Resolves the dependencies in memory if `PklProject.deps.json` is missing or lacks one of them. No file is
+    /// written, and the checksums that the file has still apply.
+    #[must_use]
+    pub fn resolving(mut self) -> Self {
+        self.resolves = true;
+        self
+    }
+
+    pub(crate) fn packages(&self) -> &Packages {
+        &self.packages
     }
 
     fn project(&self) -> Result<&Project, ReadError> {
@@ -91,12 +106,35 @@ impl ProjectDependencies {
         let text = match std::fs::read_to_string(&path) {
             // If mirrors answer for everything there is nothing to resolve.
             Err(_) if !project.dependencies.values().any(is_needed) => return Ok(Lockfile::default()),
+            Err(error) if self.resolves && error.kind() == std::io::ErrorKind::NotFound => {
+                return self.resolve(project, &Lockfile::default());
+            }
             read => read,
         };
         let uri = format!("file://{}", path.display());
         let lockfile = lockfile_error::read(&path, &uri, text.map(|text| Lockfile::parse(&text)))?;
-        for (name, declared) in &project.dependencies {
-            self.check(project, name, declared, &lockfile)?;
+        let mut declared = project.dependencies.iter();
+        match declared.try_for_each(|(name, declared)| self.check(project, name, declared, &lockfile)) {
+            Err(_) if self.resolves => self.resolve(project, &lockfile),
+            checked => checked.map(|()| lockfile),
+        }
+    }
+
+    /// A fresh resolution, with the checksums that `pinned` has for the same packages.
+    fn resolve(&self, project: &Project, pinned: &Lockfile) -> Result<Lockfile, ReadError> {
+        let mut lockfile = crate::resolve_with(&self.packages, project).map_err(|error| {
+            let message = format!("Cannot resolve the dependencies of `{}`.\n{error}", project.file_uri);
+            told(ErrorCode::Unreadable, message, None)
+        })?;
+        for (key, resolved) in &mut lockfile.resolved {
+            if let (
+                Resolved::Remote { id, checksum },
+                Some(Resolved::Remote { id: old, checksum: Some(pin) }),
+            ) = (resolved, pinned.resolved.get(key))
+                && id == old
+            {
+                *checksum = Some(pin.clone());
+            }
         }
         Ok(lockfile)
     }

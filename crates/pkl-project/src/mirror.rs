@@ -18,6 +18,12 @@ pub trait Mirror: Send + Sync {
     fn replaces_local(&self, _name: &str, _id: &PackageId) -> bool {
         false
     }
+
+    /// The URI of one of the package's modules that is the same for every package URI and version that this mirror
+    /// answers for. Modules with the same canonical URI are loaded once, so their classes are the same classes.
+    fn canonical_uri(&self, _id: &PackageId, _path: &str) -> Option<String> {
+        None
+    }
 }
 
 /// A package of a mirror.

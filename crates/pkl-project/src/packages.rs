@@ -13,7 +13,7 @@ use crate::contents::Contents;
 use crate::metadata::{Dependency, Metadata};
 use crate::mirror::Mirror;
 use crate::publish::{Artifacts, PublishError};
-use crate::uri::{PackageId, Sha256, UriError};
+use crate::uri::{AssetUri, PackageId, Sha256, UriError};
 
 /// The longest metadata, in bytes.
 const LONGEST_METADATA: u64 = 4 << 20;
@@ -164,6 +164,11 @@ impl Packages {
     /// Whether a mirror answers for a package.
     pub fn is_mirrored(&self, id: &PackageId) -> bool {
         self.mirrors.iter().any(|mirror| mirror.find(id).is_some())
+    }
+
+    /// The [canonical URI](Mirror::canonical_uri) of a module of a mirrored package.
+    pub(crate) fn canonical_uri(&self, module: &AssetUri) -> Option<String> {
+        self.mirrors.iter().find_map(|mirror| mirror.canonical_uri(&module.package.id, &module.path))
     }
 
     /// Whether a mirror answers for a local dependency.

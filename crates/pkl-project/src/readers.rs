@@ -71,6 +71,10 @@ impl ModuleReader for PackageReader {
         PACKAGE
     }
 
+    fn other_uri(&self, uri: &str) -> Option<String> {
+        self.packages.canonical_uri(&AssetUri::parse(uri).ok()?)
+    }
+
     fn read(&self, uri: &str) -> Result<String, ReadError> {
         let (contents, path) = self.open(uri)?;
         read_module(&*contents, &path)
@@ -113,7 +117,7 @@ impl ModuleReader for ProjectPackageReader {
     fn other_uri(&self, uri: &str) -> Option<String> {
         match self.open(uri).ok()? {
             (Place::Project(directory), path) => directory.file_uri(&path),
-            (Place::Package(_), _) => None,
+            (Place::Package(_), _) => self.dependencies.packages().canonical_uri(&AssetUri::parse(uri).ok()?),
         }
     }
 

@@ -128,3 +128,42 @@ fn functions_of_the_host_can_be_called() {
     assert_eq!(home.run(&["pkl", "eval", "a.pkl"]).ok().stdout, "length = 20\n");
     home.run(&["pkl", "eval", "--allowed-resources", "prop:", "a.pkl"]).exits(1);
 }
+
+/// Makes the project pin another `@formae` than its schema does.
+fn pin_another_formae(home: &Home) {
+    let text = fs::read_to_string(home.path().join("forma/PklProject")).expect("read");
+    let pinned = text.replace("formwork.dev/pkl/formae@0.89.0", "hub.example/plugins/formae@0.80.0");
+    assert_ne!(pinned, text);
+    home.write("forma/PklProject", pinned);
+}
+
+#[test]
+fn every_uri_of_formae_is_the_same_module() {
+    let home = home();
+    let expected = evaluated(&home, &[]);
+    pin_another_formae(&home);
+    assert_eq!(evaluated(&home, &[]), expected);
+    home.write(
+        "same.pkl",
+        "import \"formae:/formae.pkl\" as a\nimport \"package://one.example/formae@0.1.0#/formae.pkl\" as b\n\
+         import \"package://two.example/x/formae@9.0.0#/formae.pkl\" as c\n\
+         same = a.Resource == b.Resource && b.Resource == c.Resource\n",
+    );
+    assert_eq!(home.run(&["pkl", "eval", "same.pkl"]).ok().stdout, "same = true\n");
+}
+
+#[test]
+fn a_forma_is_evaluated_without_an_up_to_date_lockfile() {
+    let home = home();
+    let eval = || home.run(&["eval", "forma/garden.pkl"]).ok().stdout;
+    let expected = eval();
+    let lockfile = home.path().join("forma/PklProject.deps.json");
+    fs::write(&lockfile, r#"{ "schemaVersion": 1, "resolvedDependencies": {} }"#).expect("written");
+    assert_eq!(eval(), expected);
+    fs::remove_file(&lockfile).expect("removed");
+    pin_another_formae(&home);
+    assert_eq!(eval(), expected);
+    assert!(!lockfile.exists(), "evaluating writes nothing");
+    let official = home.run(&["pkl", "eval", "-w", "forma", "garden.pkl"]).exits(1);
+    assert!(official.stderr.contains("project resolve"), "{}", official.stderr);
+}

@@ -38,7 +38,7 @@ impl FormaHost {
         property.extend([known("$cmd", command), known("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
         let project = PklProject { no_project: project_dir.is_none(), project_dir, ..PklProject::default() };
-        let host = Host::new(&PklHost { property, ..PklHost::default() }, &project, None)?;
+        let host = Host::resolving(&PklHost { property, ..PklHost::default() }, &project)?;
         Ok(Self { host, module })
     }
 

@@ -41,6 +41,23 @@ impl Host {
     /// # Errors
     /// They ask for what there isn't, or the project can't be loaded.
     pub(super) fn new(host: &PklHost, project: &PklProject, format: Option<&str>) -> Result<Self, PklError> {
+        Self::in_project(host, project, format, false)
+    }
+
+    /// Like [`Host::new`], but a project without an up-to-date `PklProject.deps.json` is resolved in memory.
+    ///
+    /// # Errors
+    /// As of [`Host::new`].
+    pub(super) fn resolving(host: &PklHost, project: &PklProject) -> Result<Self, PklError> {
+        Self::in_project(host, project, None, true)
+    }
+
+    fn in_project(
+        host: &PklHost,
+        project: &PklProject,
+        format: Option<&str>,
+        resolves: bool,
+    ) -> Result<Self, PklError> {
         let directory = working_directory(host.working_dir.as_deref())?;
         let Some(root) = project_directory(project, &directory) else {
             return Self::without_project(host, format);
@@ -51,7 +68,7 @@ impl Host {
         let loaded = pkl_project::load(&outer.evaluator, &project_file.map_err(read)?);
         let loaded = loaded.map_err(|error| outer.linked(error))?;
         let counts = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
-        let settings = Effective::new(host, &directory, counts, &outer.person);
+        let settings = Effective { resolves, ..Effective::new(host, &directory, counts, &outer.person) };
         let trees = kept(host, &root);
         Self::with(host, directory, &settings, outer.person, Some(loaded), format, trees)
     }
@@ -83,7 +100,10 @@ impl Host {
     ) -> Result<Self, PklError> {
         let module_path = ModulePath::open(&settings.module_path).map_err(PklError::ModulePath)?;
         let packages = Arc::new(packages::packages(settings, host.verbose)?);
-        let dependencies = ProjectDependencies::new(Arc::clone(&packages), project.clone());
+        let mut dependencies = ProjectDependencies::new(Arc::clone(&packages), project.clone());
+        if settings.resolves {
+            dependencies = dependencies.resolving();
+        }
         let dependencies = Arc::new(dependencies.warnings(Arc::new(|name: &str| {
             let name = crate::ui::text::lines(name);
             crate::ui::say(format_args!("pkl: a mirror answers for the local dependency `{name}`"));

@@ -39,6 +39,8 @@ pub(super) struct Effective {
     pub(super) trace_mode: pkl_core::host::TraceMode,
     /// Whether the program's own `formae` package stands for all others.
     pub(super) mirrors: bool,
+    /// Whether a project without an up-to-date `PklProject.deps.json` is resolved in memory.
+    pub(super) resolves: bool,
 }
 
 impl Effective {
@@ -74,6 +76,7 @@ impl Effective {
             resource_readers: said.resource_readers.unwrap_or_default(),
             trace_mode: said.trace_mode.unwrap_or_default(),
             mirrors: !host.no_mirror,
+            resolves: false,
         }
     }
 }
