@@ -12,6 +12,7 @@
 //!   sequences of commands, kills and failures against release builds;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
 //!   of them breaks a law;
+//! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
 //! - `cargo xtask mutants [--programs N]` proves that the generator of Pkl programs finds bugs of the evaluator.
 
 mod bench;
@@ -21,6 +22,7 @@ mod formae;
 mod metamorphic;
 mod platform;
 mod protocol;
+mod semver;
 mod wire;
 
 use std::process::ExitCode;
@@ -36,6 +38,8 @@ enum TaskError {
     Failed { command: String, stderr: String },
     #[error("{} generated file(s) are not what the code says: {}\nrun `cargo xtask docs`", .0.len(), .0.join(", "))]
     Stale(Vec<String>),
+    #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
+    NoTool(&'static str),
     #[error(transparent)]
     Oracle(#[from] pkl_corpus::OracleError),
     #[error(transparent)]
@@ -43,7 +47,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | bench [pkl] [--write] | blackbox | metamorphic | corpus bless | corpus check | mutants"
+        "usage: cargo xtask docs | check | bench [pkl] [--write] | blackbox | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -60,6 +64,7 @@ fn main() -> ExitCode {
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["blackbox", rest @ ..] => blackbox::run(rest),
         ["metamorphic", rest @ ..] => metamorphic::run(rest),
+        ["semver", rest @ ..] => semver::run(rest),
         ["mutants", rest @ ..] => mutants(rest),
         ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
         _ => Err(TaskError::Usage),

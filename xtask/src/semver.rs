@@ -1,0 +1,34 @@
+//! Checks the Rust API that users build on against the released one, with `cargo semver-checks`.
+
+use crate::{TaskError, root};
+use std::process::{Command, Stdio};
+
+/// The commit of the release.
+const RELEASE: &str = "e2f077e5";
+
+/// The crates whose public API may only grow.
+const STABLE: [&str; 6] = [
+    "formwork-plugin",
+    "formwork-model",
+    "formwork-secret",
+    "formwork-plugin-conformance",
+    "formwork-api",
+    "pkl-core",
+];
+
+/// Fails if a stable crate has a breaking change. `arguments` go to `cargo semver-checks`.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    if crate::output("cargo", &["semver-checks", "--version"]).is_err() {
+        return Err(TaskError::NoTool("cargo-semver-checks"));
+    }
+    let mut command = Command::new("cargo");
+    // Below 1.0 the version numbers would allow any change, so the kind of release is given.
+    command.args(["semver-checks", "--baseline-rev", RELEASE, "--release-type", "minor"]);
+    command.args(STABLE.iter().flat_map(|name| ["--package", name])).args(arguments);
+    let shown = || "cargo semver-checks".to_owned();
+    let status = command.current_dir(root()).stdin(Stdio::null()).status();
+    match status.map_err(|source| TaskError::Run { command: shown(), source })? {
+        status if status.success() => Ok(()),
+        status => Err(TaskError::Failed { command: shown(), stderr: status.to_string() }),
+    }
+}
