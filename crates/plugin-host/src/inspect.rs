@@ -4,6 +4,7 @@ use crate::error::{Fault, InstallError};
 use crate::installed::Installed;
 use crate::launch::is_of;
 use crate::manifest::{Manifest, PluginKind};
+use crate::packages::PackageSource;
 use crate::pkl;
 use crate::tree::{self, WalkError};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
@@ -143,13 +144,14 @@ impl Files {
 ///
 /// # Errors
 /// They can't be, or say what they may not.
-pub(crate) fn evaluate(installed: &Installed) -> Result<Inspected, InstallError> {
+pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Result<Inspected, InstallError> {
     let manifest = Manifest::read(installed)?;
     if manifest.kind != PluginKind::Resource {
         let (resources, configs) = (Vec::new(), Vec::new());
         return Ok(Inspected { manifest, resources, configs, announcement: None, silence: None });
     }
-    let described = pkl::describe(&installed.schema()).map_err(|reason| InstallError::Schema { reason })?;
+    let described =
+        pkl::describe(&installed.schema(), packages).map_err(|reason| InstallError::Schema { reason })?;
     let namespace = manifest.namespace.clone().unwrap_or_default();
     if let Some(foreign) = described.resources.iter().find(|it| !is_of(&it.type_name, &namespace)) {
         return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });

@@ -229,9 +229,9 @@ fn first_difference<'a>(before: &'a [PluginType], now: &'a [PluginType]) -> Opti
     missing(before, now).or_else(|| missing(now, before))
 }
 
-/// Whether a type is one of a namespace.
+/// Whether a type is one of a namespace. Namespaces are compared without regard to case.
 pub(crate) fn is_of(type_name: &str, namespace: &str) -> bool {
-    type_name.strip_prefix(namespace).is_some_and(|rest| rest.starts_with("::"))
+    type_name.split_once("::").is_some_and(|(first, _)| first.eq_ignore_ascii_case(namespace))
 }
 
 /// Why there is no announcement.

@@ -1,4 +1,4 @@
-//! What a plugin's manifest says. The rules of its fields are those of the module that it amends.
+//! A plugin's manifest: a module that amends `@formae/plugin-manifest.pkl`, or a plain one with the same properties.
 
 use crate::error::InstallError;
 use crate::installed::Installed;
@@ -14,15 +14,17 @@ pub struct Manifest {
     /// The plugin's name.
     pub name: String,
     /// What kind of plugin it is.
-    #[serde(rename = "type")]
+    #[serde(rename = "type", default)]
     pub kind: PluginKind,
     /// Its version.
     pub version: String,
     /// The first segment of its resource types.
     pub namespace: Option<String>,
     /// Its licence.
+    #[serde(default)]
     pub license: String,
     /// The oldest version of formae that it works with.
+    #[serde(default)]
     pub min_formae_version: String,
     /// What it is, in a line.
     pub summary: Option<String>,
@@ -33,10 +35,11 @@ pub struct Manifest {
 }
 
 /// What a plugin is for.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PluginKind {
     /// Resources.
+    #[default]
     Resource,
     /// Who may do what.
     Auth,
@@ -56,8 +59,11 @@ impl Manifest {
     /// It is missing, or not what a manifest must be, or that of another plugin.
     pub(crate) fn read(installed: &Installed) -> Result<Self, InstallError> {
         let path = installed.manifest();
-        let manifest: Self =
-            pkl::manifest(&path).map_err(|reason| InstallError::Manifest { path, reason })?;
+        let manifest = pkl::manifest(&path).and_then(|manifest: Self| match manifest.namespace {
+            None if manifest.kind == PluginKind::Resource => Err("`namespace` is missing".to_owned()),
+            _ => Ok(manifest),
+        });
+        let manifest = manifest.map_err(|reason| InstallError::Manifest { path, reason })?;
         let pairs =
             [("name", &manifest.name, &installed.name), ("version", &manifest.version, &installed.version)];
         if let Some((what, declared, found)) =

@@ -1,5 +1,6 @@
 //! What a host is told once.
 
+use crate::PackageSource;
 use formwork_plugin::wire::Announcement;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_secret::Secret;
@@ -26,6 +27,8 @@ pub struct HostOptions {
     pub limits: HostLimits,
     /// Who hears what their processes write, as they write it: for trying plugins out.
     pub overhear: Option<Overhear>,
+    /// The source of the packages that their schemas depend on.
+    pub packages: PackageSource,
 }
 
 impl HostOptions {
@@ -39,6 +42,7 @@ impl HostOptions {
             plugins: BTreeMap::new(),
             limits: HostLimits::default(),
             overhear: None,
+            packages: PackageSource::default(),
         }
     }
 }

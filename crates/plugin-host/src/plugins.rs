@@ -8,6 +8,7 @@ use crate::installed::{self, Installed};
 use crate::launch::{Launch, is_of};
 use crate::manifest::{Manifest, PluginKind};
 use crate::options::{HostOptions, PluginOptions};
+use crate::packages::PackageSource;
 use crate::supervise::Supervisor;
 use crate::types::PluginTypeRules;
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
@@ -30,6 +31,7 @@ const SIDE_BY_SIDE: usize = 2;
 pub struct Plugins {
     plugins: Vec<Plugin>,
     types: BTreeMap<TypeName, Arc<PluginTypeRules>>,
+    packages: PackageSource,
 }
 
 /// A plugin that is installed.
@@ -89,7 +91,12 @@ impl Plugins {
             }
         }
         let types = by_name(&mut plugins);
-        Arc::new(Self { plugins, types })
+        Arc::new(Self { plugins, types, packages: options.packages.clone() })
+    }
+
+    /// The source of the packages that their schemas depend on.
+    pub(crate) fn packages(&self) -> &PackageSource {
+        &self.packages
     }
 
     /// The plugins, by name.
@@ -140,7 +147,8 @@ impl Catalog for Plugins {
 
     /// What every configuration that has the key says that it may.
     fn config_may_change(&self, namespace: &str, key: &str) -> bool {
-        let of_namespace = self.plugins.iter().filter(|plugin| plugin.namespace == namespace);
+        let of_namespace =
+            self.plugins.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         let mut hints = of_namespace
             .flat_map(|plugin| &plugin.configs)
             .filter_map(|config| config.schema.hints.get(key))
@@ -149,7 +157,8 @@ impl Catalog for Plugins {
     }
 
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
-        let of_namespace = self.plugins.iter().filter(|plugin| plugin.namespace == namespace);
+        let of_namespace =
+            self.plugins.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         of_namespace.flat_map(|plugin| &plugin.configs).map(shape).collect()
     }
 }
@@ -220,10 +229,9 @@ async fn load(found: installed::Found, options: Arc<HostOptions>) -> Option<Plug
         Ok(installed) => installed,
         Err(error) => return Some(Plugin::broken(name, error)),
     };
-    let cache = options.cache.clone();
     let looked = {
-        let installed = installed.clone();
-        tokio::task::spawn_blocking(move || look(&installed, cache.as_deref())).await
+        let (installed, options) = (installed.clone(), Arc::clone(&options));
+        tokio::task::spawn_blocking(move || look(&installed, &options)).await
     };
     let placed = |plugin: Plugin, installed: Installed| Plugin {
         version: installed.version,
@@ -253,10 +261,10 @@ async fn namespace(installed: &Installed) -> Option<String> {
 }
 
 /// What a plugin's files say, as it is kept or else evaluated.
-fn look(installed: &Installed, cache: Option<&std::path::Path>) -> Result<(Files, Inspected), InstallError> {
+fn look(installed: &Installed, options: &HostOptions) -> Result<(Files, Inspected), InstallError> {
     let files = Files::read(installed)?;
-    let kept = cache.and_then(|cache| files.kept(cache, installed));
-    let inspected = kept.map_or_else(|| inspect::evaluate(installed), Ok)?;
+    let kept = options.cache.as_deref().and_then(|cache| files.kept(cache, installed));
+    let inspected = kept.map_or_else(|| inspect::evaluate(installed, &options.packages), Ok)?;
     Ok((files, inspected))
 }
 

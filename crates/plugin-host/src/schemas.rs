@@ -1,7 +1,7 @@
 //! What formae are written with: the schema packages of a namespace, and what their classes are made of.
 
 use crate::installed::{self, SCHEMA};
-use crate::{HostOptions, Manifest, Plugins, pkl};
+use crate::{HostOptions, Manifest, PackageSource, Plugins, pkl};
 use formwork_forma::Schemas;
 use formwork_forma::extract::ResourceDescriptor;
 use formwork_forma::extract::write::PackageShapes;
@@ -19,6 +19,7 @@ struct Package {
     name: String,
     namespace: String,
     directory: PathBuf,
+    source: PackageSource,
 }
 
 impl Package {
@@ -32,7 +33,8 @@ impl Plugins {
     pub fn schemas(&self) -> SchemaPackages {
         let packages = self.all().iter().filter_map(|plugin| {
             let directory = plugin.directory.as_ref()?.join(SCHEMA);
-            Some(Package { name: plugin.name.clone(), namespace: plugin.namespace.clone(), directory })
+            let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
+            Some(Package { name, namespace, directory, source: self.packages().clone() })
         });
         SchemaPackages(packages.filter(|package| package.directory.is_dir()).collect())
     }
@@ -48,13 +50,14 @@ impl SchemaPackages {
                 namespace: Manifest::read(&it).ok()?.namespace?,
                 directory: it.schema(),
                 name: it.name,
+                source: options.packages.clone(),
             })
         });
         Self(packages.collect())
     }
 
     fn of(&self, namespace: &str) -> impl Iterator<Item = &Package> {
-        self.0.iter().filter(move |package| package.namespace == namespace)
+        self.0.iter().filter(move |package| package.namespace.eq_ignore_ascii_case(namespace))
     }
 }
 
@@ -65,7 +68,8 @@ impl Schemas for SchemaPackages {
 
     fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
         let shapes = self.of(namespace).map(|it| {
-            let classes = pkl::shapes(&it.directory, narrowing).map_err(|reason| it.unreadable(&reason))?;
+            let classes =
+                pkl::shapes(&it.directory, &it.source, narrowing).map_err(|reason| it.unreadable(&reason))?;
             Ok(PackageShapes { name: it.name.clone(), prefix: format!("@{}/", it.name), classes })
         });
         shapes.collect()
@@ -74,7 +78,7 @@ impl Schemas for SchemaPackages {
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String> {
         let mut types = Vec::new();
         for package in self.of(namespace) {
-            let described = pkl::describe_within(&package.directory, narrowing);
+            let described = pkl::describe_within(&package.directory, &package.source, narrowing);
             types.extend(described.map_err(|reason| package.unreadable(&reason))?.resources);
         }
         Ok(types)
@@ -118,7 +122,12 @@ pub enum SchemaDiffError {
 ///
 /// # Errors
 /// [`SchemaDiffError`].
-pub fn schema_diff(directory: &Path, from: &str, to: &str) -> Result<SchemaDiff, SchemaDiffError> {
+pub fn schema_diff(
+    directory: &Path,
+    packages: &PackageSource,
+    from: &str,
+    to: &str,
+) -> Result<SchemaDiff, SchemaDiffError> {
     // A module's URI needs the whole path.
     let schema = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()).join(SCHEMA);
     let manifest = versions(&schema);
@@ -127,7 +136,7 @@ pub fn schema_diff(directory: &Path, from: &str, to: &str) -> Result<SchemaDiff,
         let unknown =
             || SchemaDiffError::Unknown { version: version.to_owned(), versions: manifest.versions.clone() };
         let version = manifest.find(version).ok_or_else(unknown)?;
-        let described = pkl::describe_within(&schema, &Narrowing::to(version));
+        let described = pkl::describe_within(&schema, packages, &Narrowing::to(version));
         described.map_err(|reason| SchemaDiffError::Unreadable { version: version.to_owned(), reason })
     };
     Ok(SchemaDiff::between(&described(from)?.resources, &described(to)?.resources))

@@ -2,9 +2,11 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
-use formwork_plugin_host::{Verified, VerifyError, verify};
+use formwork_plugin_host::{Mistake, PackageSource, Verified, VerifyError};
+use pkl_project::{Cache, Offline, Packages};
 use std::fs;
 use std::path::Path;
+use std::sync::Arc;
 use tempfile::TempDir;
 
 const MANIFEST: &str = "amends \"@formae/plugin-manifest.pkl\"\n\nname = \"fake\"\nversion = \"0.1.0\"\n\
@@ -20,14 +22,23 @@ fn plugin(files: &[(&str, &str)]) -> TempDir {
     directory
 }
 
-fn told(files: &[(&str, &str)]) -> String {
-    let found = verify(plugin(files).path()).unwrap();
-    let line = |mistake: &formwork_plugin_host::Mistake| {
+fn verify(directory: &Path) -> Result<Verified, VerifyError> {
+    formwork_plugin_host::verify(directory, &PackageSource::default())
+}
+
+fn shown(found: &Verified) -> String {
+    let line = |kind: &str, mistake: &Mistake| {
         let place = mistake.place.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default();
-        format!("{}{place}: {}\n", mistake.file, mistake.message)
+        format!("{}{place}: {kind}{}\n", mistake.file, mistake.message)
     };
-    let types = found.types.join(" ");
-    format!("types: {types}\n{}", found.mistakes.iter().map(line).collect::<String>())
+    let errors = found.mistakes.iter().map(|mistake| line("", mistake));
+    let lines: String =
+        errors.chain(found.warnings.iter().map(|warning| line("warning: ", warning))).collect();
+    format!("types: {}\n{lines}", found.types.join(" "))
+}
+
+fn told(files: &[(&str, &str)]) -> String {
+    shown(&verify(plugin(files).path()).unwrap())
 }
 
 fn schema(body: &str) -> String {
@@ -50,8 +61,8 @@ class Thing extends formae.Resource {
 fn the_plugins_of_this_repository_have_no_mistakes() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     for (plugin, types) in [("plugins/local", 7), ("plugins/postgres", 9), ("examples/plugin-tutorial", 1)] {
-        let Verified { types: found, mistakes } = verify(&root.join(plugin)).unwrap();
-        assert_eq!(mistakes, [], "{plugin}");
+        let Verified { types: found, mistakes, warnings } = verify(&root.join(plugin)).unwrap();
+        assert_eq!((mistakes, warnings), (vec![], vec![]), "{plugin}");
         assert_eq!(found.len(), types, "{plugin}: {found:?}");
     }
 }
@@ -93,15 +104,12 @@ fn every_field_of_a_manifest_is_checked() {
 }
 
 #[test]
-fn a_manifest_that_says_nothing_or_amends_nothing_is_one_mistake_each() {
+fn each_missing_field_of_a_manifest_is_a_mistake() {
     let schema = schema(THING);
     let told = |manifest: &str| told(&[("formae-plugin.pkl", manifest), ("schema/pkl/a.pkl", &schema)]);
     insta::assert_snapshot!("empty_manifest", told("amends \"@formae/plugin-manifest.pkl\"\n"));
     let own = "name = \"fake\"\nversion = \"0.1.0\"\n";
-    assert_eq!(
-        told(own),
-        "types: FAKE::A::Thing\nformae-plugin.pkl: the manifest must amend `@formae/plugin-manifest.pkl`\n"
-    );
+    assert_eq!(told(own), "types: FAKE::A::Thing\nformae-plugin.pkl: `namespace` is missing\n");
 }
 
 #[test]
@@ -132,7 +140,9 @@ fn trees_for_versions_may_declare_one_type_each() {
     assert_eq!(tree("schema/pkl/v1/a.pkl", "schema/pkl/v2/a.pkl"), "types: FAKE::A::Thing\n");
     let twice = tree("schema/pkl/v1/a.pkl", "schema/pkl/v1/b.pkl");
     assert!(
-        twice.contains("v1/b.pkl:7:1: the type `FAKE::A::Thing` is declared twice: also by `Thing` at"),
+        twice.contains(
+            "v1/b.pkl:7:1: warning: the type `FAKE::A::Thing` is declared twice: also by `Thing` at"
+        ),
         "{twice}"
     );
 }
@@ -179,13 +189,91 @@ fn a_schema_without_types_is_a_mistake() {
 }
 
 #[test]
-fn a_manifest_that_amends_nothing_is_one_mistake_whatever_it_says() {
-    let own = MANIFEST.replacen("amends \"@formae/plugin-manifest.pkl\"\n", "", 1);
+fn a_plain_manifest_needs_only_what_loading_needs() {
     let schema = schema(THING);
-    assert_eq!(
-        told(&[("formae-plugin.pkl", &own), ("schema/pkl/a.pkl", &schema)]),
-        "types: FAKE::A::Thing\nformae-plugin.pkl: the manifest must amend `@formae/plugin-manifest.pkl`\n"
+    let told = |manifest: &str| told(&[("formae-plugin.pkl", manifest), ("schema/pkl/a.pkl", &schema)]);
+    let plain = "name = \"fake\"\nversion = \"0.1.0\"\nnamespace = \"Fake\"\ncategory = \"toys\"\n\
+        output { renderer = new JsonRenderer {} }\n";
+    assert_eq!(told(plain), "types: FAKE::A::Thing\n");
+    let wrong =
+        "name = \"My Fake\"\nversion = \"1.0\"\nnamespace = \"FAKE\"\nlicense = 3\ndefaultReap = \"never\"\n";
+    insta::assert_snapshot!("plain_manifest", told(wrong));
+}
+
+#[test]
+fn outputs_that_references_name_are_identifiers_and_parent_properties() {
+    let pots = r#"
+open class Base extends formae.Resource {}
+
+class PotRef extends formae.Resolvable {
+  hidden type = "FAKE::A::Pot"
+  hidden potId: PotRef = (this) { property = "PotId" }
+}
+
+@formae.ResourceHint { type = "FAKE::A::Pot"; identifier = "PotId" }
+class Pot extends Base {
+  @formae.FieldHint { outputField = "PotIds" }
+  others: Listing<String>?
+}
+
+@formae.ResourceHint {
+  type = "FAKE::A::Plant"; identifier = "Name"; parent = "FAKE::A::Pot"
+  listParam = new formae.ListProperty { parentProperty = "PotId"; listParameter = "Pot" }
+}
+class Plant extends Base {
+  @formae.FieldHint { outputField = "Name" }
+  name: String
+}
+"#;
+    assert_eq!(one(pots), "types: FAKE::A::Plant FAKE::A::Pot\n");
+}
+
+/// A project as plugins write it: the version is in a file that only their build writes.
+const PROJECT: &str = r#"amends "pkl:Project"
+
+package {
+  name = "fake"
+  baseUri = "package://hub.example/fake"
+  version = read("VERSION").text.trim()
+  packageZipUrl = "https://hub.example/fake@\(version).zip"
+}
+
+dependencies {
+  ["formae"] { uri = "package://hub.example/formae@0.84.0" }
+  ["shapes"] { uri = "package://hub.example/shapes@1.0.0" }
+}
+"#;
+
+#[test]
+fn a_schema_may_depend_on_packages_that_depend_on_another_formae() {
+    let shelf = plugin(&[(
+        "hub.example/shapes@1.0.0/base.pkl",
+        "import \"package://other.example/formae@0.80.0#/formae.pkl\"\n\
+             open class Shape extends formae.Resource {}\n",
+    )]);
+    let cache = tempfile::tempdir().unwrap();
+    pkl_corpus::fill_cache(shelf.path(), cache.path()).unwrap();
+    let packages = PackageSource::new(Packages::new(Arc::new(Offline), Some(Cache::new(cache.path()))));
+    let schema = schema(&format!(
+        "import \"@shapes/base.pkl\"\n{}",
+        THING.replace("formae.Resource {", "base.Shape {")
+    ));
+    let mut files = vec![
+        ("formae-plugin.pkl", MANIFEST),
+        ("schema/pkl/PklProject", PROJECT),
+        ("schema/pkl/a.pkl", &schema),
+    ];
+    let checked = |files: &[(&str, &str)]| {
+        shown(&formwork_plugin_host::verify(plugin(files).path(), &packages).unwrap())
+    };
+    assert_eq!(checked(&files), "types: FAKE::A::Thing\n");
+    let offline = told(&files);
+    assert!(
+        offline.contains("Cannot resolve the dependencies") && offline.contains("shapes@1.0.0"),
+        "{offline}"
     );
+    files.push(("schema/pkl/PklProject.deps.json", r#"{ "schemaVersion": 1, "resolvedDependencies": {} }"#));
+    assert_eq!(checked(&files), "types: FAKE::A::Thing\n", "an outdated lockfile is resolved again");
 }
 
 #[test]

@@ -53,6 +53,7 @@ fn host_options(settings: PluginSettings, cache: Option<PathBuf>) -> HostOptions
         cache,
         environment: settings.environment,
         plugins: settings.plugins.into_iter().map(|(name, entry)| (name, options(entry))).collect(),
+        packages: crate::commands::pkl::schema_packages(),
         ..HostOptions::new(settings.sockets)
     }
 }

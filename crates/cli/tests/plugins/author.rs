@@ -141,13 +141,13 @@ fn versions_of_a_schema_are_compared() {
     fs::write(place.join("schema/pkl/pod.pkl"), "module fake.root\n").expect("written");
     fs::create_dir(place.join("schema/pkl/1.11")).expect("made");
     fs::write(place.join("schema/pkl/1.11/other.pkl"), "module fake.other\n").expect("written");
-    let verified = home.run(&["plugin", "verify-schema", "fake"]).exits(1).stdout;
+    let verified = home.run(&["plugin", "verify-schema", "fake"]).ok().stdout;
     assert!(
-        verified.contains("schema/pkl/1.11: `1.11/` is not seen as a version: call it `v1.11`"),
+        verified.contains("schema/pkl/1.11: warning: `1.11/` is not seen as a version: call it `v1.11`"),
         "{verified}"
     );
     assert!(
-        verified.contains("schema/pkl/pod.pkl: `pod.pkl` and `v1.10/pod.pkl` have the same name"),
+        verified.contains("schema/pkl/pod.pkl: warning: `pod.pkl` and `v1.10/pod.pkl` have the same name"),
         "{verified}"
     );
 }

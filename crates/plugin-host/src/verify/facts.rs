@@ -2,6 +2,7 @@
 
 use super::{ASKING, Mistake, Root};
 use crate::installed::SCHEMA;
+use crate::packages::PackageSource;
 use crate::pkl;
 use formwork_forma::extract::FieldHint;
 use pkl_core::{Evaluator, Handle, ModuleSource, Session, from_tree};
@@ -27,6 +28,8 @@ pub(super) struct ClassFacts {
     pub(super) spot: Spot,
     pub(super) is_resource: bool,
     pub(super) is_annotated: bool,
+    /// Whether other classes can extend it.
+    pub(super) is_open: bool,
     /// The version of the provider's API whose tree it is in.
     pub(super) version: Option<String>,
     pub(super) type_name: Option<String>,
@@ -86,6 +89,7 @@ struct Head {
     location: Location,
     is_resource: bool,
     is_annotated: bool,
+    is_open: bool,
 }
 
 #[derive(Deserialize)]
@@ -96,9 +100,14 @@ struct FieldHead {
 }
 
 /// Looks at each module of a schema.
-pub(super) fn gather(root: &Root, modules: &[String], mistakes: &mut BTreeSet<Mistake>) -> Facts {
+pub(super) fn gather(
+    root: &Root,
+    packages: &PackageSource,
+    modules: &[String],
+    mistakes: &mut BTreeSet<Mistake>,
+) -> Facts {
     let schema = root.directory.join(SCHEMA);
-    let evaluator: Evaluator = pkl::evaluator(&schema);
+    let evaluator: Evaluator = packages.evaluator(&schema);
     let mut facts = Facts::default();
     for module in modules {
         let file = format!("{SCHEMA}/{module}");
@@ -162,6 +171,7 @@ impl Gathering<'_, '_, '_, '_> {
             spot: self.spot(&head.location),
             is_resource: head.is_resource,
             is_annotated: head.is_annotated,
+            is_open: head.is_open,
             version: version_of(module),
             type_name: self.of(class, "type").flatten(),
             identifier: self.of(class, "identifier").flatten(),

@@ -1,43 +1,44 @@
-//! What the facts of a schema must be.
+//! The rules for a schema's declarations. Breaking one is an error only if the plugin or the type could not be used.
 
-use super::Mistake;
 use super::facts::{ClassFacts, Facts, FieldFacts};
+use super::{Findings, Mistake};
 use crate::launch::is_of;
 use formwork_model::Suggest;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The shortest name that can be nearly another: of shorter ones too many are, such as `id` and `ip`.
 const SHORTEST: usize = 4;
+/// The most edits that make a typo. More make another name, as `FirewallArn` is to `FirewallName`.
+const MOST_EDITS: usize = 1;
 
 /// Finds what is wrong with what a schema declares. Without a namespace, none is asked for.
-pub(super) fn judge(facts: &Facts, namespace: Option<&str>, mistakes: &mut BTreeSet<Mistake>) {
+pub(super) fn judge(facts: &Facts, namespace: Option<&str>, found: &mut Findings) {
     let known = Known::of(facts);
+    let Findings { errors, warnings } = found;
     for class in &facts.classes {
-        let mut wrong = |message: String| {
-            mistakes.insert(class.spot.mistake(message));
-        };
-        hints(class, &mut wrong);
+        let mut error = |message: String| _ = errors.insert(class.spot.mistake(message));
+        let mut warn = |message: String| _ = warnings.insert(class.spot.mistake(message));
+        hints(class, &mut error, &mut warn);
         if let Some(type_name) = &class.type_name {
-            named(type_name, namespace, &mut wrong);
-            known.once(class, type_name, &mut wrong);
+            named(type_name, namespace, &mut error);
+            known.once(class, type_name, &mut warn);
         }
-        known.identified(class, &mut wrong);
-        known.placed(class, &mut wrong);
-        for field in &class.fields {
-            mistakes.extend(entities(field));
-        }
+        known.identified(class, &mut warn);
+        known.placed(class, &mut warn);
+        warnings.extend(class.fields.iter().filter_map(entities));
     }
 }
 
 /// Where hints must be and may not be.
-fn hints(class: &ClassFacts, wrong: &mut dyn FnMut(String)) {
+fn hints(class: &ClassFacts, error: &mut dyn FnMut(String), warn: &mut dyn FnMut(String)) {
     let name = &class.name;
     match (class.is_resource, class.is_annotated) {
-        (true, false) => wrong(format!(
+        // An open class without a hint is a base for others.
+        (true, false) if !class.is_open => warn(format!(
             "the resource class `{name}` has no `ResourceHint`: give it one, or make it `abstract`"
         )),
         (false, true) => {
-            wrong(format!("the class `{name}` has a `ResourceHint`, but does not extend `formae.Resource`"));
+            error(format!("the class `{name}` has a `ResourceHint`, but does not extend `formae.Resource`"));
         }
         _ => {}
     }
@@ -106,16 +107,13 @@ impl<'a> Known<'a> {
         }
     }
 
-    /// What objects of a class have, by key or name, or by what references to them may name.
-    fn carried<'c>(&self, class: &'c ClassFacts) -> BTreeSet<&'c str>
-    where
-        'a: 'c,
-    {
-        let keys = class.fields.iter().map(|field| field.key.as_str());
-        let named = class.type_name.as_ref().and_then(|type_name| self.facts.references.get(type_name));
-        keys.chain(class.members.iter().map(String::as_str))
-            .chain(named.into_iter().flatten().map(String::as_str))
-            .collect()
+    /// Whether objects of a class have a property: as a field's key, as a member, or as an output that references
+    /// can name. An accessor such as `potId` stands for the output `PotId`, so its case does not count.
+    fn carries(&self, class: &ClassFacts, property: &str) -> bool {
+        let accessors = class.type_name.as_ref().and_then(|type_name| self.facts.references.get(type_name));
+        keys(class).any(|key| key == property)
+            || class.members.contains(property)
+            || accessors.into_iter().flatten().any(|accessor| accessor.eq_ignore_ascii_case(property))
     }
 
     /// The identifier is a property of the object, by name or JSONPath.
@@ -124,16 +122,15 @@ impl<'a> Known<'a> {
         let path = identifier.strip_prefix('$').unwrap_or(identifier);
         let path = path.strip_prefix('.').unwrap_or(path);
         let first = path.split(['.', '[']).next().unwrap_or_default();
-        let carried = self.carried(class);
         // A path that begins with a selector is not looked into.
-        if (path.starts_with('[') || carried.contains(first)) && !path.is_empty() {
+        if (path.starts_with('[') || self.carries(class, first)) && !path.is_empty() {
             return;
         }
         let name = &class.name;
         if path.is_empty() {
             return wrong(format!("`{name}` has no `{identifier}`, which its `identifier` names"));
         }
-        if let Some(near) = misspelt(first, carried.into_iter()) {
+        if let Some(near) = misspelt(first, keys(class)) {
             wrong(format!("`{name}` has no `{identifier}`, which its `identifier` names{near}"));
         }
     }
@@ -156,11 +153,11 @@ impl<'a> Known<'a> {
         };
         for (parents_property, childs_property) in pairs.chain(older) {
             let holds = |class: &ClassFacts, property: &str| {
-                !class.knows_fields || self.carried(class).contains(property)
+                let first = property.split('.').next().unwrap_or_default();
+                !class.knows_fields || self.carries(class, property) || self.carries(class, first)
             };
-            let carried = parents.iter().flat_map(|class| self.carried(class));
             if !parents.iter().any(|class| holds(class, parents_property))
-                && let Some(near) = misspelt(parents_property, carried)
+                && let Some(near) = misspelt(parents_property, parents.iter().flat_map(|class| keys(class)))
             {
                 wrong(format!("the parent `{parent}` has no property `{parents_property}`{near}"));
             }
@@ -174,10 +171,15 @@ impl<'a> Known<'a> {
     }
 }
 
+/// The keys under which a class's fields are sent to the plugin.
+fn keys(class: &ClassFacts) -> impl Iterator<Item = &str> {
+    class.fields.iter().map(|field| field.key.as_str())
+}
+
 /// What a name should be that nothing declares. Only one that is nearly another is taken for wrong: the provider may
 /// answer with more than can be declared, and nothing says what.
 fn misspelt<'a>(wanted: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
-    let near = near(wanted, known);
+    let near = near(wanted, known.filter(|known| strsim::damerau_levenshtein(wanted, known) <= MOST_EDITS));
     (wanted.chars().count() >= SHORTEST && !near.is_empty()).then_some(near)
 }
 

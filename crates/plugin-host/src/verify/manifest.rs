@@ -1,17 +1,23 @@
-//! What is wrong with a manifest: each field by itself, whose rules are those of the module that it amends.
+//! Checks a manifest field by field. One that amends `@formae/plugin-manifest.pkl` gets that module's rules; a plain
+//! one needs only what loading the plugin needs.
 
-use super::{Mistake, Root};
-use crate::installed::MANIFEST;
+use super::{Findings, Mistake, Root};
+use crate::installed::{MANIFEST, is_name};
 use crate::manifest::PluginKind;
-use crate::pkl;
+use crate::packages;
 use formwork_forma::package;
-use pkl_core::{Evaluator, Handle, ModuleSource, Session};
+use pkl_core::{DeserializeError, Evaluator, Handle, ModuleSource, Session};
 use pkl_project::Version;
 use std::collections::BTreeSet;
 use std::path::Path;
 
+/// A field that formae's manifests may have and that has no effect.
+const UNUSED: &str = "defaultReap";
+/// The fields that a resource plugin cannot be loaded without.
+const REQUIRED: [&str; 3] = ["name", "version", "namespace"];
 /// The fields that hold one text.
-const TEXTS: [&str; 9] = [
+const TEXTS: [&str; 10] = [
+    UNUSED,
     "name",
     "type",
     "version",
@@ -24,7 +30,8 @@ const TEXTS: [&str; 9] = [
 ];
 
 /// Checks the manifest of a plugin; answers its namespace, if that can be told.
-pub(super) fn check(root: &Root, mistakes: &mut BTreeSet<Mistake>) -> Option<String> {
+pub(super) fn check(root: &Root, found: &mut Findings) -> Option<String> {
+    let mistakes = &mut found.errors;
     let path = root.directory.join(MANIFEST);
     if !path.is_file() {
         mistakes.insert(Mistake::of_file(MANIFEST, "the manifest is missing"));
@@ -37,10 +44,13 @@ pub(super) fn check(root: &Root, mistakes: &mut BTreeSet<Mistake>) -> Option<Str
             return None;
         }
     };
-    let evaluator: Evaluator = pkl::evaluator(&root.directory);
+    let evaluator: Evaluator = packages::standalone(&root.directory);
     let read = evaluator.session(&module, |session| Ok(Fields::read(root, session, mistakes)));
     match read {
-        Ok(fields) => fields.judge(root, mistakes),
+        Ok(fields) => {
+            found.warnings.extend(fields.unused());
+            fields.judge(root, mistakes)
+        }
         Err(error) => {
             mistakes.insert(root.mistake(MANIFEST, &error));
             None
@@ -63,15 +73,6 @@ impl Fields {
     fn read(root: &Root, session: &mut Session<'_, '_>, mistakes: &mut BTreeSet<Mistake>) -> Self {
         let module = session.module();
         let mut fields = Self::default();
-        // A manifest of its own has what it says and no more.
-        let lacks = |session: &mut Session<'_, '_>, name: &str| {
-            session.find_property(module, name).is_ok_and(|found| found.is_none())
-        };
-        if TEXTS.iter().any(|name| lacks(session, name)) {
-            let message = "the manifest must amend `@formae/plugin-manifest.pkl`";
-            mistakes.insert(Mistake::of_file(MANIFEST, message));
-            return fields;
-        }
         for name in TEXTS {
             match text(session, module, name) {
                 Ok(value) => {
@@ -79,14 +80,20 @@ impl Fields {
                         let place = places.place;
                         (root.file(&place.uri)? == MANIFEST).then_some((place.line, place.column))
                     });
-                    fields.0.push(Field { name, value, place });
+                    if value.is_err() {
+                        let message = format!("`{name}` must be a string");
+                        mistakes.insert(Mistake { place, ..Mistake::of_file(MANIFEST, message) });
+                    }
+                    fields.0.extend(value.map(|value| Field { name, value, place }));
                 }
                 Err(error) => {
                     mistakes.insert(wrong(root, name, &error));
                 }
             }
         }
-        if let Err(error) = session.property(module, "namespaces").and_then(|value| session.export(value)) {
+        let namespaces = session.find_property(module, "namespaces");
+        if let Err(error) = namespaces.and_then(|value| value.map(|value| session.export(value)).transpose())
+        {
             mistakes.insert(wrong(root, "namespaces", &error));
         }
         fields
@@ -94,6 +101,12 @@ impl Fields {
 
     fn field(&self, name: &str) -> Option<&str> {
         self.0.iter().find(|field| field.name == name)?.value.as_deref()
+    }
+
+    fn unused(&self) -> Option<Mistake> {
+        let field = self.0.iter().find(|field| field.name == UNUSED && field.value.is_some())?;
+        let message = format!("`{UNUSED}` has no effect: set `reap` on a target");
+        Some(Mistake { place: field.place, ..Mistake::of_file(MANIFEST, message) })
     }
 
     /// What the fields say together, and where the plugin is.
@@ -104,6 +117,16 @@ impl Fields {
         };
         if let Some(kind) = self.field("type").filter(|kind| *kind != PluginKind::RESOURCE) {
             wrong("type", format!("a plugin of the type `{kind}` has no resource types"));
+        }
+        for field in self.0.iter().filter(|field| REQUIRED.contains(&field.name) && field.value.is_none()) {
+            wrong(field.name, format!("`{}` is missing", field.name));
+        }
+        if self.field("name").is_some_and(|name| !is_name(name)) {
+            let rule = "must begin with a lower-case letter and have only those, digits and hyphens";
+            wrong("name", format!("`name` {rule}"));
+        }
+        if self.field("version").is_some_and(|version| Version::parse(version).is_none()) {
+            wrong("version", "`version` must be a semantic version, such as `0.1.0`".to_owned());
         }
         if let Some((name, version)) = installed(&root.directory) {
             for (field, found) in [("name", name), ("version", version)] {
@@ -136,15 +159,14 @@ fn wrong(root: &Root, field: &str, error: &pkl_core::Error) -> Mistake {
     Mistake { message, ..mistake }
 }
 
+/// The value of a field: `None` if the manifest lacks it, and an inner error if it is not a string.
 fn text(
     session: &mut Session<'_, '_>,
     module: Handle,
     name: &str,
-) -> Result<Option<String>, pkl_core::Error> {
-    let value = session.property(module, name)?;
-    let tree = session.export(value)?;
-    // The module's types let no other values be.
-    Ok(pkl_core::from_tree(&tree).unwrap_or_default())
+) -> Result<Result<Option<String>, DeserializeError>, pkl_core::Error> {
+    let Some(value) = session.find_property(module, name)? else { return Ok(Ok(None)) };
+    Ok(pkl_core::from_tree(&session.export(value)?))
 }
 
 /// Name and version as the path of an installed plugin has them: `…/<name>/v<version>`.

@@ -9,6 +9,7 @@ mod judge;
 mod manifest;
 
 use crate::installed::{MANIFEST, SCHEMA};
+use crate::packages::PackageSource;
 use crate::pkl;
 use crate::tree::{self, WalkError};
 use formwork_forma::versions::{Pitfall, pitfalls};
@@ -25,8 +26,17 @@ const ASKING: &str = "formwork-facts.pkl";
 pub struct Verified {
     /// The types that the schema declares, sorted.
     pub types: Vec<String>,
-    /// What is wrong, by place.
+    /// Errors that keep the plugin, or one of its types, from working; sorted by location.
     pub mistakes: Vec<Mistake>,
+    /// Likely errors with which the plugin still works; sorted by location.
+    pub warnings: Vec<Mistake>,
+}
+
+/// The errors and warnings found so far.
+#[derive(Default)]
+struct Findings {
+    errors: BTreeSet<Mistake>,
+    warnings: BTreeSet<Mistake>,
 }
 
 /// Something that is wrong with a plugin's files.
@@ -65,38 +75,52 @@ pub enum VerifyError {
 ///
 /// # Errors
 /// [`VerifyError`] if there is nothing to look at. That a file says something wrong is no error but a [`Mistake`].
-pub fn verify(directory: &Path) -> Result<Verified, VerifyError> {
+pub fn verify(directory: &Path, packages: &PackageSource) -> Result<Verified, VerifyError> {
     let read = |source| VerifyError::Read { path: directory.to_owned(), source };
     let directory = fs::canonicalize(directory).map_err(read)?;
     let (has_manifest, has_schema) = (directory.join(MANIFEST).is_file(), directory.join(SCHEMA).is_dir());
     if !has_manifest && !has_schema {
         return Err(VerifyError::NoPlugin(directory));
     }
-    let mut mistakes = BTreeSet::new();
+    let mut found = Findings::default();
     let root = Root::new(&directory);
-    let namespace = manifest::check(&root, &mut mistakes);
-    let mut types = Vec::new();
-    if has_schema {
-        let modules = modules(&directory.join(SCHEMA))?;
-        let facts = facts::gather(&root, &modules, &mut mistakes);
-        imports::check(&root, &modules, &mut mistakes);
-        mistakes.extend(pitfalls(modules.iter().map(String::as_str)).iter().map(of_layout));
-        judge::judge(&facts, namespace.as_deref(), &mut mistakes);
-        types = facts.types();
-        if mistakes.is_empty()
-            && let Err(reason) = pkl::describe(&directory.join(SCHEMA))
-        {
-            // What only the whole shows, such as a module that can't be imported by its name.
-            mistakes.insert(Mistake::of_file(SCHEMA, reason));
-        }
-        if types.is_empty() && mistakes.is_empty() {
-            let message = "the schema declares no type: no class of it has a `ResourceHint`";
-            mistakes.insert(Mistake::of_file(SCHEMA, message));
-        }
+    let namespace = manifest::check(&root, &mut found);
+    let types = if has_schema {
+        check_schema(&root, packages, namespace.as_deref(), &mut found)?
     } else {
-        mistakes.insert(Mistake::of_file(SCHEMA, "the directory of the schema is missing"));
+        found.errors.insert(Mistake::of_file(SCHEMA, "the directory of the schema is missing"));
+        Vec::new()
+    };
+    let Findings { errors, warnings } = found;
+    Ok(Verified { types, mistakes: errors.into_iter().collect(), warnings: warnings.into_iter().collect() })
+}
+
+/// Checks the schema, and returns the types that it declares.
+fn check_schema(
+    root: &Root,
+    packages: &PackageSource,
+    namespace: Option<&str>,
+    found: &mut Findings,
+) -> Result<Vec<String>, VerifyError> {
+    let schema = root.directory.join(SCHEMA);
+    let modules = modules(&schema)?;
+    let mut failures = BTreeSet::new();
+    let facts = facts::gather(root, packages, &modules, &mut failures);
+    // Loading the schema decides whether a failed evaluation matters; the facts give each failure its location.
+    match pkl::describe(&schema, packages) {
+        Ok(_) => found.warnings.extend(failures),
+        Err(reason) if failures.is_empty() => _ = found.errors.insert(Mistake::of_file(SCHEMA, reason)),
+        Err(_) => found.errors.extend(failures),
     }
-    Ok(Verified { types, mistakes: mistakes.into_iter().collect() })
+    imports::check(root, &modules, &mut found.errors);
+    found.warnings.extend(pitfalls(modules.iter().map(String::as_str)).iter().map(of_layout));
+    judge::judge(&facts, namespace, found);
+    let types = facts.types();
+    if types.is_empty() && found.errors.is_empty() {
+        let message = "the schema declares no type: no class of it has a `ResourceHint`";
+        found.errors.insert(Mistake::of_file(SCHEMA, message));
+    }
+    Ok(types)
 }
 
 /// A mistake in how the modules are laid out.

@@ -28,6 +28,7 @@ mod trees;
 
 pub(crate) use error::PklError;
 pub(crate) use output::replace;
+pub(crate) use packages::for_schemas as schema_packages;
 pub(crate) use project::{dependencies, lock};
 
 use super::CommandError;

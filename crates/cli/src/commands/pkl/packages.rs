@@ -1,11 +1,15 @@
 //! Where packages come from.
 
-use super::PklError;
+use super::person::Person;
 use super::settings::Effective;
+use super::{PklError, environment};
+use crate::args::PklHost;
 use crate::ui::{say, text};
 use formwork_forma::mirror::FormaeMirror;
+use formwork_plugin_host::PackageSource;
 use pkl_http::{HttpClient, Options, Proxy};
 use pkl_project::{Cache, Client, FetchError, Note, Packages, Rewriting};
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 /// A client that is made when it is first needed, since most evaluations fetch nothing.
@@ -29,16 +33,41 @@ impl Client for Lazy {
 /// # Errors
 /// The proxy isn't one.
 pub(super) fn packages(settings: &Effective, verbose: bool) -> Result<Packages, PklError> {
-    let proxy = settings.proxy.as_ref().map(|address| Proxy::new(address, &settings.no_proxy));
-    let options =
-        Options { authorities: settings.authorities.clone(), proxy: proxy.transpose()?, timeout: None };
-    let client = Arc::new(Lazy { options, client: OnceLock::new() });
-    let client: Arc<dyn Client> = Arc::new(Rewriting::new(client, settings.rewrites.clone()));
-    let mut packages = Packages::new(client, settings.cache.clone().map(Cache::new));
+    let mut packages = Packages::new(client(settings)?, settings.cache.clone().map(Cache::new));
     if settings.mirrors {
         packages = packages.mirror(Arc::new(FormaeMirror::new()));
     }
     Ok(packages.notes(Arc::new(move |note| tell(note, verbose))))
+}
+
+/// The packages that plugins' schemas depend on: from the user's Pkl cache, or downloaded into it.
+pub(crate) fn for_schemas() -> PackageSource {
+    let cache = environment::shared("cache").map(Cache::new);
+    PackageSource::new(Packages::new(Arc::new(UserClient(OnceLock::new())), cache))
+}
+
+/// A client with the user's Pkl settings, which are read at the first download.
+struct UserClient(OnceLock<Result<Arc<dyn Client>, String>>);
+
+impl Client for UserClient {
+    fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
+        let made = || {
+            let directory = Path::new("/");
+            client(&Effective::new(&PklHost::default(), directory, None, &Person::load(None, directory)?))
+        };
+        match self.0.get_or_init(|| made().map_err(|error: PklError| error.to_string())) {
+            Ok(client) => client.get(url, limit),
+            Err(reason) => Err(FetchError::Failed { url: url.to_owned(), reason: reason.clone() }),
+        }
+    }
+}
+
+fn client(settings: &Effective) -> Result<Arc<dyn Client>, PklError> {
+    let proxy = settings.proxy.as_ref().map(|address| Proxy::new(address, &settings.no_proxy));
+    let options =
+        Options { authorities: settings.authorities.clone(), proxy: proxy.transpose()?, timeout: None };
+    let client = Arc::new(Lazy { options, client: OnceLock::new() });
+    Ok(Arc::new(Rewriting::new(client, settings.rewrites.clone())))
 }
 
 fn tell(note: &Note, verbose: bool) {

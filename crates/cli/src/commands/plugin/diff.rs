@@ -4,6 +4,7 @@ use super::PluginError;
 use super::installed::{installed, named};
 use crate::args::SchemaDiff as Arguments;
 use crate::commands::CommandError;
+use crate::commands::pkl::schema_packages;
 use crate::exit::Exit;
 use crate::ui::{json, text};
 use formwork_forma::Schemas as _;
@@ -22,7 +23,8 @@ pub(super) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
         found?
     };
     let (from, to) = (arguments.from.clone(), arguments.to.clone());
-    let compared = tokio::task::spawn_blocking(move || schema_diff(&directory, &from, &to)).await;
+    let compared =
+        tokio::task::spawn_blocking(move || schema_diff(&directory, &schema_packages(), &from, &to)).await;
     let stopped = |error: tokio::task::JoinError| SchemaDiffError::Unreadable {
         version: arguments.from.clone(),
         reason: error.to_string(),

@@ -3,6 +3,7 @@
 use super::PluginError;
 use crate::args::PluginVerify;
 use crate::commands::CommandError;
+use crate::commands::pkl::schema_packages;
 use crate::exit::Exit;
 use crate::ui::{json, text};
 use formwork_formation::clean;
@@ -14,7 +15,7 @@ use std::io;
 
 pub(super) async fn run(arguments: PluginVerify) -> Result<Exit, CommandError> {
     let path = arguments.path.clone();
-    let verified = tokio::task::spawn_blocking(move || verify(&path)).await;
+    let verified = tokio::task::spawn_blocking(move || verify(&path, &schema_packages())).await;
     let stopped = |error| VerifyError::Read { path: arguments.path.clone(), source: io::Error::other(error) };
     let verified = verified.map_err(stopped).and_then(|verified| verified).map_err(PluginError::Verify)?;
     if arguments.json {
@@ -34,20 +35,28 @@ fn document(verified: &Verified) -> Json {
         "passed": verified.mistakes.is_empty(),
         "types": verified.types,
         "mistakes": verified.mistakes.iter().map(mistake).collect::<Vec<_>>(),
+        "warnings": verified.warnings.iter().map(mistake).collect::<Vec<_>>(),
     })
 }
 
 fn page(verified: &Verified) -> String {
     let mut page = String::new();
-    for Mistake { file, place, message } in &verified.mistakes {
+    let warnings = verified.warnings.iter().map(|warning| ("warning: ", warning));
+    for (kind, Mistake { file, place, message }) in
+        warnings.chain(verified.mistakes.iter().map(|it| ("", it)))
+    {
         let place = place.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default();
         // Writing to a string cannot fail.
-        let _ = writeln!(page, "{}{place}: {message}", clean(file));
+        let _ = writeln!(page, "{}{place}: {kind}{message}", clean(file));
     }
     let types = counted(verified.types.len(), "type");
+    let warned = match verified.warnings.len() {
+        0 => String::new(),
+        count => format!("; {}", counted(count, "warning")),
+    };
     let _ = match verified.mistakes.len() {
-        0 => writeln!(page, "no mistakes in {types}"),
-        count => writeln!(page, "{} in {types}", counted(count, "mistake")),
+        0 => writeln!(page, "no mistakes in {types}{warned}"),
+        count => writeln!(page, "{} in {types}{warned}", counted(count, "mistake")),
     };
     page
 }
