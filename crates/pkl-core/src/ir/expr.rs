@@ -274,6 +274,8 @@ pub(crate) enum NotConst {
 /// What `new { … }` without a type amends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Inferred {
+    /// The result of a method without a return type: an empty `Dynamic`.
+    Dynamic,
     /// The default value of the property being defined.
     Member,
     /// The default of a type: of a local property, a method's result, a variable.

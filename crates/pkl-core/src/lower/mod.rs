@@ -276,7 +276,7 @@ pub(crate) fn lower_method(cx: Context<'_>, method: &Method) -> MethodCode {
     let result = declared.return_type.map(|ty| lowerer.ty(ty));
     let root = match method.kind {
         MethodKind::Expr(body) => {
-            let inferred = result.map_or(Inferred::Unknown, Inferred::Type);
+            let inferred = result.map_or(Inferred::Dynamic, Inferred::Type);
             lowerer.expr_in(body, inferred)
         }
         MethodKind::External | MethodKind::Abstract => lowerer.push(Expr::Null, method.span),

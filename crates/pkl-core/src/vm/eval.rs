@@ -434,6 +434,7 @@ impl<'ir> Vm<'ir> {
                 Some(value) => Ok(value),
                 None => Err(unknown_parent()),
             },
+            (Inferred::Dynamic, _) => self.empty_dynamic().map(Value::Object),
             (Inferred::Member, Some(member)) if member.key.is_none() => self.default_item(frame),
             (Inferred::Member, Some(_)) => self.property_default(frame),
             _ => Err(unknown_parent()),
