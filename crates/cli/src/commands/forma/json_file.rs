@@ -30,6 +30,9 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Comm
     }
     let file = File::open(path).map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
     let bytes = request::read(file, path, MAX_BYTES.into())?;
+    if bytes.trim_ascii().is_empty() {
+        return Err(CommandError::Empty { path: path.to_owned() });
+    }
     let invalid = |problem: String| CommandError::JsonForma { path: path.to_owned(), problem };
     // The line of a syntax error is not drawn, because nothing says yet which of its values are secrets.
     let value =
