@@ -6,8 +6,8 @@ use crate::decided::{About, Decided};
 use crate::{Control, ControlError, JsonMap, Principal};
 use formwork_model::{Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_platform::{
-    ActionMethod, Caller, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList, RestParent,
-    RestRoute, UpdateMode, shown_properties,
+    ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
+    RestParent, RestRoute, shown_properties,
 };
 use formwork_store::{AuditRecord, Page, StoredObject};
 use rand::RngExt as _;
@@ -256,7 +256,7 @@ impl Control {
         Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
     }
 
-    /// Changes a resource.
+    /// Changes the properties of a resource that the body names.
     ///
     /// # Errors
     /// Those of the type, `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
@@ -266,11 +266,10 @@ impl Control {
         type_name: &TypeName,
         id: &str,
         body: Json,
-        mode: UpdateMode,
     ) -> Result<Json, ControlError> {
         let mut attempts = Attempts::new();
         loop {
-            match self.change_once(p, type_name, id, body.clone(), mode).await {
+            match self.change_once(p, type_name, id, body.clone()).await {
                 Err(error) if attempts.again(&error).await => {}
                 Err(error) => return Err(Attempts::outcome(error, id)),
                 done => return done,
@@ -284,7 +283,6 @@ impl Control {
         type_name: &TypeName,
         id: &str,
         body: Json,
-        mode: UpdateMode,
     ) -> Result<Json, ControlError> {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
@@ -293,7 +291,7 @@ impl Control {
         let accompanied = self.deciding(permit, Json::Null, p, &object);
         let (caller, projects, seen) = (caller(p), within(&object), Some(object.version));
         let platform = accompanied.platform;
-        let changed = platform.rest_update(&caller, type_name, projects.as_deref(), id, body, mode, seen);
+        let changed = platform.rest_update(&caller, type_name, projects.as_deref(), id, body, seen);
         self.audited(changed.await, accompanied.record).await
     }
 
@@ -482,5 +480,6 @@ pub(crate) fn within(object: &StoredObject) -> Option<Vec<ProjectId>> {
 }
 
 pub(crate) fn caller(p: &Principal) -> Caller {
-    Caller { actor: p.actor.clone() }
+    let kind = if p.actor == p.owner { CallerKind::User } else { CallerKind::ApiKey };
+    Caller { actor: p.actor.clone(), kind }
 }

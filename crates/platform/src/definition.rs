@@ -1,7 +1,7 @@
 //! What a type's file provides, and how the rest of the program sees it.
 
 use crate::{
-    Findings, Node, PlatformCatalog, Reference, Refusal, RestRoute, project, references,
+    CallerKind, Findings, Node, PlatformCatalog, Reference, Refusal, RestRoute, project, references,
     rest::Filter,
     scene::Scene,
     signing,
@@ -300,6 +300,7 @@ pub(crate) struct Act<'a> {
     pub(crate) object: StoredObject,
     /// Who asked for it.
     pub(crate) actor: &'a ActorId,
+    pub(crate) actor_kind: CallerKind,
     /// What came along: what the action takes, checked by kind.
     pub(crate) body: &'a serde_json::Map<String, Json>,
 }

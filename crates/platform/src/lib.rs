@@ -42,7 +42,7 @@ pub use catalog::PlatformCatalog;
 pub use credentials::{policy_document, shown_properties};
 pub use project::{ProjectChange, ProjectSettings, TraceContentMode};
 pub use rest::{
-    ActionBody, ActionField, ActionMethod, Caller, Companion, DeleteStatus, FileBytes, Listed,
+    ActionBody, ActionField, ActionMethod, Caller, CallerKind, Companion, DeleteStatus, FileBytes, Listed,
     MOST_FILE_BYTES, Made, MaySee, PlatformError, RestAction, RestList, RestParent, RestRoute, TypeSchemas,
     UpdateMode, openapi_schemas, page_where, rest_routes, rest_schema,
 };

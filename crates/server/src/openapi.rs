@@ -236,10 +236,10 @@ fn schemas() -> Map<String, Json> {
             all.insert(of("Create"), within_parent(schemas.create, route));
         }
         if route.update_modes.contains(&UpdateMode::Patch) {
-            all.insert(of("Patch"), schemas.patch);
+            all.insert(of("Patch"), schemas.update.clone());
         }
         if route.update_modes.contains(&UpdateMode::Put) {
-            all.insert(of("Put"), schemas.put);
+            all.insert(of("Put"), schemas.update);
         }
     }
     close_bodies(&mut all);

@@ -328,15 +328,15 @@ fn value_name(kind: Kind) -> &'static str {
 }
 
 /// The body that the flags make.
-fn body(route: &RestRoute, matches: &ArgMatches, with_project: bool) -> Result<Map<String, Value>, String> {
+fn body(route: &RestRoute, matches: &ArgMatches, creates: bool) -> Result<Map<String, Value>, String> {
     let mut members = Map::new();
-    if with_project && let Some(project) = matches.get_one::<String>("project-id") {
+    if creates && let Some(project) = matches.get_one::<String>("project-id") {
         members.insert("project_id".to_owned(), Value::from(project.as_str()));
     }
     let Some((_, schema)) = rest_schema(route.type_name) else { return Ok(members) };
     for (name, property) in &schema.properties {
         if let Some(text) = matches.get_one::<String>(&format!("property.{name}")) {
-            let value = value(property, text)
+            let value = value(property, text, creates)
                 .map_err(|expected| format!("`--{}` must be {expected}", kebab(name)))?;
             members.insert(name.to_string(), value);
         }
@@ -344,9 +344,12 @@ fn body(route: &RestRoute, matches: &ArgMatches, with_project: bool) -> Result<M
     Ok(members)
 }
 
-/// A flag's text as the JSON that its property wants. `null` clears what can be null.
-fn value(property: &PropertySchema, text: &str) -> Result<Value, String> {
-    if property.nullable && text == "null" {
+/// A flag's text as the JSON that its property wants. `null` clears what can be null, and in an
+/// update also any other optional property for which it is not a valid string.
+fn value(property: &PropertySchema, text: &str, creates: bool) -> Result<Value, String> {
+    let is_free_text = property.kind == Kind::String && property.allowed.is_empty();
+    let resets = !creates && !property.hint.required_on_create && !is_free_text;
+    if (property.nullable || resets) && text == "null" {
         return Ok(Value::Null);
     }
     parsed(property.kind, text)

@@ -126,3 +126,15 @@ fn a_flag_of_more_than_one_type_takes_either() {
     let refused = choose("sometimes").exits(1);
     assert!(refused.stderr.contains("tool_choice"), "{}", refused.stderr);
 }
+
+#[test]
+fn an_update_keeps_what_it_does_not_name_and_null_clears() {
+    let home = Home::new();
+    let policy = home.json(&["create-policy", "--document", r#"{"statement":[]}"#]);
+    let policies = serde_json::json!([policy["id"]]);
+    let key = home.json(&["create-api-key", "--name", "reader", "--policy-ids", &policies.to_string()]);
+    let id = key["id"].as_str().expect("an id");
+    assert_eq!(home.json(&["update-api-key", id, "--name", "renamed"])["policy_ids"], policies);
+    let cleared = home.json(&["update-api-key", id, "--policy-ids", "null"]);
+    assert_eq!((&cleared["name"], &cleared["policy_ids"]), (&"renamed".into(), &serde_json::json!([])));
+}

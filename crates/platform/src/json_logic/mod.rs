@@ -66,6 +66,27 @@ fn unknown(operator: &str) -> String {
 /// All variables of the data that an expression reads, in order; those that stand for parts of an
 /// element in `map` and its like are not among them.
 pub(crate) fn variables(logic: Node<'_>) -> Vec<&str> {
+    named_by(logic, &["var"])
+}
+
+/// The same, with the paths whose absence it tests.
+pub(crate) fn paths(logic: Node<'_>) -> Vec<&str> {
+    named_by(logic, &["var", "missing", "missing_some"])
+}
+
+/// The literal paths in the arguments of one of the operators that take paths.
+fn path_arguments<'a>(operator: &str, arguments: Node<'a>) -> Vec<&'a str> {
+    let first = first_argument(arguments);
+    let paths = match operator {
+        "missing" if first.is_array() => first.items(),
+        "missing" if arguments.is_array() => arguments.items(),
+        "missing_some" => arguments.items().get(1).map(|list| list.items()).unwrap_or_default(),
+        _ => vec![first],
+    };
+    paths.into_iter().filter_map(Node::text).collect()
+}
+
+fn named_by<'a>(logic: Node<'a>, operators: &[&str]) -> Vec<&'a str> {
     let mut found = Vec::new();
     let mut pending = vec![logic];
     while let Some(node) = pending.pop() {
@@ -73,8 +94,8 @@ pub(crate) fn variables(logic: Node<'_>) -> Vec<&str> {
         let is_operation = members.len() == 1;
         let mut below = Vec::new();
         for (name, member) in members {
-            if name == "var" {
-                found.extend(first_argument(member).text());
+            if operators.contains(&name) {
+                found.extend(path_arguments(name, member));
             }
             if is_operation && PER_ELEMENT.contains(&name) && member.is_array() {
                 let arguments = member.items().into_iter().enumerate();

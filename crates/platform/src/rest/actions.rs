@@ -30,7 +30,7 @@ impl Platform {
         let entry = served(type_name)?;
         let body = members(action.takes, body)?;
         let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-        let (actor, operation) = (caller.actor.clone(), action.operation);
+        let (Caller { actor, kind: actor_kind }, operation) = (caller.clone(), action.operation);
         let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
         let job: DomainJob = Box::new(move |tx| {
             let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
@@ -38,7 +38,15 @@ impl Platform {
             if let Some(companion) = &companion {
                 companion.found(&object)?;
             }
-            let act = Act { operation, entry: &job_entry, key: &key, object, actor: &actor, body: &body };
+            let act = Act {
+                operation,
+                entry: &job_entry,
+                key: &key,
+                object,
+                actor: &actor,
+                actor_kind,
+                body: &body,
+            };
             let answer = job_entry.kind().act(tx, act)?;
             // An action answers what it likes, so what it did to the object is looked at.
             if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {

@@ -1,8 +1,6 @@
 //! Strict bodies: unknown and missing fields are refused by name (`formations-behaviour.md` §1.1).
 
-use crate::{
-    Completeness, Findings, Node, Refusal, TypeEntry, UpdateMode, check_bag, redaction::without_secrets,
-};
+use crate::{Completeness, Findings, Node, Refusal, TypeEntry, check_bag, redaction::without_secrets};
 use formwork_model::{Json, ProjectId, WireCode};
 use serde_json::{Map, json};
 
@@ -29,22 +27,25 @@ pub(crate) fn of_create(entry: &TypeEntry, home: Option<&ProjectId>, body: Json)
     Ok(body)
 }
 
-/// The properties that the body of an update brings.
+/// The properties that the body of an update sets, and the names of those that it resets to their defaults:
+/// optional ones that cannot hold the `null` it gives them.
 ///
 /// # Errors
-/// A refusal that names what is unknown or missing.
-pub(crate) fn of_update(entry: &TypeEntry, mode: UpdateMode, body: Json) -> Result<Json, Refusal> {
+/// A refusal that names what is unknown.
+pub(crate) fn of_update(entry: &TypeEntry, body: Json) -> Result<(Json, Vec<String>), Refusal> {
     let mut members = members(body)?;
     entry.kind().read_body(&mut members)?;
+    let mut cleared = Vec::new();
+    members.retain(|name, value| {
+        let property = entry.stored_schema().property(name);
+        let resets =
+            value.is_null() && property.is_some_and(|it| !it.nullable && !it.hint.required_on_create);
+        cleared.extend(resets.then(|| name.clone()));
+        !resets
+    });
     let body = Json::Object(members);
-    let mut missing = Vec::new();
-    if mode == UpdateMode::Put {
-        missing = crate::bag::missing(entry, Node::Plain(&body));
-        missing
-            .retain(|name| entry.stored_schema().property(name).is_some_and(|found| !found.hint.create_only));
-    }
-    refuse_misshapen(entry, &body, &missing, Completeness::Partial)?;
-    Ok(body)
+    refuse_misshapen(entry, &body, &[], Completeness::Partial)?;
+    Ok((body, cleared))
 }
 
 /// Refuses a body with fields that it does not have, or without some that it must have. What else is

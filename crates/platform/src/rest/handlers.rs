@@ -22,6 +22,18 @@ use std::sync::{Arc, OnceLock};
 pub struct Caller {
     /// The user or key.
     pub actor: ActorId,
+    /// Whether that is a person or a program.
+    pub kind: CallerKind,
+}
+
+/// The kind of a caller, which guards read as `principal.kind`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum CallerKind {
+    /// A user who logged in, or the owner of the data directory.
+    User,
+    /// An API key or a token that somebody created.
+    ApiKey,
 }
 
 /// The answer to a create.
@@ -41,12 +53,12 @@ impl std::fmt::Debug for Made {
     }
 }
 
-/// What an update does with properties that its body does not name.
+/// The HTTP method of an update. With either, properties that the body does not name keep their values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum UpdateMode {
-    /// Clears them, but for those that cannot change.
+    /// `PUT`.
     Put,
-    /// Leaves them.
+    /// `PATCH`.
     Patch,
 }
 
@@ -120,11 +132,11 @@ impl Platform {
         Ok(representation(&entry, &object)?)
     }
 
-    /// Changes an object; with `expected_version`, only if it is at that version.
+    /// Changes the properties that the body names; `null` clears one. With `expected_version`, only if
+    /// the object is at that version.
     ///
     /// # Errors
     /// [`PlatformError`].
-    #[expect(clippy::too_many_arguments, reason = "the parts of a request, each of its own type")]
     pub async fn rest_update(
         &self,
         caller: &Caller,
@@ -132,19 +144,15 @@ impl Platform {
         projects: Option<&[ProjectId]>,
         id: &str,
         body: Json,
-        mode: UpdateMode,
         expected_version: Option<u64>,
     ) -> Result<Json, PlatformError> {
         let entry = served(type_name)?;
-        let properties = body::of_update(&entry, mode, body)?;
+        let (properties, cleared) = body::of_update(&entry, body)?;
         let given = Given {
             properties: Secret::new(properties),
             secret_paths: Vec::new(),
             kept_paths: Vec::new(),
-            completeness: match mode {
-                UpdateMode::Put => Completeness::Whole,
-                UpdateMode::Patch => Completeness::Partial,
-            },
+            completeness: Completeness::Partial,
             actor: caller.actor.clone(),
         };
         let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
@@ -158,7 +166,7 @@ impl Platform {
             if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
                 return Err(DomainError::VersionConflict { id, expected, found: object.version });
             }
-            let object = draft::update(tx, &job_entry, &key, object, &given)?;
+            let object = draft::update_without(tx, &job_entry, &key, object, &given, &cleared)?;
             if let Some(companion) = &companion {
                 companion.changed(&object)?;
             }

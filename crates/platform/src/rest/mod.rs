@@ -15,7 +15,7 @@ mod routes;
 pub use bytes::{FileBytes, MOST_FILE_BYTES};
 pub use companion::Companion;
 pub use error::PlatformError;
-pub use handlers::{Caller, Made, UpdateMode};
+pub use handlers::{Caller, CallerKind, Made, UpdateMode};
 pub use list::{MaySee, RestList, page_where};
 pub use openapi::{TypeSchemas, openapi_schemas, rest_schema};
 pub use routes::{

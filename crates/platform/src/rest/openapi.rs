@@ -13,10 +13,8 @@ pub struct TypeSchemas {
     pub properties: Json,
     /// The body of a create.
     pub create: Json,
-    /// The body of an update with `PATCH`: nothing is required.
-    pub patch: Json,
-    /// The body of an update with `PUT`.
-    pub put: Json,
+    /// The body of an update: nothing is required, and `null` clears an optional property.
+    pub update: Json,
     /// What the routes answer.
     pub representation: Json,
 }
@@ -38,13 +36,15 @@ fn schemas(entry: &TypeEntry) -> TypeSchemas {
     let all = || stored().map(|(name, property)| (name.to_string(), property_schema(property)));
     let declared = entry.schema().properties.iter();
     let declared = declared.map(|(name, property)| (name.to_string(), property_schema(property))).collect();
-    let required = |skip_fixed: bool| -> Vec<&str> {
-        stored()
-            .filter(|(_, property)| property.hint.required_on_create)
-            .filter(|(_, property)| !(skip_fixed && property.hint.create_only))
-            .map(|(name, _)| &**name)
-            .collect()
-    };
+    let required: Vec<&str> =
+        stored().filter(|(_, property)| property.hint.required_on_create).map(|(name, _)| &**name).collect();
+    let clearable = stored().map(|(name, property)| {
+        let mut property = property.clone();
+        property.nullable |= !property.hint.required_on_create;
+        // A client that fills in defaults would overwrite what the update does not name.
+        property.default = None;
+        (name.to_string(), property_schema(&property))
+    });
     let project = json!({ "type": "string", "description": "The project that will own it" });
     let project = (!entry.is_global()).then(|| ("project_id".to_owned(), project));
     let with_project = project.into_iter().chain(all()).collect();
@@ -52,10 +52,9 @@ fn schemas(entry: &TypeEntry) -> TypeSchemas {
         object_schema(&entry.schema().doc, &members, required)
     };
     TypeSchemas {
-        properties: of(declared, &required(false)),
-        create: of(with_project, &required(false)),
-        patch: of(all().collect(), &[]),
-        put: of(all().collect(), &required(true)),
+        properties: of(declared, &required),
+        create: of(with_project, &required),
+        update: of(clearable.collect(), &[]),
         representation: representation(entry),
     }
 }
@@ -177,17 +176,17 @@ mod tests {
         let secret = &schemas[&TypeName::from("secret")];
         assert_eq!(secret.create["required"], json!(["name", "value"]));
         assert_eq!(secret.create["properties"]["value"]["writeOnly"], json!(true));
-        assert!(secret.patch.get("required").is_none());
+        assert!(secret.update.get("required").is_none());
         assert!(secret.representation["properties"].get("value").is_none());
         assert_eq!(secret.representation["properties"]["has_value"], json!({ "type": "boolean" }));
     }
 
     #[test]
-    fn put_does_not_ask_for_what_cannot_change() {
+    fn an_update_requires_nothing() {
         let schemas = openapi_schemas();
         let entry = &schemas[&TypeName::from("memory_entry")];
         assert_eq!(entry.create["required"], json!(["memory_id", "content"]));
-        assert_eq!(entry.put["required"], json!(["content"]));
+        assert!(entry.update.get("required").is_none());
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use crate::world::{World, caller, refusal};
 use formwork_model::{Json, OperationErrorCode, Path};
-use formwork_platform::{Platform, UpdateMode};
+use formwork_platform::Platform;
 use formwork_plugin::OperationStatus;
 use formwork_store::{ListQuery, SqliteOptions, SqliteStore, Store};
 use serde_json::json;
@@ -102,8 +102,7 @@ async fn a_document_with_its_file_and_chunks_lives_in_sqlite_too() {
         platform.rest_create(&caller(), &type_name, Some(&project), body, None).await.expect("made").shown;
     let id = made["id"].as_str().expect("an id");
     let body = json!({ "content": "abcd" });
-    let changed =
-        platform.rest_update(&caller(), &type_name, None, id, body, UpdateMode::Patch, Some(1)).await;
+    let changed = platform.rest_update(&caller(), &type_name, None, id, body, Some(1)).await;
     assert_eq!(changed.expect("changed")["size"], json!(4));
     let chunks = || ListQuery {
         type_name: "document_chunk".to_owned(),
@@ -123,7 +122,7 @@ async fn the_file_of_a_document_follows_it_and_keeps_what_people_noted() {
     let document = world.create("document", json!({ "content": "a", "path": "/a/x.txt" })).await;
     let shown = world.rest_get("document", &document).await.expect("a document");
     let file = shown["file_id"].as_str().expect("a file").to_owned();
-    let note = |body: Json| world.rest_update("file", &file, body, UpdateMode::Patch, None);
+    let note = |body: Json| world.rest_update("file", &file, body, None);
     note(json!({ "metadata": "{}", "tags": { "k": "v" } })).await.expect("noted");
     world.update("document", &document, json!({ "path": "/b/y.txt", "content": "abc" })).await;
     let shown = world.rest_get("file", &file).await.expect("a file");

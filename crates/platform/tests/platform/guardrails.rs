@@ -2,11 +2,10 @@
 
 use crate::world::{World, id_of, wire};
 use formwork_model::{Json, Path, WireCode};
-use formwork_platform::UpdateMode;
 use serde_json::json;
 
 async fn patch(world: &World, id: &str, body: Json) -> Result<Json, (WireCode, String)> {
-    let answer = world.rest_update("guardrail", id, body, UpdateMode::Patch, None).await;
+    let answer = world.rest_update("guardrail", id, body, None).await;
     answer.map_err(|error| {
         let (code, message, _) = wire(&error);
         (code, message.to_owned())

@@ -5,7 +5,7 @@ use crate::{
     world::{World, caller, check, refusal, wire},
 };
 use formwork_model::{ClientToken, Expr, Json, Secret, WireCode};
-use formwork_platform::{ApiKeyRecord, RestList, UpdateMode};
+use formwork_platform::{ApiKeyRecord, RestList};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 
@@ -157,9 +157,8 @@ async fn a_policy_belongs_to_no_project() {
         offset: 0,
     };
     assert_eq!(world.platform.rest_list(list).await.expect("a page").total, 1);
-    let body = json!({ "document": { "statement": [] } });
-    let put =
-        world.platform.rest_update(&caller(), &"policy".into(), None, &id, body, UpdateMode::Put, None).await;
+    let body = json!({ "name": null, "document": { "statement": [] } });
+    let put = world.platform.rest_update(&caller(), &"policy".into(), None, &id, body, None).await;
     assert_eq!(put.expect("changed")["name"], Json::Null);
     let body = json!({ "document": { "statement": [] }, "project_id": "proj_two" });
     let refused = world.rest_create("policy", body).await.expect_err("no project");
@@ -195,16 +194,22 @@ async fn only_who_made_a_key_changes_what_it_may_do() {
     let policy = world.create("policy", json!({ "name": "p", "document": document })).await;
     let id = world.create("api_key", json!({ "name": "k", "policy_ids": [policy] })).await;
     let change = |actor: &str, body: Json| {
-        let caller = formwork_platform::Caller { actor: actor.into() };
+        let caller =
+            formwork_platform::Caller { actor: actor.into(), kind: formwork_platform::CallerKind::User };
         let (world, id) = (&world, id.clone());
         async move {
             let type_name = "api_key".into();
-            world.platform.rest_update(&caller, &type_name, None, &id, body, UpdateMode::Put, None).await
+            world.platform.rest_update(&caller, &type_name, None, &id, body, None).await
         }
     };
-    // A `PUT` without them means none: no limit at all.
-    let widened = change("user_2", json!({ "name": "k" })).await.expect_err("refused");
-    assert_eq!(wire(&widened).0, WireCode::Forbidden);
-    change("user_2", json!({ "name": "renamed", "policy_ids": [policy] })).await.expect("nothing it may do");
-    change("user_1", json!({ "name": "k" })).await.expect("its maker");
+    for actor in ["user_1", "user_2"] {
+        let renamed = change(actor, json!({ "name": actor })).await.expect("renamed");
+        assert_eq!(renamed["policy_ids"], json!([policy]), "a rename keeps the restrictions");
+    }
+    for none in [json!([]), Json::Null] {
+        let widened = change("user_2", json!({ "policy_ids": none })).await.expect_err("refused");
+        assert_eq!(wire(&widened).0, WireCode::Forbidden);
+    }
+    let cleared = change("user_1", json!({ "policy_ids": null })).await.expect("its maker");
+    assert_eq!(cleared["policy_ids"], json!([]));
 }

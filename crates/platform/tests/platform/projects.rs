@@ -2,7 +2,7 @@
 
 use crate::world::{World, id_of, provider, refusal, wire};
 use formwork_model::{Json, Timestamp, WireCode};
-use formwork_platform::{ProjectChange, ProjectSettings, UpdateMode};
+use formwork_platform::{ProjectChange, ProjectSettings};
 use formwork_store::{Clock, DomainError, DomainFailure, DomainTx, NewObject, Store};
 use serde_json::json;
 
@@ -110,7 +110,7 @@ async fn a_project_that_keeps_no_content_drops_what_is_reported() {
     assert_eq!(made["input"], Json::Null);
     assert!(made["content_purged_at"].is_string());
     let done = json!({ "status": "completed", "output": { "content": "canary-5a1" } });
-    let done = world.rest_update("generation", id_of(&made), done, UpdateMode::Patch, None).await;
+    let done = world.rest_update("generation", id_of(&made), done, None).await;
     assert_eq!(done.expect("reported")["status"], "completed");
     world.rest_made("trace", json!({ "agent_id": agent, "steps": [{ "said": "canary-5a1" }] })).await;
     assert!(!world.everything_stored().await.contains("canary-5a1"));

@@ -2,7 +2,7 @@
 
 use crate::world::{World, id_of, list_of, wire};
 use formwork_model::{Catalog, Json, TypeName, WireCode};
-use formwork_platform::{Platform, UpdateMode};
+use formwork_platform::Platform;
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 
@@ -31,7 +31,7 @@ async fn a_generation_is_reported_completed_and_told_as_a_transcript() {
     let id = id_of(&made);
     assert_eq!(made["status"], json!("in_progress"));
     let done = json!({ "status": "completed", "stop_reason": "end_turn", "output": { "content": "that" } });
-    world.rest_update("generation", id, done, UpdateMode::Patch, None).await.expect("completed");
+    world.rest_update("generation", id, done, None).await.expect("completed");
     let transcript = world.rest_act("generation", id, "GetGenerationTranscript").await.expect("told");
     let messages =
         json!([{ "role": "user", "content": "what?" }, { "role": "assistant", "content": "that" }]);

@@ -2,7 +2,7 @@
 
 use crate::world::{World, caller, id_of, list_of, provider, wire};
 use formwork_model::{ClientToken, Json, ProjectId, TypeName, WireCode};
-use formwork_platform::{PlatformError, RestList, UpdateMode};
+use formwork_platform::{PlatformError, RestList};
 use formwork_store::Page;
 use serde_json::json;
 
@@ -213,9 +213,9 @@ async fn all_that_is_wrong_with_a_body_is_told_at_once() {
     assert_eq!(details(&refused).len(), 2, "{:?}", details(&refused));
     let made = world.rest_made("memory", json!({ "name": "m" })).await;
     let body = json!({ "description": 1, "tags": "a" });
-    let refused = world.rest_update("memory", id_of(&made), body, UpdateMode::Put, None).await;
-    let told = details(&refused.expect_err("no name, and wrong types"));
-    assert_eq!(told.len(), 3, "{told:?}");
+    let refused = world.rest_update("memory", id_of(&made), body, None).await;
+    let told = details(&refused.expect_err("wrong types"));
+    assert_eq!(told.len(), 2, "{told:?}");
 }
 
 #[tokio::test]
@@ -242,7 +242,7 @@ async fn names_that_people_read_have_nothing_in_them_that_is_not_seen() {
     }
     let made = world.rest_made("memory", json!({ "name": "ein Gedächtnis 漢字" })).await;
     let renamed = json!({ "name": "m\u{feff}" });
-    let refused = world.rest_update("memory", id_of(&made), renamed, UpdateMode::Patch, None).await;
+    let refused = world.rest_update("memory", id_of(&made), renamed, None).await;
     assert!(wire(&refused.expect_err("not seen")).1.contains("U+FEFF"));
     for (field, text) in
         [("filename", "a\r\nb.txt"), ("prefix", "/a\n"), ("content_type", "text/plain\r\nX-Evil: 1")]
@@ -279,21 +279,20 @@ async fn rules_with_codes_of_their_own_use_them() {
 }
 
 #[tokio::test]
-async fn patch_leaves_and_put_clears_what_is_not_named() {
+async fn an_update_keeps_what_it_does_not_name_and_null_clears() {
     let world = World::new();
     let made = world.rest_create("memory", json!({ "name": "m", "description": "d" })).await.expect("made");
     let id = made["id"].as_str().expect("an id");
-    let shown = world.rest_update("memory", id, json!({ "name": "n" }), UpdateMode::Patch, None).await;
+    let shown = world.rest_update("memory", id, json!({ "name": "n" }), None).await;
     assert_eq!(shown.expect("updated")["description"], json!("d"));
-    let shown = world.rest_update("memory", id, json!({ "name": "n" }), UpdateMode::Put, None).await;
-    assert_eq!(shown.expect("updated")["description"], Json::Null);
-    let refused = world.rest_update("memory", id, json!({ "tags": [] }), UpdateMode::Put, None).await;
-    assert_eq!(wire(&refused.expect_err("no name")).1, "Missing required field(s): name");
+    let shown = world.rest_update("memory", id, json!({ "description": null }), None).await.expect("updated");
+    assert_eq!((&shown["name"], &shown["description"]), (&json!("n"), &Json::Null));
+    let refused = world.rest_update("memory", id, json!({ "name": null }), None).await;
+    assert_eq!(wire(&refused.expect_err("required")).1, "`name` must be a string");
     let entry = json!({ "memory_id": id, "content": "c", "source_type": "agent" });
     let entry = world.rest_create("memory_entry", entry).await.expect("made");
     let entry = entry["id"].as_str().expect("an id");
-    let shown =
-        world.rest_update("memory_entry", entry, json!({ "content": "d" }), UpdateMode::Put, None).await;
+    let shown = world.rest_update("memory_entry", entry, json!({ "content": "d" }), None).await;
     let shown = shown.expect("what cannot change need not be restated");
     assert_eq!((&shown["memory_id"], &shown["source_type"]), (&json!(id), &json!("agent")));
 }
@@ -305,8 +304,8 @@ async fn an_update_at_another_version_is_refused() {
     let id = made["id"].as_str().expect("an id");
     let version = world.stored("memory").await[0].version;
     let update = |name: &str| json!({ "name": name });
-    world.rest_update("memory", id, update("a"), UpdateMode::Patch, Some(version)).await.expect("current");
-    let refused = world.rest_update("memory", id, update("b"), UpdateMode::Patch, Some(version)).await;
+    world.rest_update("memory", id, update("a"), Some(version)).await.expect("current");
+    let refused = world.rest_update("memory", id, update("b"), Some(version)).await;
     let refused = refused.expect_err("stale");
     let (code, _, meta) = wire(&refused);
     assert_eq!((code, meta), (WireCode::VersionConflict, json!({ "expected": 1, "found": 2 })));

@@ -6,7 +6,7 @@ use formwork_model::{
     Catalog, Expr, ExprLeaf, InstanceKey, Json, OperationErrorCode, Part, Path, Ref, Secret, TypeName,
     WireCode, digest_of,
 };
-use formwork_platform::{Platform, RestList, UpdateMode};
+use formwork_platform::{Platform, RestList};
 use formwork_plugin::{OperationStatus, ReadRequest, ResourcePlugin};
 use serde_json::json;
 use std::{fmt::Write as _, sync::Arc};
@@ -186,10 +186,7 @@ async fn a_mask_sent_back_is_refused_at_any_depth() {
         ("ai_provider", &*provider, shown_provider),
     ] {
         let digests = world.read(type_name, id).await.secret_digests;
-        let answer = world
-            .platform
-            .rest_update(&caller(), &type_name.into(), None, id, body, UpdateMode::Patch, None)
-            .await;
+        let answer = world.platform.rest_update(&caller(), &type_name.into(), None, id, body, None).await;
         let refused = answer.expect_err("a mask");
         let (code, message, _) = wire(&refused);
         assert_eq!(code, WireCode::ValidationFailed);

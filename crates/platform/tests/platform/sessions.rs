@@ -2,7 +2,6 @@
 
 use crate::world::{World, id_of, list_of, wire};
 use formwork_model::{Json, WireCode};
-use formwork_platform::UpdateMode;
 use serde_json::json;
 
 /// An agent that has one session for each actor, and an actor.
@@ -14,7 +13,7 @@ async fn single(world: &World) -> (String, String) {
 
 async fn set_status(world: &World, session: &str, status: &str) -> Result<Json, WireCode> {
     let body = json!({ "status": status });
-    let answer = world.rest_update("session", session, body, UpdateMode::Patch, None).await;
+    let answer = world.rest_update("session", session, body, None).await;
     answer.map_err(|error| wire(&error).0)
 }
 

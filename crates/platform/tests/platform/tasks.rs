@@ -2,7 +2,7 @@
 
 use crate::world::{World, check, id_of, list_of, refusal, wire};
 use formwork_model::{Expr, Json, WireCode};
-use formwork_platform::{PlatformError, UpdateMode};
+use formwork_platform::PlatformError;
 use serde_json::json;
 
 fn machine() -> Json {
@@ -117,12 +117,12 @@ async fn a_payload_is_what_the_workflow_takes_on_every_way_in() {
     let task = world.rest_made("task", json!({ "workflow_id": workflow, "payload": { "score": 1 } })).await;
     let id = id_of(&task);
     let change = json!({ "payload": { "more": 1 } });
-    let refused = world.rest_update("task", id, change, UpdateMode::Patch, None).await.expect_err("unknown");
+    let refused = world.rest_update("task", id, change, None).await.expect_err("unknown");
     assert_eq!(wire(&refused).0, WireCode::TaskPayloadInvalid);
     let refused = moved(&world, id, json!({ "transition": "send", "payload": { "score": 1.5 } })).await;
     assert_eq!(wire(&refused.expect_err("no integer")).0, WireCode::TaskPayloadInvalid);
     let large = json!({ "payload": { "score": 1, "text": "x".repeat(70_000) } });
-    let refused = world.rest_update("task", id, large, UpdateMode::Patch, None).await.expect_err("too large");
+    let refused = world.rest_update("task", id, large, None).await.expect_err("too large");
     assert!(wire(&refused).1.contains("65536 bytes"), "{}", wire(&refused).1);
     let refused = world.rest_create("task", json!({ "workflow_id": "wfl_missing" })).await.expect_err("none");
     assert_eq!(wire(&refused).1, "Workflow not found: wfl_missing");
@@ -160,18 +160,18 @@ fn what_would_take_long_or_grow_is_refused_of_a_workflow() {
     };
     let reduce = json!({ "reduce": [{ "var": "payload.a" }, { "var": "current" }, 0] });
     assert_eq!(with(reduce), ["p.transitions[0].guard: Transition 'send' guard cannot use 'reduce'."]);
-    let nested = json!({ "some": [{ "var": "a" }, { "all": [{ "var": "b" }, true] }] });
+    let nested = json!({ "some": [{ "var": "payload.a" }, { "all": [{ "var": "b" }, true] }] });
     let message = "p.transitions[0].guard: Transition 'send' guard cannot go through a list for each element of \
                    another.";
     assert_eq!(with(nested), [message]);
-    let long = json!({ "==": [{ "var": "a" }, "x".repeat(5000)] });
+    let long = json!({ "==": [{ "var": "payload.a" }, "x".repeat(5000)] });
     assert_eq!(with(long), ["p.transitions[0].guard: Transition 'send' guard can have 4096 bytes at most."]);
-    let object = json!({ "in": [{ "var": "a" }, [{ "k": 1, "l": 2 }]] });
+    let object = json!({ "in": [{ "var": "payload.a" }, [{ "k": 1, "l": 2 }]] });
     assert_eq!(
         with(object),
         ["p.transitions[0].guard: Transition 'send' guard cannot hold an object but an operation."]
     );
-    let beyond = json!({ "==": [{ "var": "a" }, 9_007_199_254_740_993_u64] });
+    let beyond = json!({ "==": [{ "var": "payload.a" }, 9_007_199_254_740_993_u64] });
     let message = "p.transitions[0].guard: Transition 'send' guard cannot hold 9007199254740993: integers beyond \
                    2^53 compare as their neighbours do.";
     assert_eq!(with(beyond), [message]);
@@ -252,4 +252,87 @@ async fn a_payload_that_would_take_long_to_check_is_refused_unchecked() {
     assert!(untold.1.contains("too large to say where"), "{}", untold.1);
     let told = words(&world.rest_create("task", task(2)).await.expect_err("unfit"));
     assert_eq!(told.2["details"].as_array().map(Vec::len), Some(2), "{}", told.1);
+}
+
+/// The workflow, with a guard on its first transition.
+fn guarded(guard: Json) -> Json {
+    let mut declared = machine();
+    declared["transitions"][0]["guard"] = guard;
+    declared
+}
+
+#[tokio::test]
+async fn a_guard_reads_the_task_the_transition_and_the_principal() {
+    for (path, value) in [
+        ("task.payload.score", json!(4)),
+        ("task.title", json!("t")),
+        ("task.name", json!("t")),
+        ("task.state", json!("new")),
+        ("task.status", json!("open")),
+        ("task.assignee", json!("ada")),
+        ("transition.name", json!("send")),
+        ("principal.kind", json!("user")),
+        ("principal.id", json!("user_1")),
+        ("payload.score", json!(4)),
+        ("actor", json!("user_1")),
+    ] {
+        for (operator, moves) in [("===", true), ("!==", false)] {
+            let world = World::new();
+            let workflow =
+                world.create("workflow", guarded(json!({ operator: [{ "var": path }, value] }))).await;
+            let task = json!({ "workflow_id": workflow, "title": "t", "assignee": "ada", "payload": { "score": 1 } });
+            let task = world.rest_made("task", task).await;
+            let sent =
+                moved(&world, id_of(&task), json!({ "transition": "send", "payload": { "score": 4 } })).await;
+            let refused = sent.err().map(|error| wire(&error).0);
+            assert_eq!(refused, (!moves).then_some(WireCode::TaskGuardRejected), "{path} {operator}");
+        }
+    }
+}
+
+#[test]
+fn a_guard_that_reads_what_is_never_there_is_rejected() {
+    let found = |guard: Json| check("workflow", &Expr::from(guarded(guard)));
+    let root = "reads 'amount', but a guard can only read: task, transition, principal, payload, actor";
+    for (guard, problem) in [
+        (json!({ "<": [{ "var": "amount" }, { "var": ["amount", 0] }] }), root),
+        (json!({ "missing": "amount" }), root),
+        (json!({ "missing": ["task.id", "amount"] }), root),
+        (json!({ "missing": [["amount"]] }), root),
+        (json!({ "missing_some": [1, ["amount"]] }), root),
+        (
+            json!({ "!": { "var": "principal.role" } }),
+            "reads 'principal.role', but 'principal' has only: kind, id",
+        ),
+        (json!({ "var": "actor.id" }), "reads 'actor.id', but 'actor' has no members"),
+    ] {
+        let expected = format!("p.transitions[0].guard: Transition 'send' guard {problem}.");
+        assert_eq!(found(guard), [expected]);
+    }
+    for guard in [
+        json!({ "var": "" }),
+        json!({ "var": "task.last_result.ok" }),
+        json!({ "some": [{ "var": "task.payload.items" }, { "var": "amount" }] }),
+    ] {
+        assert_eq!(found(guard.clone()), Vec::<String>::new(), "{guard}");
+    }
+}
+
+#[tokio::test]
+async fn title_and_note_are_other_names_for_name_and_comment() {
+    let world = World::new();
+    let workflow = world.create("workflow", machine()).await;
+    let task = world.rest_made("task", json!({ "workflow_id": workflow, "title": "t" })).await;
+    assert_eq!((&task["name"], &task["title"]), (&json!("t"), &json!("t")));
+    let id = id_of(&task);
+    let renamed = world.rest_update("task", id, json!({ "name": "u" }), None).await.expect("renamed");
+    assert_eq!(renamed["title"], "u");
+    let refused = world.rest_update("task", id, json!({ "name": "a", "title": "b" }), None).await;
+    assert_eq!(
+        wire(&refused.expect_err("two")).1,
+        "`title` is another name for `name`: send only one of them"
+    );
+    moved(&world, id, json!({ "transition": "send", "note": "why" })).await.expect("moved");
+    let history = world.rest_list(list_of("task_transition", &[("task_id", id)])).await.expect("a page");
+    assert_eq!((&history.items[0]["comment"], &history.items[0]["note"]), (&json!("why"), &json!("why")));
 }

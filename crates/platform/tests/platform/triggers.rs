@@ -8,7 +8,7 @@ use crate::{
 use formwork_model::{
     Catalog, Expr, ExprLeaf, ImmutableRule, InstanceKey, Json, Part, Ref, TypeName, WireCode,
 };
-use formwork_platform::{Platform, PlatformError, UpdateMode};
+use formwork_platform::{Platform, PlatformError};
 use formwork_plugin::OperationStatus;
 use serde_json::json;
 use std::sync::Arc;
@@ -146,15 +146,14 @@ async fn a_trigger_runs_as_whoever_made_it_and_tells_when_it_fires_next() {
     let shown = world.rest_get("trigger", &id).await.expect("a trigger");
     assert_eq!(shown["created_by"], json!("user_1"));
     assert!(shown["next_fire_at"].as_str().is_some_and(|at| at.ends_with(":00.000Z")), "{shown}");
-    let other = formwork_platform::Caller { actor: "user_2".into() };
+    let other =
+        formwork_platform::Caller { actor: "user_2".into(), kind: formwork_platform::CallerKind::User };
     let body = json!({ "active": false });
-    let changed =
-        world.platform.rest_update(&other, &"trigger".into(), None, &id, body, UpdateMode::Patch, None).await;
+    let changed = world.platform.rest_update(&other, &"trigger".into(), None, &id, body, None).await;
     let changed = changed.expect("changed");
     assert_eq!((&changed["created_by"], &changed["next_fire_at"]), (&json!("user_1"), &Json::Null));
     let body = json!({ "input": { "say": "something else" } });
-    let changed =
-        world.platform.rest_update(&other, &"trigger".into(), None, &id, body, UpdateMode::Patch, None).await;
+    let changed = world.platform.rest_update(&other, &"trigger".into(), None, &id, body, None).await;
     assert_eq!(changed.expect("changed")["created_by"], json!("user_2"), "who says what it does");
 }
 

@@ -2,7 +2,7 @@
 
 use crate::world::{World, caller, provider, wire};
 use formwork_model::{Json, Path, WireCode};
-use formwork_platform::{PlatformError, RestAction, UpdateMode, rest_routes};
+use formwork_platform::{PlatformError, RestAction, rest_routes};
 use serde_json::json;
 
 impl World {
@@ -107,9 +107,7 @@ async fn versions_go_with_what_they_are_versions_of() {
 async fn a_label_names_the_version_that_its_write_makes_and_no_other() {
     let world = World::new();
     let (_, agent) = world.agent().await;
-    let change = async |body: Json| {
-        world.rest_update("agent", &agent, body, UpdateMode::Patch, None).await.expect("changed")
-    };
+    let change = async |body: Json| world.rest_update("agent", &agent, body, None).await.expect("changed");
     let labelled = change(json!({ "name": "two", "version_label": "beta" })).await;
     assert_eq!((&labelled["version"], &labelled["version_label"]), (&json!(2), &json!("beta")));
     let same = change(json!({ "name": "two" })).await;

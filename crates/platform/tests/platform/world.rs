@@ -4,7 +4,7 @@ use formwork_model::{
     ActorId, Catalog, CheckContext, ClientToken, Diagnostics, Expr, InstanceKey, Json, NativeId,
     OperationErrorCode, Path, ProjectId, Secret, Severity, Timestamp, TypeName, WireCode,
 };
-use formwork_platform::{Caller, Platform, PlatformError, RestList, UpdateMode, rest_routes};
+use formwork_platform::{Caller, Platform, PlatformError, RestList, rest_routes};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, OperationStatus, ProgressResult, ReadRequest, ReadResult,
     ResourcePlugin, UpdateRequest,
@@ -183,11 +183,10 @@ impl World {
         type_name: &str,
         id: &str,
         body: Json,
-        mode: UpdateMode,
         version: Option<u64>,
     ) -> Result<Json, PlatformError> {
         let projects = std::slice::from_ref(&self.project);
-        self.platform.rest_update(&caller(), &type_name.into(), Some(projects), id, body, mode, version).await
+        self.platform.rest_update(&caller(), &type_name.into(), Some(projects), id, body, version).await
     }
 
     pub(crate) async fn rest_list(&self, query: RestList) -> Result<Page<Json>, PlatformError> {
@@ -289,7 +288,7 @@ pub(crate) fn create_request(type_name: &str, properties: Json, secrets: &[Path]
 }
 
 pub(crate) fn caller() -> Caller {
-    Caller { actor: ActorId::from("user_1") }
+    Caller { actor: ActorId::from("user_1"), kind: formwork_platform::CallerKind::User }
 }
 
 /// All objects of a type whose filters match.

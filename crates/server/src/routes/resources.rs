@@ -93,7 +93,7 @@ fn updates(route: &'static RestRoute) -> Vec<Endpoint> {
             UpdateMode::Patch => (Method::PATCH, MethodFilter::PATCH, "Patch"),
         };
         let handler = on(filter, move |State(app), Caller(principal), ids: Ids, request: Request| {
-            update(app, principal, (route, *mode), ids, request)
+            update(app, principal, route, ids, request)
         });
         let mut endpoint = endpoint(route, method, &path, operation, handler)
             .body(reference(&type_schema(route.type_name, body)))
@@ -287,13 +287,7 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: Ids) -> An
     marked(Done::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
 }
 
-async fn update(
-    app: App,
-    principal: Principal,
-    (route, mode): (&RestRoute, UpdateMode),
-    ids: Ids,
-    request: Request,
-) -> Answer {
+async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, request: Request) -> Answer {
     let type_name = TypeName::from(route.type_name);
     let id = ids.item(&app, &principal, route).await?.to_owned();
     let gate = Gate::UpdateResource(type_name.clone(), id.clone());
@@ -301,8 +295,7 @@ async fn update(
     let (owner, of) = (owner(&app, &type_name, &id).await?, id.clone());
     let control = app.control.clone();
     let changed =
-        detached(async move { control.update_resource(&principal, &type_name, &id, body, mode).await })
-            .await?;
+        detached(async move { control.update_resource(&principal, &type_name, &id, body).await }).await?;
     marked(Done::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
 

@@ -265,3 +265,28 @@ async fn who_named_no_version_is_told_of_none() {
     }
     assert_eq!(world.get(&format!("/tasks/{task}/history")).await.body["total"], 16);
 }
+
+#[tokio::test]
+async fn a_guard_tells_people_from_keys_and_tokens() {
+    let world = World::new().await;
+    let project = world.default_project().await;
+    let workflow = json!({
+        "name": "w",
+        "states": [{ "name": "new", "initial": true }, { "name": "done", "terminal": true }],
+        "transitions": [{ "name": "sign", "from": ["new"], "to": "done",
+                          "guard": { "==": [{ "var": "principal.kind" }, "user"] } }],
+    });
+    let workflow = world.made("/workflows", workflow).await;
+    let key = world.post("/api-keys", json!({ "name": "k" })).await.body;
+    let token = world.post("/tokens", json!({ "name": "t" })).await.body;
+    let bearing = |secret: &serde_json::Value| world.bearing(secret.as_str().expect("a credential"));
+    let user = world.person("ada", &[allow(&["tasks:*"], &["*"])]).await.world;
+    for (caller, expected) in
+        [(&world, 200), (&user, 200), (&bearing(&key["key"]), 400), (&bearing(&token["token"]), 400)]
+    {
+        let task = world.made("/tasks", json!({ "project_id": project, "workflow_id": workflow })).await;
+        let moved = caller.post(&format!("/tasks/{task}/transitions"), json!({ "transition": "sign" })).await;
+        assert_eq!(moved.status, expected, "{}", moved.text);
+        assert!(expected == 200 || moved.code() == "TASK_GUARD_REJECTED", "{}", moved.text);
+    }
+}

@@ -259,16 +259,9 @@ async fn every_platform_type_is_made_read_changed_and_deleted() {
             listed["data"].as_array().is_some_and(|all| all.iter().any(|it| it["id"] == made.body["id"]))
         );
         for mode in route.update_modes {
-            let (method, body) = match mode {
-                UpdateMode::Patch => ("PATCH", json!({})),
-                UpdateMode::Put => {
-                    let mut body = sample(&world, route.type_name).await;
-                    // What cannot change is not sent again.
-                    body.as_object_mut().expect("an object").remove("memory_id");
-                    ("PUT", body)
-                }
-            };
-            let reply = world.send(method, &format!("{item}{}", route.update_suffix), Some(&body)).await;
+            let method = if *mode == UpdateMode::Put { "PUT" } else { "PATCH" };
+            let reply = world.send(method, &format!("{item}{}", route.update_suffix), Some(&json!({}))).await;
+            assert_eq!(reply.body, shown, "{method} {} keeps what it does not name", route.type_name);
             assert_eq!(reply.status, 200, "{method} {}: {}", route.type_name, reply.text);
         }
         if route.delete.is_none() {

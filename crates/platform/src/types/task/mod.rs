@@ -2,9 +2,11 @@
 //! (`formations-behaviour.md` §7.9). A task moves by its transitions only, as people and runtimes ask
 //! for them; what a state does by itself (`on_enter`) a runtime does.
 
+mod guard_context;
 mod machine;
 mod transition;
 
+pub(super) use guard_context::unknown_reads;
 pub(crate) use transition::TaskTransition;
 
 use crate::{
@@ -68,6 +70,7 @@ impl PlatformType for Task {
                     text("The workflow; cannot change.").required().refers_to("workflow").create_only(),
                 ),
                 ("name", text("What people call it.").nullable()),
+                ("title", text("Another name for `name`.").nullable()),
                 ("assignee", text("Who is to see to it.").nullable()),
                 (
                     "payload",
@@ -85,6 +88,14 @@ impl PlatformType for Task {
 
     fn not_found(&self) -> WireCode {
         WireCode::TaskNotFound
+    }
+
+    fn read_body(&self, members: &mut Map<String, Json>) -> Result<(), Refusal> {
+        resolve_alias(members, "title", "name")
+    }
+
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        members.insert("title".to_owned(), properties["name"].clone());
     }
 
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
@@ -122,6 +133,16 @@ impl PlatformType for Task {
     fn extras(&self) -> &'static [Extra] {
         &EXTRAS
     }
+}
+
+/// Moves the value of an alias to the field that it stands for.
+fn resolve_alias(members: &mut Map<String, Json>, alias: &str, field: &str) -> Result<(), Refusal> {
+    let Some(value) = members.shift_remove(alias) else { return Ok(()) };
+    if *members.entry(field).or_insert_with(|| value.clone()) == value {
+        return Ok(());
+    }
+    let message = format!("`{alias}` is another name for `{field}`: send only one of them");
+    Err(Refusal::new(WireCode::ValidationFailed, message))
 }
 
 fn check_length(properties: Node<'_>, name: &str, longest: usize, findings: &mut Findings) {

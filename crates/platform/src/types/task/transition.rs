@@ -1,6 +1,6 @@
 //! Moving a task from one state to another, and the record that leaves.
 
-use super::{PINNED, STATE, STATUS, enter, machine::Machine};
+use super::{PINNED, STATE, STATUS, enter, guard_context, machine::Machine, resolve_alias};
 use crate::{
     Act, ActionField, Completeness, Definition, Findings, Node, PlatformCatalog, PlatformType, Refusal,
     RestParent, RestRoute,
@@ -14,7 +14,7 @@ use crate::{
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_secret::Secret;
 use formwork_store::{DomainError, DomainTx, StoredObject};
-use serde_json::json;
+use serde_json::{Map, json};
 
 /// The operation that moves a task.
 pub(super) const OPERATION: &str = "TransitionTask";
@@ -23,7 +23,7 @@ const NAME: &str = "task_transition";
 const LONGEST_COMMENT: usize = 4000;
 
 /// What its body holds.
-pub(super) static FIELDS: [ActionField; 3] = [
+pub(super) static FIELDS: [ActionField; 4] = [
     ActionField { name: "transition", kind: Kind::String, required: true, doc: "Which way to go." },
     ActionField {
         name: "payload",
@@ -32,10 +32,14 @@ pub(super) static FIELDS: [ActionField; 3] = [
         doc: "What changes in the payload, member by member; guards read it as it is then.",
     },
     ActionField { name: "comment", kind: Kind::String, required: false, doc: "Why, for the history." },
+    ActionField { name: "note", kind: Kind::String, required: false, doc: "Another name for `comment`." },
 ];
 
 /// `POST …/transitions`: the task in its new state. Its history has who moved it, and how.
 pub(super) fn transition(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
+    let mut body = act.body.clone();
+    body.retain(|_, value| !value.is_null());
+    resolve_alias(&mut body, "note", "comment")?;
     let task = Document::of(&act.object)?;
     let Some(project) = act.object.project.clone() else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
@@ -93,7 +97,7 @@ pub(super) fn transition(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, D
             "transition": name,
             "from_state": state,
             "to_state": way.to,
-            "comment": act.body.get("comment"),
+            "comment": body.get("comment"),
             "moved_by": act.actor,
         }),
     )?;
@@ -108,13 +112,7 @@ fn holds(
     state: &str,
 ) -> Result<Result<bool, Unevaluated>, DomainError> {
     let opened = Document::of(task)?.open_whole(act.key, &task.id)?;
-    let shown = opened.properties.expose();
-    let data = json!({
-        "payload": shown.get("payload"),
-        "task": { "id": task.id, "name": shown.get("name"), "assignee": shown.get("assignee"), "state": state },
-        "actor": act.actor,
-    });
-    Ok(json_logic::holds(guard, &data))
+    Ok(json_logic::holds(guard, &guard_context::of(act, opened.properties.expose(), state)))
 }
 
 /// The task with what changes in its payload, by the same rules as any change of it.
@@ -183,6 +181,7 @@ impl PlatformType for TaskTransition {
                 ("from_state", text("The state it was in.").required()),
                 ("to_state", text("The state it came to.").required()),
                 ("comment", text("Why.").nullable()),
+                ("note", text("Another name for `comment`.").nullable()),
                 ("moved_by", text("Who moved it.").required()),
             ],
             // A record is never changed, so the rule never applies.
@@ -195,6 +194,10 @@ impl PlatformType for TaskTransition {
 
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         super::check_length(properties, "comment", LONGEST_COMMENT, findings);
+    }
+
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        members.insert("note".to_owned(), properties["comment"].clone());
     }
 
     fn srn_parent(&self) -> Option<&'static str> {

@@ -1,7 +1,10 @@
 //! The machine as a whole: the names of states and transitions, and where they lead.
 
 use super::{INVALID, states};
-use crate::{Findings, Node, json_logic, types::check_known_as};
+use crate::{
+    Findings, Node, json_logic,
+    types::{check_known_as, task::unknown_reads},
+};
 use formwork_model::{DiagnosticCode, Path};
 use std::collections::BTreeSet;
 
@@ -142,6 +145,10 @@ fn check_transition(
         if guard.is_object() {
             json_logic::check(guard, &at.key("guard"), findings);
             check_costs(guard, name, &at.key("guard"), findings);
+            for problem in unknown_reads(guard) {
+                let message = format!("Transition '{name}' guard {problem}.");
+                report(findings, DiagnosticCode::UnknownReference, at.key("guard"), message);
+            }
         } else {
             let message = format!("Transition '{name}' guard must be a JSON Logic object.");
             report(findings, DiagnosticCode::WrongType, at.key("guard"), message);
