@@ -16,6 +16,7 @@ const SECRET: &[&str] = &[
     "ReadRequest",
     "UpdateRequest",
     "DeleteRequest",
+    "ReviewRequest",
     "StatusRequest",
     "ListRequest",
     "ValidateRequest",

@@ -13,8 +13,8 @@ use formwork_plugin::wire::{Announcement, LARGEST_MESSAGE, TRACEPARENT, pb};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteBlocker, DeleteRequest, LabelConfig, ListRequest, ListResult,
     MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem, RateLimitConfig,
-    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, StatusRequest, UpdateRequest,
-    ValidateRequest,
+    ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
+    UpdateRequest, ValidateRequest,
 };
 use prost::Message;
 use std::sync::Arc;
@@ -305,6 +305,26 @@ impl ResourcePlugin for Hosted {
             Ok((answer, millis)) => answer.into_outcome(&self.named(), millis),
             Err(unanswered) => unanswered.into_progress(Operation::Delete),
         }
+    }
+
+    async fn review_change(
+        &self,
+        context: &CallContext,
+        request: ReviewRequest,
+    ) -> Result<Review, PluginError> {
+        if let Some(desired) = &request.desired_properties {
+            self.supervisor.hush().learn_at(&request.secret_paths, desired.expose());
+        }
+        let message = pb::ReviewRequest::from((context, request));
+        let send = async |mut client: Client, it| match client.review_change(it).await {
+            // The call is optional.
+            Err(status) if status.code() == Code::Unimplemented => {
+                Ok(Response::new(Ok(Review::default()).into()))
+            }
+            answered => answered,
+        };
+        let (answer, millis) = self.call(context, message, send).await.map_err(Unanswered::into_error)?;
+        answer.into_outcome(&self.named(), millis)
     }
 
     async fn status(

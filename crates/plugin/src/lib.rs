@@ -14,6 +14,7 @@ mod context;
 mod error;
 mod request;
 mod result;
+mod review;
 mod scope;
 #[cfg(feature = "serve")]
 mod serve;
@@ -32,6 +33,7 @@ pub use request::{
 pub use result::{
     DeleteBlocker, ListResult, Operation, OperationStatus, ProgressResult, PropertyProblem, ReadResult,
 };
+pub use review::{ChangeKind, Review, ReviewRequest};
 pub use scope::{Scope, ScopeRequest};
 #[cfg(feature = "serve")]
 pub use serve::{About, ServeError, run, serve, serve_as};
@@ -117,6 +119,20 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         context: &CallContext,
         request: DeleteRequest,
     ) -> Result<ProgressResult, PluginError>;
+
+    /// Reviews a planned update, replacement or delete, and must change nothing. The plan shows the warnings below the
+    /// change; a rejection fails the plan. The default has no objection.
+    ///
+    /// # Errors
+    /// [`PluginError`] if the change could not be checked. The plan then says so in a warning.
+    async fn review_change(
+        &self,
+        context: &CallContext,
+        request: ReviewRequest,
+    ) -> Result<Review, PluginError> {
+        let _ = (context, request);
+        Ok(Review::default())
+    }
 
     /// Asks how a call goes that answered [`OperationStatus::InProgress`]. A plugin whose calls are
     /// all over when they answer never gave anybody an id to ask with, and need not write this.

@@ -490,3 +490,17 @@ async fn a_process_that_does_not_want_to_end_is_ended() {
     let refused = reason(create(&*hosted(&plugins), json!({}), LONG).await);
     assert_eq!(refused, "unavailable: this program is about to end");
 }
+
+#[tokio::test]
+async fn a_process_that_lacks_the_review_call_has_no_objection() {
+    use formwork_plugin::{ChangeKind, ReviewRequest};
+    for (behaviour, expected) in [("", vec!["Delete of thing-1"]), ("rude", vec![])] {
+        let world = World::with(behaviour);
+        let plugins = world.load().await;
+        let config = Secret::new(json!({}));
+        let request = ReviewRequest::new(ChangeKind::Delete, THING.into(), "thing-1".into(), config);
+        let review = hosted(&plugins).review_change(&crate::world::context(LONG), request).await;
+        assert_eq!(review.expect("a review").warnings, expected, "{behaviour}");
+        plugins.stop().await;
+    }
+}

@@ -5,7 +5,8 @@ use formwork_model::{Json, NativeId};
 use formwork_plugin::wire::{PROTOCOL, pb, variable};
 use formwork_plugin::{
     About, CallContext, CreateRequest, DeleteRequest, Operation, OperationErrorCode, PluginError, PluginType,
-    ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest, ValidateRequest,
+    ProgressResult, PropertyProblem, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest,
+    UpdateRequest, ValidateRequest,
 };
 use serde_json::json;
 use std::io::Write as _;
@@ -182,6 +183,10 @@ impl ResourcePlugin for Unruly {
 
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         Ok(ProgressResult::deleted(request.native_id))
+    }
+
+    async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {
+        Ok(Review::default().warn(format!("{:?} of {}", request.kind, request.native_id)))
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {

@@ -82,6 +82,14 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(self.outcome(self.plugin.delete(&context, request)).await.into()))
     }
 
+    async fn review_change(
+        &self,
+        request: Request<pb::ReviewRequest>,
+    ) -> Result<Response<pb::ReviewResponse>, Status> {
+        let (context, request) = read(request)?;
+        Ok(Response::new(self.outcome(self.plugin.review_change(&context, request)).await.into()))
+    }
+
     async fn status(
         &self,
         request: Request<pb::StatusRequest>,

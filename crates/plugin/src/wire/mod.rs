@@ -17,6 +17,7 @@ mod path;
 pub mod pb;
 mod redacted;
 mod request;
+mod review;
 mod scope;
 #[cfg(test)]
 mod tests;

@@ -258,6 +258,7 @@ macro_rules! response {
 response!(ProgressResponse, progress_response, ProgressResult);
 response!(ScopeResponse, scope_response, crate::Scope);
 response!(ReadResponse, read_response, ReadResult);
+response!(ReviewResponse, review_response, crate::Review);
 response!(ListResponse, list_response, ListResult);
 response!(DeleteBlockersResponse, delete_blockers_response, Vec<DeleteBlocker>);
 response!(ValidateResponse, validate_response, Vec<PropertyProblem>);

@@ -18,6 +18,7 @@ redacted! {
     ReadRequest
     UpdateRequest
     DeleteRequest
+    ReviewRequest
     StatusRequest
     ListRequest
     ValidateRequest

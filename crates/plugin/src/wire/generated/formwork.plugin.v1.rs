@@ -348,6 +348,69 @@ pub struct DeleteRequest {
     #[prost(bytes = "vec", tag = "4")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
 }
+/// A planned change to an existing object. Other steps of the same plan may run before it, so a plugin rejects only what
+/// would fail whatever they do.
+#[derive(Clone, PartialEq, ::prost::Message)]
+#[prost(skip_debug)]
+pub struct ReviewRequest {
+    /// Who calls, for what.
+    #[prost(message, optional, tag = "1")]
+    pub context: ::core::option::Option<CallContext>,
+    /// What would happen to the object.
+    #[prost(enumeration = "ChangeKind", tag = "2")]
+    pub kind: i32,
+    /// The object's type.
+    #[prost(string, tag = "3")]
+    pub resource_type: ::prost::alloc::string::String,
+    /// The object's id.
+    #[prost(string, tag = "4")]
+    pub native_id: ::prost::alloc::string::String,
+    /// Credentials and endpoint of the target that has the object now, as JSON.
+    #[prost(bytes = "vec", tag = "5")]
+    pub target_config: ::prost::alloc::vec::Vec<u8>,
+    /// The object's current properties, as JSON, without secrets.
+    #[prost(bytes = "vec", tag = "6")]
+    pub prior_properties: ::prost::alloc::vec::Vec<u8>,
+    /// The properties that would be sent, as JSON, with `null` at `unknown_paths`. Not set for a delete.
+    #[prost(bytes = "vec", optional, tag = "7")]
+    pub desired_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
+    /// The desired values that are known only during the apply, or that only the provider has.
+    #[prost(message, repeated, tag = "8")]
+    pub unknown_paths: ::prost::alloc::vec::Vec<Path>,
+    /// The secrets in the desired properties.
+    #[prost(message, repeated, tag = "9")]
+    pub secret_paths: ::prost::alloc::vec::Vec<Path>,
+}
+/// The answer to `ReviewChange`.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ReviewResponse {
+    /// How it went.
+    #[prost(oneof = "review_response::Outcome", tags = "1, 2")]
+    pub outcome: ::core::option::Option<review_response::Outcome>,
+}
+/// Nested message and enum types in `ReviewResponse`.
+pub mod review_response {
+    /// How it went.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Outcome {
+        /// The verdict.
+        #[prost(message, tag = "1")]
+        Result(super::Review),
+        /// The unexpected. The plan then warns that the change could not be checked.
+        #[prost(message, tag = "2")]
+        Failure(super::CallFailure),
+    }
+}
+/// A plugin's verdict on a planned change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Review {
+    /// Consequences that the plan shows below the change, such as "drops the column email and its data".
+    #[prost(string, repeated, tag = "1")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Reasons why the change would fail. With any, planning fails and nothing is applied.
+    #[prost(message, repeated, tag = "2")]
+    pub rejections: ::prost::alloc::vec::Vec<PropertyProblem>,
+}
 /// Asks how an unfinished call goes.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
@@ -860,6 +923,43 @@ impl Concurrency {
         }
     }
 }
+/// The kind of a planned change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ChangeKind {
+    /// Not set.
+    Unspecified = 0,
+    /// The object is changed in place.
+    Update = 1,
+    /// The object is deleted and another one is created.
+    Replace = 2,
+    /// The object is deleted.
+    Delete = 3,
+}
+impl ChangeKind {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CHANGE_KIND_UNSPECIFIED",
+            Self::Update => "CHANGE_KIND_UPDATE",
+            Self::Replace => "CHANGE_KIND_REPLACE",
+            Self::Delete => "CHANGE_KIND_DELETE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CHANGE_KIND_UNSPECIFIED" => Some(Self::Unspecified),
+            "CHANGE_KIND_UPDATE" => Some(Self::Update),
+            "CHANGE_KIND_REPLACE" => Some(Self::Replace),
+            "CHANGE_KIND_DELETE" => Some(Self::Delete),
+            _ => None,
+        }
+    }
+}
 /// An operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
@@ -1252,6 +1352,29 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Delete"));
             self.inner.unary(req, path, codec).await
         }
+        /// Asks, while planning, for warnings about an update, replacement or delete, and whether it would be rejected. It must
+        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection.
+        pub async fn review_change(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ReviewRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReviewResponse>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/ReviewChange",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ReviewChange"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Asks how a call goes that answered `IN_PROGRESS`.
         pub async fn status(
             &mut self,
@@ -1428,6 +1551,14 @@ pub mod plugin_server {
             tonic::Response<super::ProgressResponse>,
             tonic::Status,
         > {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
+        /// Asks, while planning, for warnings about an update, replacement or delete, and whether it would be rejected. It must
+        /// change nothing. Optional: the status `UNIMPLEMENTED` means that there is no objection.
+        async fn review_change(
+            &self,
+            request: tonic::Request<super::ReviewRequest>,
+        ) -> std::result::Result<tonic::Response<super::ReviewResponse>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
         /// Asks how a call goes that answered `IN_PROGRESS`.
@@ -1756,6 +1887,49 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = DeleteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/ReviewChange" => {
+                    #[allow(non_camel_case_types)]
+                    struct ReviewChangeSvc<T: Plugin>(pub Arc<T>);
+                    impl<T: Plugin> tonic::server::UnaryService<super::ReviewRequest>
+                    for ReviewChangeSvc<T> {
+                        type Response = super::ReviewResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReviewRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::review_change(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReviewChangeSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(
