@@ -19,6 +19,7 @@ mod managed;
 mod operation;
 mod page;
 mod plan;
+mod plan_details;
 mod project;
 mod purge;
 mod requests;
@@ -54,6 +55,7 @@ pub use page::Page;
 pub use plan::{
     CauseLink, Graph, GraphEdge, GraphNode, PlanChange, PlanDiff, PlanResult, UnauthorizedAction,
 };
+pub use plan_details::{ChangeDetails, PlanDetails, PropertyChange, SettingChange};
 pub use project::{Project, TraceContentMode};
 pub use purge::{PurgedFormation, SecretOutputPurge};
 pub use requests::{

@@ -32,6 +32,7 @@ mod operations;
 mod orchestrations;
 mod owners;
 mod passwords;
+mod plan_details;
 mod principal;
 mod projects;
 mod query;
@@ -50,6 +51,7 @@ pub use commands::{
 pub use control::{Control, ControlOptions};
 pub use drift::ProjectDrift;
 pub use error::ControlError;
+pub use forma::settings::SettingChange;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
     ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource,
@@ -68,6 +70,7 @@ pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::key_of_store;
 pub use operations::OperationView;
 pub use owners::Owner;
+pub use plan_details::{ChangeDetails, PropertyChange};
 pub use principal::{Principal, Role};
 pub use projects::Project;
 pub use tokens::{NewToken, TokenRecord};

@@ -149,6 +149,14 @@ impl Engine {
         self.observer().observe(request).await
     }
 
+    /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
+    pub async fn review(
+        &self,
+        request: crate::ReviewPlan<'_>,
+    ) -> BTreeMap<formwork_model::StepId, formwork_plugin::Review> {
+        self.observer().review(request).await
+    }
+
     /// Observes by lists, where plugins list properties: the answer has those of the rows whose objects are as they
     /// were left. The others take [`observe`](Self::observe).
     pub async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {

@@ -15,6 +15,7 @@ mod guard;
 mod openapi;
 mod options;
 mod peer;
+mod plan_views;
 mod query;
 mod router;
 mod routes;

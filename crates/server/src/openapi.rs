@@ -173,6 +173,8 @@ fn schemas() -> Map<String, Json> {
     add::<wire::Graph>(&mut all);
     add::<wire::PlanFormation>(&mut all);
     add::<wire::PlanResult>(&mut all);
+    extend::<wire::PlanDetails>(&mut all, "PlanResult");
+    extend::<wire::ChangeDetails>(&mut all, "PlanChange");
     add::<wire::SavedPlan>(&mut all);
     add::<wire::ApplyPlan>(&mut all);
     add::<wire::CreateFormation>(&mut all);
@@ -245,6 +247,15 @@ fn schemas() -> Map<String, Json> {
     close_bodies(&mut all);
     all.sort_keys();
     all
+}
+
+/// Gives a published schema the optional members of `T`, which are sent in the same object.
+fn extend<T: utoipa::ToSchema>(all: &mut Map<String, Json>, name: &str) {
+    add::<T>(all);
+    let more = all.shift_remove(&*T::name()).unwrap_or_default();
+    if let Some(schema) = all.get_mut(name) {
+        crate::plan_views::merge(&mut schema["properties"], &more["properties"]);
+    }
 }
 
 /// The body of a create without the duty to repeat what its path says.

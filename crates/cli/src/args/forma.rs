@@ -71,6 +71,9 @@ pub(crate) struct FormaApply {
     /// Show what would be done and do nothing
     #[arg(long)]
     pub(crate) simulate: bool,
+    /// List the properties of new resources even if there are more than 50
+    #[arg(long)]
+    pub(crate) all_properties: bool,
     /// Show what would be done and write the plan to a file, for `--plan`
     #[arg(long, value_name = "FILE", conflicts_with = "yes")]
     pub(crate) plan_out: Option<PathBuf>,

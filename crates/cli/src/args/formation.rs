@@ -100,6 +100,7 @@ pub(crate) struct ValidateFormation {
 }
 
 #[derive(Debug, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct PlanFormation {
     #[command(flatten)]
     pub(crate) template: TemplateArgs,
@@ -119,6 +120,9 @@ pub(crate) struct PlanFormation {
     pub(crate) no_refresh: bool,
     #[command(flatten)]
     pub(crate) on_failure: OnFailureArgs,
+    /// List the properties of new resources even if there are more than 50
+    #[arg(long)]
+    pub(crate) all_properties: bool,
     /// Keep the plan, for `get-plan` and `apply-plan`
     #[arg(long)]
     pub(crate) save: bool,

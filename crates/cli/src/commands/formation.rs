@@ -46,7 +46,8 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     }
     json::print(&planned)?;
     error::print_details(&planned["warnings"], "warning", source.as_ref());
-    let changed = plan::print(&planned, source.as_ref());
+    let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
+    let changed = plan::print(&planned, options);
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })
 }
 

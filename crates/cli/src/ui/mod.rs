@@ -9,12 +9,14 @@ pub(crate) mod error;
 pub(crate) mod graph;
 pub(crate) mod inventory;
 pub(crate) mod json;
+pub(crate) mod literal;
 pub(crate) mod plan;
 pub(crate) mod progress;
 pub(crate) mod style;
 pub(crate) mod sync;
 pub(crate) mod table;
 pub(crate) mod text;
+pub(crate) mod value_diff;
 pub(crate) mod yaml;
 
 use std::fmt;

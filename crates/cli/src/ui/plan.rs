@@ -1,50 +1,148 @@
-//! A plan, as text on stderr (cli reference, "A plan, as text").
+//! A plan, as text on stderr.
 
+use super::literal;
+use super::value_diff::{self, Entry, Line, Tone};
 use crate::commands::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::{self, columns, fitted};
+use formwork_api::{ChangeDetails, PlanDetails, PropertyChange, SettingChange, SourcePlace};
 use formwork_formation::clean;
-use owo_colors::OwoColorize as _;
+use formwork_model::TARGET_STACK;
+use owo_colors::{OwoColorize as _, Style};
+use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// The widest a value may be shown.
+/// The widest that a value is shown in a drift report.
 const VALUE_WIDTH: usize = 60;
+/// With more creates than this, their properties are left out.
+const MOST_CREATES: usize = 50;
+/// The column of source locations.
+const PLACE_COLUMN: usize = 61;
+/// The indentation of everything below a change.
+const INDENT: usize = 6;
 
-/// Prints a plan. Answers whether there is a change in it.
-pub(crate) fn print(planned: &Value, source: Option<&SourceText>) -> bool {
-    let text = render(planned, source, Styles::new());
+/// Each action with its symbol and its words in the summary.
+const ACTIONS: [(&str, &str, &str); 9] = [
+    ("create", "+", "to create"),
+    ("adopt", "«", "to adopt"),
+    ("update", "~", "to update"),
+    ("replace", "±", "to replace"),
+    ("delete", "-", "to delete"),
+    ("forget", "-", "to forget"),
+    ("replace-cleanup", "-", "to clean up"),
+    ("replace-retained", "-", "to let go"),
+    ("no-op", " ", "unchanged"),
+];
+
+/// How to show a plan.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Options<'a> {
+    /// The template, if its locations do not name a file.
+    pub(crate) source: Option<&'a SourceText>,
+    /// Whether the properties of creates are shown however many there are.
+    pub(crate) all_properties: bool,
+}
+
+/// Prints a plan and returns whether it changes anything.
+pub(crate) fn print(planned: &Value, options: Options<'_>) -> bool {
+    let (text, changed) = render(planned, options, Styles::new());
     super::write(format_args!("{text}"));
-    changes(planned).any(|change| change["action"] != "no-op")
+    changed
 }
 
-fn changes(planned: &Value) -> impl Iterator<Item = &Value> {
-    planned["changes"].as_array().into_iter().flatten()
+/// One change of a plan.
+struct Change<'a> {
+    json: &'a Value,
+    details: ChangeDetails,
 }
 
-/// The plan as text. Unchanged resources are counted, not listed.
-fn render(planned: &Value, source: Option<&SourceText>, style: Styles) -> String {
-    let mut text = String::new();
-    let shown: Vec<_> = changes(planned).filter(|change| change["action"] != "no-op").collect();
-    // One stack is named once, several at each line.
-    let stacks: BTreeSet<_> = shown.iter().filter_map(|change| change["stack"].as_str()).collect();
-    let mut summary = summary(planned);
-    if let (1, Some(stack)) = (stacks.len(), stacks.first()) {
-        let _ = write!(summary, "   (stack {})", clean(stack));
+impl Change<'_> {
+    fn field(&self, key: &str) -> &str {
+        self.json[key].as_str().unwrap_or_default()
     }
-    let _ = writeln!(text, "{}   {summary}", "Plan".style(style.strong));
-    if !shown.is_empty() {
-        text.push('\n');
+
+    /// The action as a person sees it.
+    fn action(&self) -> &str {
+        match self.field("action") {
+            "no-op" if !self.details.settings.is_empty() => "update",
+            "delete" if self.details.keeps_object => "forget",
+            action => action,
+        }
     }
-    let widths = Widths {
-        kind: width(&shown, "resource_type"),
-        label: width(&shown, "logical_id"),
-        stack: if stacks.len() > 1 { width(&shown, "stack") } else { 0 },
+
+    /// Its stack; targets are in none.
+    fn stack(&self) -> Option<&str> {
+        self.json["stack"].as_str().filter(|stack| *stack != TARGET_STACK)
+    }
+
+    /// The properties that it sets. An older agent sends only `diff`, and so does a create without placeholders.
+    fn properties(&self) -> Vec<PropertyChange> {
+        if let Some(properties) = &self.details.properties {
+            return properties.clone();
+        }
+        let (desired, current) = (&self.json["diff"]["desired"], &self.json["diff"]["current"]);
+        let members = desired.as_object().filter(|_| self.field("action") != "no-op").into_iter().flatten();
+        let differing = members.filter(|(name, value)| current.get(*name) != Some(*value));
+        differing.map(|(name, value)| PropertyChange::plain(name, current.get(name), Some(value))).collect()
+    }
+
+    /// The reasons for the change that its other lines do not give.
+    fn causes(&self, properties: &[PropertyChange]) -> Vec<&str> {
+        let label = self.field("logical_id");
+        let is_forced = properties.iter().any(|it| !it.forces_replacement.is_empty());
+        let is_shown = |text: &str| match text.strip_prefix('`').and_then(|rest| rest.strip_prefix(label)) {
+            Some("` is new") => true,
+            Some("` must be replaced") => is_forced,
+            Some(rest) => {
+                let endings = ["` changed", "` is new", "` is no longer declared"];
+                rest.starts_with('.') && !properties.is_empty() && endings.iter().any(|it| rest.ends_with(it))
+            }
+            None => self.field("action") == "no-op",
+        };
+        let links = self.json["cause"].as_array().into_iter().flatten();
+        links.filter_map(|link| link["text"].as_str()).filter(|text| !is_shown(text)).collect()
+    }
+}
+
+/// The plan as text, and whether it changes anything. Unchanged resources are counted, not listed.
+fn render(planned: &Value, options: Options<'_>, style: Styles) -> (String, bool) {
+    let change = |json| Change { json, details: ChangeDetails::deserialize(json).unwrap_or_default() };
+    let all: Vec<Change<'_>> = planned["changes"].as_array().into_iter().flatten().map(change).collect();
+    let settings = PlanDetails::deserialize(planned).unwrap_or_default().settings;
+    let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != "no-op").collect();
+    // One stack is named in the heading, several at each change.
+    let stacks: BTreeSet<&str> = shown
+        .iter()
+        .filter_map(|it| it.stack())
+        .chain(settings.iter().filter_map(|it| it.stack.as_deref()))
+        .collect();
+    let heading = match stacks.first() {
+        Some(stack) if stacks.len() == 1 => format!("Plan for stack {}", clean(stack)),
+        _ => "Plan".to_owned(),
     };
-    for change in shown {
-        line(&mut text, change, &widths, source, style);
-        properties(&mut text, change, style);
+    let creates = shown.iter().filter(|change| change.action() == "create").count();
+    let mut page = Page {
+        text: format!("{}   {}\n", heading.style(style.strong), summary(&all, settings.len())),
+        source: options.source,
+        style,
+        names_stacks: stacks.len() > 1,
+        lists_creates: options.all_properties || creates <= MOST_CREATES,
+        is_spaced: true,
+    };
+    for change in &shown {
+        page.change(change);
+    }
+    for setting in &settings {
+        page.setting(setting);
+    }
+    let mut text = page.text;
+    if !page.lists_creates {
+        let _ = writeln!(
+            text,
+            "\nThe properties of {creates} new resources are left out; `--all-properties` shows them."
+        );
     }
     if let Some(hash) = planned["plan_hash"].as_str().or_else(|| planned["hash"].as_str()) {
         let _ = writeln!(text, "\nplan hash: {}", hash.style(style.quiet));
@@ -53,122 +151,155 @@ fn render(planned: &Value, source: Option<&SourceText>, style: Styles) -> String
         let field = |key: &str| denied[key].as_str().unwrap_or_default();
         let _ = writeln!(text, "not permitted: {} ({})", clean(field("logical_id")), clean(field("action")));
     }
-    text
+    (text, !shown.is_empty() || !settings.is_empty())
 }
 
-fn summary(planned: &Value) -> String {
-    let count = |action: &str| changes(planned).filter(|change| change["action"] == action).count();
-    let parts = [
-        ("create", "to create"),
-        ("adopt", "to adopt"),
-        ("update", "to update"),
-        ("replace", "to replace"),
-        ("delete", "to delete"),
-        ("replace-cleanup", "to clean up"),
-        ("replace-retained", "to let go"),
-        ("no-op", "unchanged"),
-    ];
-    let parts: Vec<_> = parts
-        .into_iter()
-        .map(|(action, words)| (count(action), words))
-        .filter(|(count, _)| *count > 0)
-        .map(|(count, words)| format!("{count} {words}"))
-        .collect();
+fn summary(changes: &[Change<'_>], settings: usize) -> String {
+    let mut parts = Vec::new();
+    for (action, _, words) in ACTIONS {
+        if action == "no-op" && settings > 0 {
+            parts.push(format!("{settings} setting{} to change", if settings == 1 { "" } else { "s" }));
+        }
+        let count = changes.iter().filter(|change| change.action() == action).count();
+        parts.extend((count > 0).then(|| format!("{count} {words}")));
+    }
     if parts.is_empty() { "nothing to do".to_owned() } else { parts.join(" · ") }
 }
 
-fn width(changes: &[&Value], key: &str) -> usize {
-    changes
-        .iter()
-        .filter_map(|change| change[key].as_str())
-        .map(|text| columns(&clean(text)))
-        .max()
-        .unwrap_or(0)
+/// The text of a plan while it is written.
+struct Page<'a> {
+    text: String,
+    source: Option<&'a SourceText>,
+    style: Styles,
+    names_stacks: bool,
+    lists_creates: bool,
+    /// Whether a blank line comes before the next change.
+    is_spaced: bool,
 }
 
-/// The widths of columns; nothing is shown of one that has none.
-struct Widths {
-    kind: usize,
-    label: usize,
-    stack: usize,
-}
+impl Page<'_> {
+    fn change(&mut self, change: &Change<'_>) {
+        let action = change.action();
+        let mut title = format!("{}  {}", change.field("resource_type"), change.field("logical_id"));
+        if let Some(stack) = change.stack().filter(|_| self.names_stacks) {
+            let _ = write!(title, "   in stack {stack}");
+        }
+        if let Some(target) =
+            change.details.target.as_ref().filter(|_| !matches!(action, "create" | "update"))
+        {
+            let _ = write!(title, "   at target {target}");
+        }
+        self.title(action, &title, SourcePlace::deserialize(&change.json["place"]).ok().as_ref());
+        let length = self.text.len();
+        if action.starts_with("replace-") {
+            // The resource has another object now.
+            self.note(change.field("physical_resource_id"), self.style.quiet);
+        }
+        let properties =
+            if action == "create" && !self.lists_creates { Vec::new() } else { change.properties() };
+        for cause in change.causes(&properties) {
+            self.note(cause, self.style.quiet);
+        }
+        let named = properties.iter().map(|it| (literal::name(&it.name), it));
+        let settings = change.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
+        self.properties(&named.chain(settings).collect::<Vec<_>>(), action == "create");
+        for warning in &change.details.warnings {
+            self.note(&format!("warning: {warning}"), self.style.warning);
+        }
+        self.is_spaced = self.text.len() > length;
+    }
 
-fn line(text: &mut String, change: &Value, widths: &Widths, source: Option<&SourceText>, style: Styles) {
-    let field = |key: &str| change[key].as_str().unwrap_or_default();
-    let (symbol, tone) = match field("action") {
-        "create" => ("+", style.done),
-        "adopt" => ("«", style.warning),
-        "update" => ("~", style.warning),
-        "replace" => ("±", style.warning),
-        "delete" | "replace-cleanup" | "replace-retained" => ("-", style.error),
-        _ => ("?", style.quiet),
-    };
-    let place = place(change, source).unwrap_or_default();
-    let (kind, label) = (clean(field("resource_type")), clean(field("logical_id")));
-    let place = clean(&place);
-    let stack = match widths.stack {
-        0 => String::new(),
-        width => format!("   {:<width$}", clean(field("stack"))),
-    };
-    let symbol = symbol.style(tone);
-    let line =
-        format!("  {symbol} {kind:<a$}  {label:<b$}{stack}   {place}", a = widths.kind, b = widths.label);
-    let _ = writeln!(text, "{}", line.trim_end());
-    if field("action").starts_with("replace-") {
-        // The resource has another object now.
-        let object = clean(field("physical_resource_id"));
-        let _ = writeln!(text, "      {}", object.style(style.quiet));
-    }
-    if field("action") == "create" {
-        // That it is new is what `+` says.
-        return;
-    }
-    for cause in change["cause"].as_array().into_iter().flatten() {
-        if let Some(cause) = cause.as_str().or_else(|| cause["text"].as_str()) {
-            let _ = writeln!(text, "      {}", clean(cause).style(style.quiet));
+    fn setting(&mut self, SettingChange { kind, stack, effect, change, .. }: &SettingChange) {
+        let action = match (&change.before, &change.after) {
+            (None, _) => "create",
+            (_, None) => "delete",
+            _ => "update",
+        };
+        let mut title = format!("{kind} {}", change.name).trim_end().to_owned();
+        let _ = match (effect, stack) {
+            (Some(effect), _) => write!(title, "   {effect}"),
+            (None, Some(stack)) => write!(title, "   of stack {stack}"),
+            (None, None) => Ok(()),
+        };
+        self.title(action, &title, change.place.as_ref());
+        // The effect of a policy that comes or goes says all of it.
+        self.is_spaced = effect.is_none() || action == "update";
+        if self.is_spaced {
+            let mut change = change.clone();
+            change.place = None;
+            self.properties(&[("value".to_owned(), &change)], action == "create");
         }
     }
-}
 
-fn place(change: &Value, source: Option<&SourceText>) -> Option<String> {
-    let at = &change["place"];
-    let line = at["line"].as_u64()?;
-    let file = source.map(|source| source.name.as_str()).or_else(|| at["file"].as_str())?;
-    Some(format!("{file}:{line}"))
-}
-
-/// The top-level properties of an update that differ.
-fn properties(text: &mut String, change: &Value, style: Styles) {
-    if !matches!(change["action"].as_str(), Some("update" | "replace" | "adopt")) {
-        return;
-    }
-    let (desired, current) = (&change["diff"]["desired"], &change["diff"]["current"]);
-    let Some(desired) = desired.as_object() else { return };
-    let changed: Vec<_> = desired
-        .iter()
-        .map(|(name, value)| (clean(name), current.get(name), value))
-        .filter(|(_, before, value)| *before != Some(*value) || is_mask(value))
-        .collect();
-    let width = changed.iter().map(|(name, ..)| columns(name)).max().unwrap_or(0);
-    for (name, before, value) in changed {
-        if is_mask(value) && before.is_none_or(is_mask) {
-            let _ = writeln!(text, "      {name:<width$}  {}", "(secret)".style(style.quiet));
-            continue;
+    fn title(&mut self, action: &str, title: &str, place: Option<&SourcePlace>) {
+        let symbol =
+            ACTIONS.iter().find(|(known, ..)| *known == action).map_or("?", |(_, symbol, _)| *symbol);
+        let tone = match symbol {
+            "+" => self.style.done,
+            "-" => self.style.error,
+            _ => self.style.warning,
+        };
+        if self.is_spaced {
+            self.text.push('\n');
         }
-        let before = before.map_or_else(|| "(not set)".to_owned(), shown);
-        let _ = writeln!(text, "      {name:<width$}  {before} → {}", shown(value));
+        let title = clean(title);
+        let place = self.place(4 + columns(&title), place);
+        let _ = writeln!(self.text, "  {} {title}{place}", symbol.style(tone));
+    }
+
+    fn note(&mut self, note: &str, tone: Style) {
+        let _ = writeln!(self.text, "{:INDENT$}{}", "", clean(note).style(tone));
+    }
+
+    fn properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
+        let width = value_diff::name_width(properties.iter().map(|(name, _)| name.as_str()));
+        for (name, property) in properties {
+            let (before, after) = (property.before.as_ref(), property.after.as_ref());
+            let lines = match after {
+                Some(value) if is_new => value_diff::created(name, value, INDENT, width),
+                _ => value_diff::changed(
+                    Entry { name, before, after, unordered: property.unordered },
+                    INDENT,
+                    width,
+                ),
+            };
+            for (at, Line { tone, mut text }) in lines.into_iter().enumerate() {
+                if at == 0 {
+                    text += &forces_replacement(property);
+                    text += &self.place(columns(&text), property.place.as_ref());
+                }
+                let _ = match tone {
+                    Tone::Plain => writeln!(self.text, "{text}"),
+                    Tone::Removed => writeln!(self.text, "{}", text.style(self.style.error)),
+                    Tone::Added => writeln!(self.text, "{}", text.style(self.style.done)),
+                    Tone::Unchanged => writeln!(self.text, "{}", text.style(self.style.quiet)),
+                };
+            }
+        }
+    }
+
+    /// A source location with the padding that aligns it after `used` columns.
+    fn place(&self, used: usize, place: Option<&SourcePlace>) -> String {
+        let Some(place) = place else { return String::new() };
+        let Some(file) = self.source.map(|it| it.name.as_str()).or(place.file.as_deref()) else {
+            return String::new();
+        };
+        let padding = PLACE_COLUMN.saturating_sub(used).max(3);
+        format!("{:padding$}{}:{}", "", clean(file), place.line)
     }
 }
 
-fn is_mask(value: &Value) -> bool {
-    value
-        .as_object()
-        .is_some_and(|members| members.len() == 1 && members.get("no_echo") == Some(&Value::Bool(true)))
+fn forces_replacement(property: &PropertyChange) -> String {
+    match property.forces_replacement.as_slice() {
+        [] => String::new(),
+        [path] if *path == property.name => "   forces replacement".to_owned(),
+        paths => format!("   forces replacement: {}", clean(&paths.join(", "))),
+    }
 }
 
-/// A value on one line, cut where it is long.
+/// A value of a drift report on one line, cut where it is long.
 pub(crate) fn shown(value: &Value) -> String {
-    if is_mask(value) {
+    if *value == formwork_model::mask() {
         return "(secret)".to_owned();
     }
     fitted(&text::json(value.to_string()), VALUE_WIDTH)
@@ -179,68 +310,72 @@ mod tests {
     use super::*;
     use serde_json::json;
 
+    fn text(planned: &Value, options: Options<'_>) -> String {
+        anstream::adapter::strip_str(&render(planned, options, Styles::new()).0).to_string()
+    }
+
+    fn at(line: u32) -> Value {
+        json!({ "file": "main.pkl", "line": line, "column": 1, "end_line": line, "end_column": 2 })
+    }
+
     #[test]
     fn a_plan_names_one_stack_once_and_several_at_each_change() {
-        let change = |stack, label| json!({"stack": stack, "logical_id": label, "resource_type": "A::B::C", "action": "delete"});
-        let target = json!({"logical_id": "eu", "resource_type": "target", "action": "create", "place": {"file": "a.pkl", "line": 2}});
-        let told = |changes: Value| {
-            let rendered = render(&json!({ "changes": changes }), None, Styles::new());
-            anstream::adapter::strip_str(&rendered).to_string()
-        };
-        insta::assert_snapshot!(told(json!([target, change("site", "one")])), @r"
-        Plan   1 to create · 1 to delete   (stack site)
-
-          + target   eu    a.pkl:2
-          - A::B::C  one
-        ");
-        insta::assert_snapshot!(told(json!([target, change("site", "one"), change("b", "two")])), @r"
-        Plan   1 to create · 2 to delete
-
-          + target   eu           a.pkl:2
-          - A::B::C  one   site
-          - A::B::C  two   b
-        ");
+        let change = |stack, label| json!({"stack": stack, "logical_id": label, "resource_type": "A::B::C", "action": "delete", "target": "eu"});
+        let target = json!({"stack": "$targets", "logical_id": "eu", "resource_type": "target", "action": "create", "place": at(2)});
+        let plan = |changes: Value| text(&json!({ "changes": changes }), Options::default());
+        insta::assert_snapshot!(plan(json!([target, change("site", "one")])), @"");
+        insta::assert_snapshot!(plan(json!([target, change("site", "one"), change("b", "two")])), @"");
     }
 
     #[test]
     fn a_plan_lists_changes_and_counts_the_rest() {
+        let column = |name| json!({ "name": name, "type": "text" });
         let planned = json!({
             "changes": [
-                {"logical_id": "Kb", "resource_type": "memory", "action": "no-op"},
-                {"logical_id": "Key", "resource_type": "secret", "action": "update",
-                 "diff": {"desired": {"name": "k", "value": {"no_echo": true}}, "current": {"name": "k"}}},
-                {"logical_id": "Bot", "resource_type": "agent", "action": "replace", "place": {"line": 14},
-                 "cause": [{"text": "`name` changed"}],
-                 "diff": {"desired": {"name": "bot"}, "current": {"name": "old"}}},
-                {"logical_id": "Old", "resource_type": "webhook", "action": "delete"},
-                {"logical_id": "Kept", "resource_type": "memory", "action": "adopt",
-                 "cause": [{"text": "`Kept` takes over `mem_1`"}],
+                {"logical_id": "kb", "resource_type": "memory", "action": "no-op"},
+                {"logical_id": "index", "resource_type": "File", "action": "create", "place": at(18), "properties": [
+                    {"name": "content", "after": "<h1>Hello</h1>\n"},
+                    {"name": "owner", "after": {"$unknown": ["site/user.id"]}},
+                    {"name": "script", "after": "set -e\nmake\n"},
+                ]},
+                {"logical_id": "key", "resource_type": "secret", "action": "update",
+                 "properties": [{"name": "value", "before": {"$secret": 0}, "after": {"$secret": 1}}]},
+                {"logical_id": "customers", "resource_type": "Table", "action": "update", "place": at(40),
+                 "cause": [{"text": "`customers.columns` changed"}],
+                 "properties": [{"name": "columns", "unordered": true, "place": at(44),
+                    "before": [column("id"), column("email")], "after": [column("emial"), column("id")]}],
+                 "warnings": ["drops the column email and its data"]},
+                {"logical_id": "config", "resource_type": "File", "action": "replace", "target": "here", "place": at(30),
+                 "cause": [{"text": "`config` must be replaced"}],
+                 "properties": [{"name": "path", "before": "a.cfg", "after": "b.cfg", "forces_replacement": ["path"]}]},
+                {"logical_id": "orders", "resource_type": "Database", "action": "no-op",
+                 "settings": [{"name": "deletion policy", "before": "protect", "after": "delete"}]},
+                {"logical_id": "old", "resource_type": "webhook", "action": "delete", "keeps_object": true,
+                 "cause": [{"text": "`old` is retained"}]},
+                {"logical_id": "kept", "resource_type": "memory", "action": "adopt",
+                 "cause": [{"text": "`kept` takes over `mem_1`"}],
                  "diff": {"desired": {"name": "new"}, "current": {"name": "old"}}},
-                {"logical_id": "Kb", "resource_type": "memory", "action": "replace-cleanup",
-                 "physical_resource_id": "mem_0", "cause": [{"text": "`Kb` was replaced by an earlier operation"}]},
+                {"logical_id": "kb", "resource_type": "memory", "action": "replace-cleanup",
+                 "physical_resource_id": "mem_0", "cause": [{"text": "`kb` was replaced by an earlier operation"}]},
+            ],
+            "settings": [
+                {"kind": "description", "stack": "site", "name": "", "before": "Old", "after": "New"},
+                {"kind": "policy", "stack": "site", "name": "ttl", "after": {}, "place": at(9),
+                 "effect": "destroys stack site 2 hours after its creation"},
             ],
             "plan_hash": "abc",
         });
-        let source = SourceText { name: "a.yaml".to_owned(), text: String::new() };
-        let coloured = render(&planned, Some(&source), Styles::new());
-        let plain = anstream::adapter::strip_str(&coloured).to_string();
-        insta::assert_snapshot!(plain, @r#"
-        Plan   1 to adopt · 1 to update · 1 to replace · 1 to delete · 1 to clean up · 1 unchanged
+        insta::assert_snapshot!(text(&planned, Options::default()), @"");
+    }
 
-          ~ secret   Key
-              value  (secret)
-          ± agent    Bot    a.yaml:14
-              `name` changed
-              name  "old" → "bot"
-          - webhook  Old
-          « memory   Kept
-              `Kept` takes over `mem_1`
-              name  "old" → "new"
-          - memory   Kb
-              mem_0
-              `Kb` was replaced by an earlier operation
-
-        plan hash: abc
-        "#);
+    #[test]
+    fn many_creates_list_their_properties_only_on_request() {
+        let create = json!({"logical_id": "a", "resource_type": "t", "action": "create", "diff": {"desired": {"size": 7}}});
+        let plan = |count, all_properties| {
+            text(&json!({ "changes": vec![&create; count] }), Options { source: None, all_properties })
+        };
+        assert_eq!(plan(50, false).matches("size  7").count(), 50);
+        assert!(!plan(51, false).contains("size") && plan(51, false).contains("`--all-properties`"));
+        assert_eq!(plan(51, true).matches("size  7").count(), 51);
     }
 }

@@ -17,6 +17,7 @@ mod matrix;
 mod mixed;
 mod patches;
 mod plan_files;
+mod plan_text;
 mod policies;
 mod processes;
 mod reach;

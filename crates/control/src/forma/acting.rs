@@ -260,7 +260,8 @@ impl Control {
         let Making { rows, observed, .. } = making;
         let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
         let permitted = self.permit_plan(p, permits, "", project, &ready, &Decisions::new()).await?;
-        let planned = self.shown(p, project, &ready, Vec::new()).await?;
+        // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
+        let planned = self.with_changes(p, project, &ready, Vec::new(), self.changes(&ready)).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
         let work = CarryingOut { project, kind, ready, planned, records, permitted };
         Ok(self.carry_out(p, work).await?.operation)

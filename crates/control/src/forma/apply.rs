@@ -78,13 +78,12 @@ impl Control {
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
-        let ReadyForma { ready, stacks, drift, beyond } = made;
+        let ReadyForma { ready, records, drift, beyond } = made;
         for label in beyond.iter().map(|it| it.stack.as_str()).filter(|label| *label != TARGET_STACK) {
             Self::demand(p, &stack_question(APPLY, &project, label))?;
         }
         let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
         self.demand_hash(&ready, request.plan_hash).await?;
-        let records = self.records_for(&project, request, &stacks).await?;
         let planned = self.shown(p, &project, &ready, drift).await?;
         let kind = OperationKind::Update;
         let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };

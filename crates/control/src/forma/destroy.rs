@@ -4,6 +4,7 @@ use super::acting::EXPIRER;
 use super::begin::CarryingOut;
 use super::inventory::Listed;
 use super::ready::{each_ref, stack_labels};
+use super::stacks::RecordChanges;
 use crate::formation::Ready;
 use crate::query::{DOOMED, Query};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
@@ -191,14 +192,7 @@ impl Control {
             let targets: Vec<_> = rows.filter_map(Row::target).collect();
             self.reaped(&project).await?.demand_none_of(targets)?;
         }
-        let ready = self.teardown(&project, &all, &doomed).await?;
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
-        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
-        if request.simulate {
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        self.demand_hash(&ready, request.plan_hash).await?;
-        let records = match &request.what {
+        let RecordChanges { writes: records, settings } = match &request.what {
             Doomed::Declared(forma) => {
                 // What is not declared of a stack stays, and the stack with it.
                 let has_more =
@@ -206,8 +200,19 @@ impl Control {
                 let remains = |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
                 self.policies_gone(&project, forma, remains).await?
             }
-            Doomed::Found(_) | Doomed::Stack(_) => Vec::new(),
+            Doomed::Found(_) | Doomed::Stack(_) => RecordChanges::default(),
         };
+        let mut ready = self.teardown(&project, &all, &doomed).await?;
+        if !settings.is_empty() {
+            super::settings::attach(Arc::make_mut(&mut ready.plan), settings);
+            ready.hash = ready.plan.hash();
+        }
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
+        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        if request.simulate {
+            return Ok(AppliedForma { operation: None, planned });
+        }
+        self.demand_hash(&ready, request.plan_hash).await?;
         let kind = OperationKind::Delete;
         self.carry_out(p, CarryingOut { project: &project, kind, ready, planned, records, permitted }).await
     }

@@ -23,6 +23,7 @@ mod reach;
 mod ready;
 mod reap;
 mod sealed;
+pub(crate) mod settings;
 mod speaks;
 mod stacks;
 mod stats;

@@ -1,6 +1,7 @@
 //! The records of policies with a name, which the stacks of a project refer to.
 
-use super::stacks::Known;
+use super::settings::SettingChange;
+use super::stacks::{Known, RecordChanges};
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma::Forma;
@@ -36,27 +37,34 @@ impl Control {
         project: &ProjectId,
         request: &ApplyForma,
         stacks: &[Known],
-    ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let mut records = Self::record_writes(project, &request.forma, request.mode, stacks)?;
-        records.extend(self.policy_writes(project, &request.forma).await?);
+    ) -> Result<RecordChanges, ControlError> {
+        let forma = &request.forma;
+        let mut shared = self.named_policies(project).await?;
+        shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
+        let mut records = Self::record_writes(project, forma, request.mode, stacks, &shared)?;
+        let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
+        records.writes.extend(writes);
+        records.settings.extend(settings);
+        // The order of declarations means nothing.
+        records.settings.sort_by(|left, right| {
+            (&left.stack, &left.kind, &left.name).cmp(&(&right.stack, &right.kind, &right.name))
+        });
         Ok(records)
     }
 
     /// The writes by which the records become what a forma says of its policies. Those that it does not declare stay:
     /// other formae's stacks may refer to them.
-    async fn policy_writes(
-        &self,
-        project: &ProjectId,
-        forma: &Forma,
-    ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let mut writes = Vec::new();
+    async fn policy_writes(&self, project: &ProjectId, forma: &Forma) -> Result<RecordChanges, ControlError> {
+        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in &forma.policies {
             let id = id_of(project, &policy.label);
             let after = PolicyDoc { label: policy.label.to_string(), policy: policy.config.clone() };
             let record = self.reader.object(&id).await?;
-            if record.as_ref().map(PolicyDoc::read).transpose()?.as_ref() == Some(&after) {
-                continue;
-            }
+            let before = record.as_ref().map(PolicyDoc::read).transpose()?.map(|doc| doc.policy);
+            let (values, place) =
+                ([before.as_ref(), Some(&after.policy)], forma.source_map.place(&policy.path));
+            let Some(change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else { continue };
+            settings.push(change);
             let doc = serde_json::to_value(&after).unwrap_or_default();
             let keys = vec![UniqueKey { key: "label".to_owned(), value: after.label }];
             writes.push(match record {
@@ -77,7 +85,7 @@ impl Control {
                 }),
             });
         }
-        Ok(writes)
+        Ok(RecordChanges { writes, settings })
     }
 
     /// The writes by which the policies that a forma declares go with what else it declares: those that no stack refers
@@ -90,9 +98,9 @@ impl Control {
         project: &ProjectId,
         forma: &Forma,
         remains: impl Fn(&str) -> bool,
-    ) -> Result<Vec<ObjectWrite>, ControlError> {
+    ) -> Result<RecordChanges, ControlError> {
         if forma.policies.is_empty() {
-            return Ok(Vec::new());
+            return Ok(RecordChanges::default());
         }
         let stacks = self.stack_records(project, &Query::default(), "stack").await?;
         let used: BTreeSet<&str> = stacks
@@ -101,14 +109,16 @@ impl Control {
             .flat_map(|stack| &stack.doc.policies)
             .filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"))
             .collect();
-        let mut writes = Vec::new();
+        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in forma.policies.iter().filter(|policy| !used.contains(&*policy.label)) {
             let id = id_of(project, &policy.label);
-            if self.reader.object(&id).await?.is_some() {
+            if let Some(record) = self.reader.object(&id).await? {
+                let before = PolicyDoc::read(&record)?.policy;
+                settings.extend(SettingChange::policy(None, [Some(&before), None], &BTreeMap::new(), None));
                 writes.push(ObjectWrite::Delete { id });
             }
         }
-        Ok(writes)
+        Ok(RecordChanges { writes, settings })
     }
 
     /// The policies of a project that have a name, as formae put them out, by label.

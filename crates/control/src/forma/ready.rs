@@ -2,7 +2,8 @@
 
 use super::reach::{Beyond, Named, Reach};
 use super::reap::Reaped;
-use super::stacks::Known;
+use super::settings::{self, SettingChange};
+use super::stacks::{Known, RecordChanges};
 use super::targets::mark;
 use crate::authorise::Question;
 use crate::formation::Ready;
@@ -18,6 +19,7 @@ use formwork_model::{
     TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_planner::{Imports, KnownStacks, PlanRequest, Planning, plan};
+use formwork_store::ObjectWrite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -33,12 +35,22 @@ pub struct PlannedForma {
     pub hash: PlanHash,
     /// One change per resource and target, in the order of the plan.
     pub changes: Vec<PlanChange>,
+    /// The policies and descriptions that it adds, changes or removes.
+    pub settings: Vec<SettingChange>,
     /// What is worth a look.
     pub warnings: Vec<Diagnostic>,
     /// What was changed behind our back, and the forma does not say already.
     pub drift: Vec<ResourceDrift>,
     /// What the caller may not do.
     pub unauthorized: Vec<DeniedAction>,
+}
+
+impl PlannedForma {
+    /// Whether applying the plan changes a resource or a setting.
+    pub fn changes_anything(&self) -> bool {
+        let counts = |change: &PlanChange| change.action != "no-op" || !change.details.settings.is_empty();
+        !self.settings.is_empty() || self.changes.iter().any(counts)
+    }
 }
 
 /// A plan's parts while it is being made: what should exist, and what is known of it.
@@ -67,7 +79,8 @@ impl Making {
 /// Everything that applying a forma needs.
 pub(super) struct ReadyForma {
     pub(super) ready: Ready,
-    pub(super) stacks: Vec<Known>,
+    /// The writes to the records of stacks and policies.
+    pub(super) records: Vec<ObjectWrite>,
     pub(super) drift: Vec<ResourceDrift>,
     /// What is changed of stacks that the forma does not name.
     pub(super) beyond: Vec<Beyond>,
@@ -128,11 +141,24 @@ impl Control {
         ready: &Ready,
         drift: Vec<ResourceDrift>,
     ) -> Result<PlannedForma, ControlError> {
-        let changes = self.changes(ready);
+        let changes = self.reviewed_changes(p, ready).await?;
+        self.with_changes(p, project, ready, drift, changes).await
+    }
+
+    /// The same, with changes that the caller has worked out.
+    pub(super) async fn with_changes(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        ready: &Ready,
+        drift: Vec<ResourceDrift>,
+        changes: Vec<PlanChange>,
+    ) -> Result<PlannedForma, ControlError> {
+        let settings = SettingChange::of_plan(&ready.plan);
         let unauthorized = self.demands(p, project, ready, &Decisions::new()).await?.denied;
         let Ready { plan, hash, warnings, .. } = ready;
         let (plan, warnings) = (Arc::clone(plan), warnings.clone());
-        Ok(PlannedForma { plan, hash: *hash, changes, warnings, drift, unauthorized })
+        Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
     }
 
     /// Observes and plans. The targets are part of it only if one of them changes, so that formae which
@@ -186,14 +212,17 @@ impl Control {
         planning = self.with_reach(p, &mut making, planning, request.on_failure).await?;
         self.demand_accepted(p, &making.desired, &planning.plan).await?;
         let Making { rows, observed, .. } = making;
-        let Planning { plan, mut secrets, warnings } = planning;
+        let Planning { mut plan, mut secrets, warnings } = planning;
+        let RecordChanges { writes: records, settings } = self.records_for(project, request, &stacks).await?;
+        settings::attach(&mut plan, settings);
+        kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let drift = self.drift_under(&plan, &rows, &observed);
         let beyond = self.beyond(&plan, &Named::of(&request.forma, project)).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().chain(kept).chain(super::reach::warning(&beyond)).collect();
         let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
-        Ok(ReadyForma { ready, stacks, drift, beyond })
+        Ok(ReadyForma { ready, records, drift, beyond })
     }
 
     /// Whether the targets, planned by themselves, stay as they are: that spares planning all resources twice. Of one that

@@ -91,8 +91,7 @@ impl Control {
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
-        let ReadyForma { ready, stacks, drift, .. } = made;
-        let records = self.records_for(&project, request, &stacks).await?;
+        let ReadyForma { ready, records, drift, .. } = made;
         let text = self.sealed(request, &project, &ready, records)?;
         let planned = self.shown(p, &project, &ready, drift).await?;
         Ok((planned, text))

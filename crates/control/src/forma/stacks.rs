@@ -1,15 +1,19 @@
 //! The records of stacks.
 
+use super::settings::SettingChange;
 use crate::query::Query;
-use crate::{Control, ControlError};
+use crate::{ApplyForma, Control, ControlError};
 use formwork_engine::Ending;
 use formwork_forma::{Forma, Stack, stack_id};
-use formwork_model::{Desired, Json, Mode, ProjectId, Row, RowRef, StackId, Timestamp, is_target_stack};
+use formwork_model::{
+    Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
+    is_target_stack,
+};
 use formwork_store::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of the records.
 pub(crate) const STACK: &str = "forma_stack";
@@ -72,6 +76,14 @@ pub(super) struct Known {
     pub(super) label: String,
     pub(super) id: StackId,
     pub(super) record: Option<StoredObject>,
+}
+
+/// Changes to the records of stacks and policies.
+#[derive(Default)]
+pub(super) struct RecordChanges {
+    pub(super) writes: Vec<ObjectWrite>,
+    /// The same, as a plan shows them.
+    pub(super) settings: Vec<SettingChange>,
 }
 
 /// A stack that there is.
@@ -161,7 +173,39 @@ impl Control {
         Ok(Known { label: label.to_owned(), id, record })
     }
 
-    /// The writes by which the records become what a forma says of its stacks.
+    /// A warning for each stack that a forma declares without resources and that keeps some.
+    pub(super) async fn emptied_stacks(
+        &self,
+        request: &ApplyForma,
+        known: &[Known],
+        plan: &Plan,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let forma = &request.forma;
+        let mut warnings = Vec::new();
+        for stack in forma.stacks.iter().filter(|_| request.mode == Mode::Reconcile) {
+            let is_empty = forma.resources.iter().all(|resource| resource.stack != stack.label);
+            let Some(known) = known.iter().find(|it| is_empty && it.label == *stack.label) else { continue };
+            let planned: BTreeSet<&RowRef> = plan.steps.iter().map(|step| &step.row).collect();
+            let stays = |row: &&Row| row.is_live() && !planned.contains(&RowRef::Existing(row.id.clone()));
+            let count = self.reader.rows(&known.id).await?.iter().filter(stays).count();
+            if count == 0 {
+                continue;
+            }
+            let (label, plural) = (&stack.label, if count == 1 { "" } else { "s" });
+            let message = format!(
+                "The stack `{label}` is declared without resources, so it is left as it is and keeps its {count} resource{plural}"
+            );
+            let is_word =
+                label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
+            let query = if is_word { format!("stack:{label}") } else { format!("'stack:{label:?}'") };
+            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message);
+            let hint = format!("to delete the stack's resources, run `formwork destroy --query {query}`");
+            warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
+        }
+        Ok(warnings)
+    }
+
+    /// The writes by which the records become what a forma says of its stacks. `shared` are the policies with a name.
     ///
     /// # Errors
     /// A record that can't be read.
@@ -170,15 +214,19 @@ impl Control {
         forma: &Forma,
         mode: Mode,
         known: &[Known],
-    ) -> Result<Vec<ObjectWrite>, ControlError> {
-        let mut writes = Vec::new();
+        shared: &BTreeMap<String, Json>,
+    ) -> Result<RecordChanges, ControlError> {
+        let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for Known { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
             let after = StackDoc::declared(label, declared, mode, before.as_ref());
-            if before.as_ref() == Some(&after) {
+            let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
+            let changes = SettingChange::of_stack(&before.unwrap_or_default(), &after, shared, place);
+            if record.is_some() && changes.is_empty() {
                 continue;
             }
+            settings.extend(changes);
             let doc = serde_json::to_value(&after).unwrap_or_default();
             let keys = vec![UniqueKey { key: "label".to_owned(), value: label.clone() }];
             writes.push(match record {
@@ -199,7 +247,7 @@ impl Control {
                 }),
             });
         }
-        Ok(writes)
+        Ok(RecordChanges { writes, settings })
     }
 }
 

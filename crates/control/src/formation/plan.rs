@@ -5,7 +5,7 @@ use super::prepare::Prepared;
 use super::record::FormationRecord;
 use super::saved::Keeping;
 use crate::authorise::Question;
-use crate::{Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
+use crate::{ChangeDetails, Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;
 use formwork_model::{
@@ -89,6 +89,8 @@ pub struct PlanChange {
     pub cause: Option<Cause>,
     /// Where it is declared.
     pub place: Option<Place>,
+    /// What differs, and what its plugin warns of.
+    pub details: ChangeDetails,
 }
 
 /// The properties that a change compares, secrets masked.
@@ -201,7 +203,7 @@ impl Control {
             on_failure: request.on_failure,
         };
         let ready = self.make_ready(&mut prepared, &readying).await?;
-        let changes = self.changes(&ready);
+        let changes = self.reviewed_changes(p, &ready).await?;
         let nothing_decided = Decisions::new();
         let unauthorized = self.demands(p, &project, &ready, &nothing_decided).await?.denied;
         let Ready { plan, hash, secrets, mut warnings, .. } = ready;
@@ -303,6 +305,14 @@ impl Control {
     pub(crate) fn changes(&self, ready: &Ready) -> Vec<PlanChange> {
         let rows: HashMap<_, _> = ready.rows.iter().map(|row| (&row.id, row)).collect();
         let mut changes: Vec<PlanChange> = Vec::with_capacity(ready.plan.steps.len());
+        let new_labels: HashMap<_, _> = (ready.plan.steps.iter())
+            .filter(|step| matches!(step.row, RowRef::New(_)))
+            .map(|step| (&step.row, &step.label))
+            .collect();
+        let label_of = |row: &RowRef| match row {
+            RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
+            RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
+        };
         // What is only done where another step can't be is part of that one's change.
         for step in ready.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {
@@ -311,9 +321,19 @@ impl Control {
             };
             if let Some(adoption) = changes.last_mut().filter(|last| adopts(&ready.plan, step, last)) {
                 adoption.follow(step);
+                adoption.details.follow(&ready.plan, step);
             } else if let Some(action) = wire_action(&ready.plan, step) {
                 let observed = row.and_then(|row| ready.observed.get(&row.id));
-                changes.push(self.change(step, action, row, observed));
+                let details = ChangeDetails::of(&ready.plan, step, (row, observed), &label_of);
+                // Settings that are recorded ahead of an update are shown once, with the update.
+                let is_same_row = |id: &StepId| ready.plan.step(*id).is_some_and(|it| it.row == step.row);
+                if let Some(last) =
+                    changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
+                    && !details.settings.is_empty()
+                {
+                    last.details.settings.clear();
+                }
+                changes.push(PlanChange { details, ..self.change(step, action, row, observed) });
             }
         }
         changes
@@ -363,6 +383,7 @@ impl Control {
             drift: row.zip(observed).and_then(|(row, seen)| self.unabsorbed(step, row, seen)),
             cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
             place: step.place.clone(),
+            details: ChangeDetails::default(),
         }
     }
 

@@ -16,7 +16,7 @@ use formwork_model::{
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, Operation,
     OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
-    ResourcePlugin, UpdateRequest,
+    ResourcePlugin, Review, ReviewRequest, UpdateRequest,
 };
 use formwork_store::Store;
 use serde_json::json;
@@ -38,6 +38,8 @@ pub(crate) struct Cloud {
     /// What reads and lists are refused with.
     pub(crate) refusal: Option<OperationErrorCode>,
     pub(crate) calls: usize,
+    /// Whether it reviews changes, by their new `value`.
+    pub(crate) reviews: bool,
 }
 
 struct Provider(Mutex<Cloud>);
@@ -88,6 +90,19 @@ impl ResourcePlugin for Provider {
     async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
         self.called().objects.remove(&request.native_id);
         Ok(ProgressResult::deleted(request.native_id))
+    }
+
+    async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {
+        let new = request.desired_properties.map(|it| it.expose()["value"].clone()).unwrap_or_default();
+        let (kind, id, old) = (request.kind, request.native_id, &request.prior_properties["value"]);
+        Ok(match new.as_str() {
+            _ if !self.cloud().reviews => Review::default(),
+            Some("rejected") => {
+                Review::default().reject(formwork_model::Path::of(["value"]), "it would lose data")
+            }
+            Some("unanswerable") => std::future::pending().await,
+            _ => Review::default().warn(format!("{kind:?} {id}: {old} to {new}")),
+        })
     }
 
     async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {

@@ -316,13 +316,15 @@ fn applied(applied: control::AppliedForma) -> Answer {
 
 fn answer(command_id: Option<String>, planned: control::PlannedForma, plan_file: Option<String>) -> Answer {
     let status = if command_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
-    let answer = wire::FormaAnswer {
+    let changes_required = planned.changes_anything();
+    let drift = planned.drift.clone().into_iter().map(routes::drift::resource).collect();
+    let answer = crate::plan_views::forma(planned, |plan| wire::FormaAnswer {
         command_id,
-        changes_required: planned.changes.iter().any(|change| change.action != "no-op"),
-        drift: planned.drift.clone().into_iter().map(routes::drift::resource).collect(),
-        plan: views::planned_forma(planned),
+        changes_required,
+        plan,
+        drift,
         plan_file,
-    };
+    });
     json(status, &answer)
 }
 

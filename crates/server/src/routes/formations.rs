@@ -172,7 +172,7 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, request: Reques
     } else {
         app.control.plan_formation(&principal, plan).await?
     };
-    json(StatusCode::OK, &views::planned(planned))
+    json(StatusCode::OK, &crate::plan_views::formation(planned))
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {

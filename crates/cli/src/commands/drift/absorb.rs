@@ -31,7 +31,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         }
         write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         say(format_args!(""));
-        plan::print(&planned, source.template());
+        plan::print(&planned, plan::Options { source: source.template(), all_properties: false });
     }
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {

@@ -18,7 +18,7 @@ use crate::args::{
 };
 use crate::exit::Exit;
 use crate::session::{Session, plugins};
-use crate::ui::{error, graph as drawn_graph, json};
+use crate::ui::{error, graph as drawn_graph, json, plan};
 use formwork_api::{
     ApiError, ClientError, FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure,
     TransportError,
@@ -229,6 +229,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",
+        shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.only_looks(),
         plan_out: arguments.plan_out.as_deref(),
         yes: arguments.yes,
@@ -258,6 +259,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",
+        shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.simulate,
         plan_out: None,
         yes: arguments.yes,
@@ -301,6 +303,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let work = Work {
         verb: "destroy",
         question: "Destroy all of this?",
+        shown: plan::Options::default(),
         simulate: arguments.simulate,
         plan_out: None,
         yes: arguments.yes,

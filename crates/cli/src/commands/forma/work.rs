@@ -23,6 +23,8 @@ pub(super) struct Work<'a> {
     /// Where the plan is written to.
     pub(super) plan_out: Option<&'a Path>,
     pub(super) yes: bool,
+    /// How the plan is shown.
+    pub(super) shown: plan::Options<'a>,
     pub(super) output: &'a FormaOutput,
     pub(super) layout: Layout,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
@@ -46,7 +48,7 @@ impl Work<'_> {
             if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
                 say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
             }
-            let changed = plan::print(&planned["plan"], None);
+            let changed = plan::print(&planned["plan"], self.shown);
             shown::print_drift(&planned["drift"]);
             let drifted = planned["drift"].as_array().is_some_and(|drift| !drift.is_empty());
             if drifted && self.simulate && self.verb == "apply" && !request.force {

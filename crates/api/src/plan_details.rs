@@ -1,0 +1,155 @@
+//! Members that a plan has on the wire in addition to those of [`PlanResult`](crate::PlanResult) and
+//! [`PlanChange`](crate::PlanChange). Deserialize the same JSON object into these types to read them.
+
+use crate::SourcePlace;
+use formwork_model::{Digest, Json, Planned, PlannedLeaf, Stored, StoredLeaf, Tree};
+use serde::{Deserialize, Deserializer, Serialize};
+use serde_json::json;
+use utoipa::ToSchema;
+
+/// Further members of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PlanDetails {
+    /// The policies, descriptions and outputs that the plan adds, changes or removes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<SettingChange>,
+}
+
+/// Further members of a change.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct ChangeDetails {
+    /// The target of the object that is created, changed, replaced or deleted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target: Option<String>,
+    /// The top-level properties that differ. A create has this only if `diff.desired` holds a secret or an unknown value.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub properties: Option<Vec<PropertyChange>>,
+    /// Changes to what only the state records of the resource: `deletion policy`, `metadata`, `dependencies`. A `no-op`
+    /// can have these, and then counts as a change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub settings: Vec<PropertyChange>,
+    /// Whether a `delete` only removes the resource from the state.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_object: bool,
+    /// The plugin's warnings about the change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}
+
+/// The old and the new value of a property. In both, `{"$secret": N}` is a secret (equal numbers within one property
+/// are equal secrets), `{"$unknown": [references]}` is known only during the apply, and every other key that begins
+/// with `$` has had one more `$` put in front.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct PropertyChange {
+    /// The property's name.
+    pub name: String,
+    /// The old value; absent if the property is not set.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Value>)]
+    pub before: Option<Json>,
+    /// The new value; absent if the property is removed.
+    #[serde(default, deserialize_with = "present", skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Value>)]
+    pub after: Option<Json>,
+    /// The paths whose change forces a replacement: the property itself, or keys inside it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub forces_replacement: Vec<String>,
+    /// Whether it is a collection whose order has no meaning.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unordered: bool,
+    /// Where it is declared.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub place: Option<SourcePlace>,
+}
+
+/// A setting that a plan adds, changes or removes.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct SettingChange {
+    /// `policy`, `description` or `output`.
+    pub kind: String,
+    /// Its stack; absent for a shared policy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stack: Option<String>,
+    /// What a policy will do, or no longer do, in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub effect: Option<String>,
+    /// Its name, and its old and new value.
+    #[serde(flatten)]
+    pub change: PropertyChange,
+}
+
+/// A member that is there, even if it is `null`.
+fn present<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Json>, D::Error> {
+    Json::deserialize(deserializer).map(Some)
+}
+
+impl PropertyChange {
+    /// The key of the object that stands for a secret.
+    pub const SECRET: &'static str = "$secret";
+    /// The key of the object that stands for an unknown value.
+    pub const UNKNOWN: &'static str = "$unknown";
+
+    /// The change from a stored value to a planned one.
+    pub fn new(name: &str, before: Option<&Stored>, after: Option<&Planned>) -> Self {
+        let mut digests: Vec<Digest> = Vec::new();
+        let mut secret = |digest: Digest| {
+            let number = digests.iter().position(|known| *known == digest).unwrap_or_else(|| {
+                digests.push(digest);
+                digests.len() - 1
+            });
+            json!({ Self::SECRET: number })
+        };
+        let before = before.map(|value| {
+            encoded(value, &mut |leaf| match leaf {
+                StoredLeaf::Resolved { sent, .. } => escaped(sent),
+                StoredLeaf::Sealed { digest, .. }
+                | StoredLeaf::Digest(digest)
+                | StoredLeaf::Held { digest, .. } => secret(*digest),
+            })
+        });
+        let after = after.map(|value| {
+            encoded(value, &mut |leaf| match leaf {
+                PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => secret(*digest),
+                PlannedLeaf::Unknown { from, .. } => {
+                    json!({ Self::UNKNOWN: from.iter().map(ToString::to_string).collect::<Vec<_>>() })
+                }
+            })
+        });
+        Self { name: name.to_owned(), before, after, ..Self::default() }
+    }
+
+    /// The change from one plain value to another.
+    pub fn plain(name: &str, before: Option<&Json>, after: Option<&Json>) -> Self {
+        Self {
+            name: name.to_owned(),
+            before: before.map(escaped),
+            after: after.map(escaped),
+            ..Self::default()
+        }
+    }
+}
+
+fn encoded<L>(value: &Tree<L>, leaf: &mut dyn FnMut(&L) -> Json) -> Json {
+    match value {
+        Tree::Plain(value) => escaped(value),
+        Tree::Leaf(value) => leaf(value),
+        Tree::Array(items) => items.iter().map(|item| encoded(item, leaf)).collect(),
+        Tree::Object(members) => members.iter().map(|(name, it)| (key(name), encoded(it, leaf))).collect(),
+    }
+}
+
+fn escaped(value: &Json) -> Json {
+    match value {
+        Json::Array(items) => items.iter().map(escaped).collect(),
+        Json::Object(members) => members.iter().map(|(name, member)| (key(name), escaped(member))).collect(),
+        scalar => scalar.clone(),
+    }
+}
+
+fn key(name: &str) -> String {
+    if name.starts_with('$') { format!("${name}") } else { name.to_owned() }
+}

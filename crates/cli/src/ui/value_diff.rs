@@ -1,0 +1,281 @@
+//! The difference between two values of a plan, down to the changed key, element or line.
+
+use super::diff::PATIENCE;
+use super::literal::{self, WIDTH, block, fitting, inline, is_multiline, is_secret, lookalikes, members};
+use super::text::columns;
+use formwork_model::{canonical, same};
+use serde_json::{Map, Value};
+use similar::{Algorithm, DiffTag, capture_diff_slices_deadline};
+use std::collections::HashMap;
+use std::ops::Range;
+use std::time::Instant;
+
+/// The widest column of names; a longer name pushes its own value to the right.
+const NAME_WIDTH: usize = 28;
+
+/// What a line says.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Tone {
+    Plain,
+    Removed,
+    Added,
+    Unchanged,
+}
+
+/// One line of a difference, with its indentation.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Line {
+    pub(super) tone: Tone,
+    pub(super) text: String,
+}
+
+/// A named value before and after.
+#[derive(Clone, Copy)]
+pub(super) struct Entry<'a> {
+    /// The name as it is shown.
+    pub(super) name: &'a str,
+    pub(super) before: Option<&'a Value>,
+    pub(super) after: Option<&'a Value>,
+    /// Whether the order of a list has no meaning.
+    pub(super) unordered: bool,
+}
+
+/// The width of the column that holds these names.
+pub(super) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
+    names.map(columns).filter(|width| *width <= NAME_WIDTH).max().unwrap_or(0)
+}
+
+/// The lines of a property of a new resource.
+pub(super) fn created(name: &str, value: &Value, indent: usize, width: usize) -> Vec<Line> {
+    let mut lines = Lines::default();
+    lines.all(Tone::Plain, indent, "", block(&padded(name, width), value, WIDTH.saturating_sub(indent)));
+    lines.0
+}
+
+/// The lines of a property that changes; the first has its name.
+pub(super) fn changed(entry: Entry<'_>, indent: usize, width: usize) -> Vec<Line> {
+    let mut lines = Lines::default();
+    lines.entry(entry, indent, width);
+    lines.0
+}
+
+fn padded(name: &str, width: usize) -> String {
+    format!("{name}{}  ", " ".repeat(width.saturating_sub(columns(name))))
+}
+
+/// Whether two values are compared part by part.
+fn is_nested(old: &Value, new: &Value) -> bool {
+    members(old).is_some() && members(new).is_some()
+        || old.is_array() && new.is_array()
+        || old.is_string() && new.is_string() && (is_multiline(old) || is_multiline(new))
+}
+
+/// Runs of equal and of differing items, as ranges of the old and the new list.
+fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usize>, Range<usize>)> {
+    let found = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(Instant::now() + PATIENCE));
+    // Only the lengths are used: after compaction, the library's index of the untouched side can be off.
+    let (mut runs, mut from, mut to) = (Vec::<(bool, Range<usize>, Range<usize>)>::new(), 0, 0);
+    for operation in found {
+        let (tag, removed, added) = operation.as_tag_tuple();
+        let (is_equal, old, new) = (tag == DiffTag::Equal, from..from + removed.len(), to..to + added.len());
+        (from, to) = (old.end, new.end);
+        match runs.last_mut() {
+            Some(last) if last.0 == is_equal => (last.1.end, last.2.end) = (old.end, new.end),
+            _ => runs.push((is_equal, old, new)),
+        }
+    }
+    runs
+}
+
+#[derive(Default)]
+struct Lines(Vec<Line>);
+
+impl Lines {
+    fn push(&mut self, tone: Tone, indent: usize, text: &str) {
+        self.0.push(Line { tone, text: format!("{:indent$}{text}", "").trim_end_matches(' ').to_owned() });
+    }
+
+    fn all(&mut self, tone: Tone, indent: usize, sign: &str, lines: impl IntoIterator<Item = String>) {
+        for line in lines {
+            self.push(tone, indent, &format!("{sign}{line}"));
+        }
+    }
+
+    fn unchanged(&mut self, indent: usize, count: usize, noun: &str) {
+        if count > 0 {
+            let plural = if count == 1 || noun.is_empty() { "" } else { "s" };
+            self.push(Tone::Unchanged, indent + 2, &format!("({count} unchanged{noun}{plural})"));
+        }
+    }
+
+    /// Removed lines, then added ones.
+    fn swap(&mut self, indent: usize, old: Vec<String>, new: Vec<String>) {
+        let note = lookalikes(&old.join("\n"), &new.join("\n"));
+        self.all(Tone::Removed, indent, "- ", old);
+        self.all(Tone::Added, indent, "+ ", new);
+        self.all(Tone::Unchanged, indent, "  ", note);
+    }
+
+    fn entry(&mut self, Entry { name, before, after, unordered }: Entry<'_>, indent: usize, width: usize) {
+        let lead = padded(name, width);
+        match (before, after) {
+            // The old value may be the same secret, not yet marked as one.
+            (_, Some(new)) if is_secret(new) => {
+                return self.push(Tone::Plain, indent, &format!("{lead}(secret)"));
+            }
+            (Some(old), Some(new)) if same(old, new) => {
+                return self.push(Tone::Plain, indent, &format!("{lead}(unchanged, sent again)"));
+            }
+            (Some(old), Some(new)) if is_nested(old, new) => {
+                self.push(Tone::Plain, indent, name);
+                return self.nested(old, new, unordered, indent + 2);
+            }
+            _ => {}
+        }
+        let room = WIDTH.saturating_sub(indent + columns(&lead));
+        let side = |value: Option<&Value>| value.map_or(Some("(not set)".to_owned()), |it| fitting(it, room));
+        if let (Some(old), Some(new)) = (side(before), side(after))
+            && columns(&old) + columns(&new) + 3 <= room
+        {
+            let note = lookalikes(&old, &new).unwrap_or_default();
+            return self.push(Tone::Plain, indent, &format!("{lead}{old} → {new}   {note}"));
+        }
+        self.push(Tone::Plain, indent, name);
+        let room = WIDTH.saturating_sub(indent + 4);
+        let [old, new] = [before, after].map(|value| value.map(|it| block("", it, room)).unwrap_or_default());
+        self.swap(indent + 2, old, new);
+    }
+
+    fn nested(&mut self, old: &Value, new: &Value, unordered: bool, indent: usize) {
+        match (old, new) {
+            (Value::Object(old), Value::Object(new)) => self.object(old, new, indent),
+            (Value::Array(old), Value::Array(new)) if unordered => self.set(old, new, indent),
+            (Value::Array(old), Value::Array(new)) => self.list(old, new, indent),
+            (Value::String(old), Value::String(new)) => self.text(old, new, indent),
+            _ => {}
+        }
+    }
+
+    fn object(&mut self, old: &Map<String, Value>, new: &Map<String, Value>, indent: usize) {
+        let room = WIDTH.saturating_sub(indent + 2);
+        let only = |own: &Map<String, Value>, other: &Map<String, Value>| -> Vec<String> {
+            let alone = own.iter().filter(|(key, _)| !other.contains_key(*key));
+            alone.flat_map(|(key, value)| block(&format!("{} = ", literal::key(key)), value, room)).collect()
+        };
+        let shared = || new.iter().filter_map(|(key, after)| Some((key, old.get(key)?, after)));
+        let changed: Vec<_> = shared()
+            .filter(|(_, before, after)| !same(before, after))
+            .map(|(key, before, after)| (literal::key(key), before, after))
+            .collect();
+        let width = name_width(changed.iter().map(|(name, ..)| name.as_str()));
+        for (name, before, after) in &changed {
+            self.entry(
+                Entry { name, before: Some(before), after: Some(after), unordered: false },
+                indent + 2,
+                width,
+            );
+        }
+        self.swap(indent, only(old, new), only(new, old));
+        self.unchanged(indent, shared().count() - changed.len(), "");
+    }
+
+    fn list(&mut self, old: &[Value], new: &[Value], indent: usize) {
+        let [old_keys, new_keys] = [old, new].map(|items| items.iter().map(canonical).collect::<Vec<_>>());
+        for (is_equal, removed, added) in runs(&old_keys, &new_keys) {
+            if is_equal {
+                self.unchanged(indent, removed.len(), "");
+            } else {
+                let added: Vec<_> = added.map(|at| (at, &new[at])).collect();
+                self.elements(&old[removed].iter().collect::<Vec<_>>(), &added, indent);
+            }
+        }
+    }
+
+    fn set(&mut self, old: &[Value], new: &[Value], indent: usize) {
+        let (removed, added) = (unmatched(old, new), unmatched(new, old));
+        if removed.is_empty() && added.is_empty() {
+            return self.list(old, new, indent);
+        }
+        self.elements(&removed.into_iter().map(|(_, item)| item).collect::<Vec<_>>(), &added, indent);
+        self.unchanged(indent, new.len() - added.len(), "");
+    }
+
+    /// Elements that take the place of others. Large ones that correspond to each other are compared part by part.
+    fn elements(&mut self, mut removed: &[&Value], mut added: &[(usize, &Value)], indent: usize) {
+        let room = WIDTH.saturating_sub(indent + 2);
+        while let ([old, other_old @ ..], [(at, new), other_new @ ..]) = (removed, added)
+            && is_nested(old, new)
+            && !same(old, new)
+            && (fitting(old, room).is_none() || fitting(new, room).is_none())
+        {
+            self.push(
+                Tone::Plain,
+                indent + 2,
+                &format!("[{at}]  {}", identity(old, new).unwrap_or_default()),
+            );
+            self.nested(old, new, false, indent + 4);
+            (removed, added) = (other_old, other_new);
+        }
+        // A value that has become a secret must not be shown beside it.
+        let hides = added.iter().any(|(_, new)| is_secret(new));
+        let old = removed.iter().flat_map(|old| match old {
+            Value::String(_) if hides => vec!["(secret)".to_owned()],
+            _ => block("", old, room),
+        });
+        self.swap(indent, old.collect(), added.iter().flat_map(|(_, new)| block("", new, room)).collect());
+    }
+
+    /// A line diff, with one line of context around each change.
+    fn text(&mut self, old: &str, new: &str, indent: usize) {
+        let [old, new] = [old, new].map(|text| text.split_inclusive('\n').collect::<Vec<_>>());
+        let shown = |line: &&str| literal::line(line.strip_suffix('\n').unwrap_or(line));
+        let runs = runs(&old, &new);
+        let last = runs.len().saturating_sub(1);
+        for (at, (is_equal, removed, added)) in runs.into_iter().enumerate() {
+            let (removed, added) = (&old[removed], &new[added]);
+            if is_equal {
+                let (head, tail) = (usize::from(at > 0), usize::from(at < last));
+                let head = if removed.len() <= head + tail + 1 { removed.len() } else { head };
+                let tail = (removed.len() - tail).max(head);
+                self.all(Tone::Unchanged, indent, "  ", removed[..head].iter().map(shown));
+                self.unchanged(indent, tail - head, " line");
+                self.all(Tone::Unchanged, indent, "  ", removed[tail..].iter().map(shown));
+                continue;
+            }
+            self.swap(indent, removed.iter().map(shown).collect(), added.iter().map(shown).collect());
+        }
+        let [had, has] = [old, new].map(|lines| lines.last().is_some_and(|line| line.ends_with('\n')));
+        if had != has {
+            let note = if has { "\\ now ends with a newline" } else { "\\ no longer ends with a newline" };
+            self.push(Tone::Plain, indent, note);
+        }
+    }
+}
+
+/// The items of one list that have no equal in the other, with their indexes.
+fn unmatched<'v>(own: &'v [Value], other: &[Value]) -> Vec<(usize, &'v Value)> {
+    let mut available: HashMap<String, usize> = HashMap::new();
+    for item in other {
+        *available.entry(canonical(item)).or_default() += 1;
+    }
+    let is_unmatched = |(_, item): &(usize, &Value)| match available.get_mut(&canonical(item)) {
+        Some(count) if *count > 0 => {
+            *count -= 1;
+            false
+        }
+        _ => true,
+    };
+    own.iter().enumerate().filter(is_unmatched).collect()
+}
+
+/// The unchanged member by which a person recognises an element.
+fn identity(old: &Value, new: &Value) -> Option<String> {
+    let is_name = |key: &str| ["name", "key", "id", "sid"].iter().any(|name| key.eq_ignore_ascii_case(name));
+    let (key, value) =
+        members(new)?.iter().find(|(key, value)| is_name(key) && old.get(*key) == Some(*value))?;
+    value.is_string().then(|| format!("{key} = {}", inline(value)))
+}
+
+#[cfg(test)]
+#[path = "value_diff_tests.rs"]
+mod tests;

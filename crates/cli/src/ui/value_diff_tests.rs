@@ -1,0 +1,202 @@
+use super::*;
+use formwork_api::PropertyChange;
+use rand::{RngExt as _, SeedableRng as _};
+use rand_chacha::ChaCha8Rng;
+use serde_json::json;
+
+/// The text of a change, after its trip over the wire.
+fn shown(before: Option<&Value>, after: Option<&Value>, unordered: bool) -> String {
+    let sent = serde_json::to_string(&PropertyChange::plain("p", before, after)).expect("JSON");
+    let change: PropertyChange = serde_json::from_str(&sent).expect("a change");
+    let entry = Entry { name: "p", before: change.before.as_ref(), after: change.after.as_ref(), unordered };
+    changed(entry, 0, 0).into_iter().map(|line| line.text + "\n").collect()
+}
+
+fn diff(before: &Value, after: &Value) -> String {
+    shown(Some(before), Some(after), false)
+}
+
+#[test]
+fn a_multi_line_string_gets_a_line_diff() {
+    let config = |port| {
+        format!("# site\n\n\nserver {{\n  listen {port};\n  server_name example.com;\n  a;\n  b;\n}}\n")
+    };
+    insta::assert_snapshot!(diff(&json!(config(80)), &json!(config(8080))), @r"
+    p
+        (3 unchanged lines)
+        server {
+      -   listen 80;
+      +   listen 8080;
+          server_name example.com;
+        (3 unchanged lines)
+    ");
+}
+
+#[test]
+fn a_large_element_is_compared_down_to_the_changed_key() {
+    let pod = |image: &str, extra: Value| {
+        let web = json!({ "name": "web", "image": image, "args": ["x".repeat(90)], "env": extra });
+        json!({ "replicas": 2, "containers": [{ "name": "init" }, web] })
+    };
+    insta::assert_snapshot!(diff(&pod("web:1", json!({ "A": null })), &pod("web:2", json!({ "B": 1 }))), @r#"
+    p
+        containers
+            (1 unchanged)
+            [1]  name = "web"
+                image  "web:1" → "web:2"
+                env
+                  - A = null
+                  + B = 1
+                (2 unchanged)
+        (1 unchanged)
+    "#);
+}
+
+#[test]
+fn values_that_look_alike_read_differently() {
+    let pairs = [
+        (json!(1), json!("1")),
+        (json!("a"), json!("a ")),
+        (json!("a b"), json!("a\u{a0}b")),
+        (json!("ab"), json!("a\u{200b}b")),
+        (json!("é"), json!("e\u{301}")),
+        (json!("pay"), json!("p\u{430}y")),
+        (json!("a\nb\n"), json!("a\r\nb \n")),
+        (json!("a\nb\n"), json!("a\nb")),
+        (json!(["a", "b"]), json!(["b", "a"])),
+        (json!({ "$secret": 0 }), json!({ "no_echo": true })),
+    ];
+    let mut text: String = pairs.iter().map(|(before, after)| diff(before, after)).collect();
+    text += &shown(Some(&Value::Null), None, false);
+    insta::assert_snapshot!(text, @"");
+}
+
+/// Pieces of strings that are easy to confuse with each other, or with the plan's own notation.
+const PIECES: [&str; 40] = [
+    "a",
+    "b",
+    "1",
+    " ",
+    "  ",
+    "\t",
+    "\n",
+    "\n",
+    "\n",
+    "\r\n",
+    "\r",
+    "\\n",
+    "\\",
+    "\"",
+    "\"\"\"",
+    "\0",
+    "\u{1b}[2K",
+    "\u{7f}",
+    "\u{85}",
+    "\u{a0}",
+    "\u{ad}",
+    "\u{200b}",
+    "\u{200d}",
+    "\u{202e}",
+    "\u{2028}",
+    "\u{3000}",
+    "\u{3164}",
+    "\u{feff}",
+    "\u{fe0f}",
+    "\u{301}",
+    "\u{e0041}",
+    "\\u{a0}",
+    "$",
+    "$secret",
+    "$unknown",
+    "null",
+    "(not set)",
+    " → ",
+    "- ",
+    "; b = ",
+];
+
+fn text(rng: &mut ChaCha8Rng) -> String {
+    let long = if rng.random_ratio(1, 8) { "x".repeat(120) } else { String::new() };
+    (0..rng.random_range(0..6)).fold(long, |text, _| text + PIECES[rng.random_range(0..PIECES.len())])
+}
+
+fn value(rng: &mut ChaCha8Rng, depth: u32) -> Value {
+    match rng.random_range(0..if depth == 0 { 4 } else { 8 }) {
+        0 => [json!(null), json!(true), json!(0), json!(1), json!(1.5), json!(u64::MAX)]
+            [rng.random_range(0..6)]
+        .clone(),
+        1..4 => text(rng).into(),
+        4 | 5 => (0..rng.random_range(0..5)).map(|_| value(rng, depth - 1)).collect(),
+        _ => (0..rng.random_range(0..4)).map(|_| (text(rng), value(rng, depth - 1))).collect(),
+    }
+}
+
+/// Makes one small edit somewhere in a value.
+fn edit(rng: &mut ChaCha8Rng, edited: &mut Value) {
+    let choice = rng.random_range(0..8);
+    match edited {
+        Value::String(text) if choice > 0 => {
+            let places: Vec<usize> = text.char_indices().map(|(at, _)| at).chain([text.len()]).collect();
+            let at = places[places.len() - 1 - rng.random_range(0..places.len().min(12))];
+            if choice < 3 && at < text.len() {
+                text.remove(at);
+            } else {
+                text.insert_str(at, PIECES[rng.random_range(0..PIECES.len())]);
+            }
+        }
+        Value::Array(items) if choice > 0 && !items.is_empty() => {
+            let at = rng.random_range(0..items.len());
+            match choice {
+                1 => items.swap(0, at),
+                2 => drop(items.remove(at)),
+                3 => items.insert(at, items[0].clone()),
+                _ => edit(rng, &mut items[at]),
+            }
+        }
+        Value::Object(members) if choice > 0 && !members.is_empty() => {
+            let key = members.keys().nth(rng.random_range(0..members.len())).cloned().expect("a key");
+            match choice {
+                1 => drop(members.shift_remove(&key)),
+                2 => drop(members.insert(text(rng), Value::Null)),
+                _ => edit(rng, &mut members[&key]),
+            }
+        }
+        _ if rng.random_bool(0.5) => *edited = edited.to_string().into(),
+        _ => *edited = value(rng, 1),
+    }
+}
+
+/// For any two different values the text shows the difference. It even shows which one it is: from the same old value,
+/// different new values never give the same text, and the text has nothing in it that a reader could overlook.
+#[test]
+fn the_text_tells_every_new_value_from_every_other() {
+    for seed in 0..1500 {
+        let rng = &mut ChaCha8Rng::seed_from_u64(seed);
+        let before = rng.random_ratio(15, 16).then(|| value(rng, 3));
+        let mut afters = vec![before.clone(), None];
+        for _ in 0..8 {
+            let mut after = before.clone().unwrap_or_default();
+            (0..rng.random_range(1..3)).for_each(|_| edit(rng, &mut after));
+            afters.push(Some(after));
+        }
+        let mut seen: HashMap<String, Option<String>> = HashMap::new();
+        for after in &afters {
+            let text = shown(before.as_ref(), after.as_ref(), false);
+            let is_visible = |letter: char| letter == '\n' || letter == '→' || (' '..='~').contains(&letter);
+            assert!(text.chars().all(is_visible) && !text.contains(" \n"), "seed {seed}: {text:?}");
+            let key = after.as_ref().map(canonical);
+            let first = seen.entry(text.clone()).or_insert_with(|| key.clone());
+            assert_eq!(*first, key, "seed {seed}: from {before:?}, both read\n{text}");
+
+            if key != before.as_ref().map(canonical) {
+                let as_set = shown(before.as_ref(), after.as_ref(), true);
+                let is_change =
+                    |line: &str| line.contains('→') || line.trim_start().starts_with(['-', '+', '\\']);
+                assert!(
+                    as_set.lines().any(is_change),
+                    "seed {seed}: {before:?} to {after:?} reads\n{as_set}"
+                );
+            }
+        }
+    }
+}

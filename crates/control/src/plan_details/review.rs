@@ -1,0 +1,80 @@
+//! Plugins' reviews of a plan: warnings are attached to changes, and rejections fail the plan.
+
+use crate::formation::Ready;
+use crate::{Control, ControlError, PlanChange, Principal};
+use formwork_engine::ReviewPlan;
+use formwork_model::{
+    Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, Observation, Path, RowRef, Segment, Step,
+};
+use formwork_plugin::PropertyProblem;
+
+impl Control {
+    /// The changes of a plan, with the warnings of their plugins.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` with every change that a plugin rejects; `RATE_LIMITED`.
+    pub(crate) async fn reviewed_changes(
+        &self,
+        p: &Principal,
+        ready: &Ready,
+    ) -> Result<Vec<PlanChange>, ControlError> {
+        let mut changes = self.changes(ready);
+        let steps: Vec<&Step> =
+            ready.plan.steps.iter().filter(|step| self.is_reviewed(ready, step)).collect();
+        if steps.is_empty() {
+            return Ok(changes);
+        }
+        let request = ReviewPlan {
+            actor: &p.actor,
+            trace: p.trace.as_deref(),
+            plan: &ready.plan,
+            steps: &steps,
+            rows: &ready.rows,
+            secrets: &ready.secrets,
+        };
+        let visit = self.turns.enter(&p.owner)?;
+        let mut reviews = visit.look(self.engine.review(request)).await;
+        let mut found = Diagnostics::default();
+        for change in &mut changes {
+            for id in change.details.steps.clone() {
+                let (Some(review), Some(step)) = (reviews.remove(&id), ready.plan.step(id)) else { continue };
+                change.details.warnings.extend(review.warnings);
+                for problem in review.rejections {
+                    if step.when == Condition::Always {
+                        found.push(rejection(change, &problem));
+                    } else {
+                        // The step may turn out to be unnecessary.
+                        change.details.warnings.push(format!("fails if it is needed: {}", problem.message));
+                    }
+                }
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(changes) }
+    }
+
+    /// Whether a step changes an object of a plugin. An object that could not be read has a warning already.
+    fn is_reviewed(&self, ready: &Ready, step: &Step) -> bool {
+        let RowRef::Existing(row) = &step.row else { return false };
+        matches!(
+            step.action,
+            Action::Update | Action::Replace | Action::Delete { .. } | Action::Cleanup { .. }
+        ) && self.catalog.is_outside(&step.type_name)
+            && !matches!(ready.observed.get(row), Some(Observation::Failed { .. }))
+    }
+}
+
+/// A rejection, at the line of the property that it is about.
+fn rejection(change: &PlanChange, problem: &PropertyProblem) -> Diagnostic {
+    let named = problem.path.segments().first();
+    let mut properties = change.details.properties.iter().flatten();
+    let property = properties.find(|it| matches!(named, Some(Segment::Key(name)) if *name == it.name));
+    let place = property.and_then(|it| it.place.clone()).or_else(|| change.place.clone());
+    let verb = match change.action {
+        "replace" => "replace",
+        "update" | "adopt" => "update",
+        _ => "delete",
+    };
+    let path = Path::of(["resources", &change.logical_id, "properties"]).join(&problem.path);
+    let message = format!("Cannot {verb} `{}`: {}", change.logical_id, problem.message);
+    Diagnostic::error(DiagnosticCode::InvalidValue, path, message).at(place)
+}

@@ -1,0 +1,187 @@
+//! Asking plugins to review the updates, replacements and deletes of a plan before it is applied.
+
+use crate::answer::Raw;
+use crate::calls::bounded;
+use crate::censor::Censor;
+use crate::fill::without_secrets;
+use crate::observe::Observer;
+use crate::targets::Config;
+use formwork_model::{
+    Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Plan, Planned, Row, RowId,
+    RowRef, Secret, SecretSlots, Step, StepId, TARGET_TYPE, TargetName, Tree, TypeName,
+};
+use formwork_plugin::{CallContext, ChangeKind, Review, ReviewRequest};
+use futures_util::future::join_all;
+use std::collections::{BTreeMap, HashMap};
+use std::convert::Infallible;
+
+/// How many reviews run at once. They are not paced: most plugins answer without calling their provider.
+const PARALLEL: usize = 8;
+/// How long one review may take, in milliseconds.
+const TIMEOUT_MILLIS: u64 = 30_000;
+/// The most warnings, and the most rejections, that are kept of one review.
+const MOST_MESSAGES: usize = 100;
+
+/// A plan to be reviewed.
+#[derive(Clone, Copy, Debug)]
+pub struct ReviewPlan<'a> {
+    /// Who asks.
+    pub actor: &'a ActorId,
+    /// The caller's W3C trace context.
+    pub trace: Option<&'a str>,
+    /// The plan.
+    pub plan: &'a Plan,
+    /// The steps to review; those that change no existing object are skipped.
+    pub steps: &'a [&'a Step],
+    /// The rows of the steps and of their targets.
+    pub rows: &'a [Row],
+    /// The plaintexts of the plan's secrets.
+    pub secrets: &'a SecretSlots,
+}
+
+/// A step with the object that it changes.
+struct Subject<'a> {
+    step: &'a Step,
+    row: &'a Row,
+    object: &'a Object,
+    kind: ChangeKind,
+}
+
+impl<'a> Subject<'a> {
+    fn of(step: &'a Step, rows: &HashMap<&RowId, &'a Row>) -> Option<Self> {
+        let RowRef::Existing(id) = &step.row else { return None };
+        let row = *rows.get(id)?;
+        let deletes = step.deletion_policy == DeletionPolicy::Delete;
+        let (kind, object) = match (&step.action, &step.when) {
+            (_, Condition::Collided(_)) => return None,
+            (Action::Update, _) => (ChangeKind::Update, row.current.as_ref()?),
+            (Action::Replace, _) if deletes => {
+                let object = row.current.as_ref()?;
+                // The properties of another type mean nothing to this object's plugin.
+                let is_retyped = object.type_name != step.type_name;
+                (if is_retyped { ChangeKind::Delete } else { ChangeKind::Replace }, object)
+            }
+            (Action::Delete { replacing: false }, _) => (ChangeKind::Delete, row.current.as_ref()?),
+            (Action::Cleanup { native_id: Some(id) }, Condition::Always) if deletes => {
+                (ChangeKind::Delete, row.deposed.iter().find(|object| object.native_id == *id)?)
+            }
+            _ => return None,
+        };
+        Some(Self { step, row, object, kind })
+    }
+
+    fn request(&self, config: Secret<Json>, secrets: &SecretSlots) -> ReviewRequest {
+        let Self { step, object, kind, .. } = *self;
+        let prior = step.before.as_ref().filter(|_| kind != ChangeKind::Delete).unwrap_or(&object.echo);
+        let mut request =
+            ReviewRequest::new(kind, object.type_name.clone(), object.native_id.clone(), config)
+                .with_prior(without_secrets(prior));
+        if let Some(after) = step.after.as_ref().filter(|_| kind != ChangeKind::Delete) {
+            set_desired(&mut request, after, step.inputs.as_ref(), secrets);
+        }
+        request
+    }
+}
+
+/// Gives a request the planned properties, with the plaintexts that the plan has.
+fn set_desired(request: &mut ReviewRequest, after: &Planned, inputs: Option<&Inputs>, secrets: &SecretSlots) {
+    let Ok(desired) = after.try_map::<Infallible, Infallible>(&mut |path, _| {
+        let known = match inputs.and_then(|inputs| inputs.at(path)) {
+            Some(Tree::Leaf(InputLeaf::Secret { slot, .. })) => {
+                secrets.get(&slot).map(|it| it.expose().clone())
+            }
+            other => other.and_then(Tree::into_plain),
+        };
+        let paths = if known.is_some() { &mut request.secret_paths } else { &mut request.unknown_paths };
+        paths.push(path.clone());
+        Ok(Some(Tree::Plain(known.unwrap_or_default())))
+    });
+    request.desired_properties = desired.and_then(Tree::into_plain).map(Secret::new);
+}
+
+impl Observer {
+    /// The reviews that have a warning or a rejection, by step.
+    pub(crate) async fn review(&self, request: ReviewPlan<'_>) -> BTreeMap<StepId, Review> {
+        let rows: HashMap<&RowId, &Row> = request.rows.iter().map(|row| (&row.id, row)).collect();
+        let subjects: Vec<Subject<'_>> =
+            request.steps.iter().filter_map(|step| Subject::of(step, &rows)).collect();
+        // One row for each target in use is enough to find its configuration.
+        let samples: BTreeMap<_, _> =
+            subjects.iter().map(|it| ((&it.row.stack, &it.object.target), it)).collect();
+        let sample = |it: &Subject<'_>| Row { current: Some(it.object.clone()), ..it.row.clone() };
+        let samples: Vec<Row> = samples.into_values().map(sample).collect();
+        let targets: Vec<Row> =
+            request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
+        let providers = self.providers(&request.plan.project, request.actor);
+        let configs = self.configs(&providers, &samples, &targets).await;
+        let censor = Censor::new(request.secrets);
+
+        let mut reviews = BTreeMap::new();
+        // After one failure the rest of that type at that target is not asked, or each would wait for its deadline.
+        let mut failures: BTreeMap<(&TypeName, &TargetName), String> = BTreeMap::new();
+        let only_place = Ok(Config::default());
+        for chunk in subjects.chunks(PARALLEL) {
+            let mut calls = Vec::with_capacity(chunk.len());
+            for subject in chunk {
+                let earlier =
+                    failures.get(&(&subject.object.type_name, &subject.object.target.name)).cloned();
+                let config = configs.get(&(subject.row.stack.clone(), subject.object.target.clone()));
+                let (config, censor) = (config.unwrap_or(&only_place), &censor);
+                calls.push(async move {
+                    match (earlier, config) {
+                        (Some(reason), _) => Err(reason),
+                        (None, Err(failure)) => Err(failure.message.clone()),
+                        (None, Ok(config)) => self.review_one(request, subject, config, censor).await,
+                    }
+                });
+            }
+            for (subject, answer) in chunk.iter().zip(join_all(calls).await) {
+                let review = answer.unwrap_or_else(|reason| {
+                    let warning = format!("the plugin could not check this change: {reason}");
+                    failures.insert((&subject.object.type_name, &subject.object.target.name), reason);
+                    Review::default().warn(warning)
+                });
+                if review != Review::default() {
+                    reviews.insert(subject.step.id, review);
+                }
+            }
+        }
+        reviews
+    }
+
+    /// One review without secrets in its texts, or why there is none.
+    async fn review_one(
+        &self,
+        request: ReviewPlan<'_>,
+        subject: &Subject<'_>,
+        config: &Config,
+        censor: &Censor,
+    ) -> Result<Review, String> {
+        // A missing plugin is reported by the planner.
+        let Some(plugin) = self.registry.plugin(&subject.object.type_name) else {
+            return Ok(Review::default());
+        };
+        let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
+        let context = CallContext {
+            stack: Some(subject.row.stack.clone()),
+            row: Some(subject.row.id.clone()),
+            label: Some(subject.step.label.clone()),
+            trace: request.trace.map(str::to_owned),
+            ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
+        };
+        let call = plugin.review_change(&context, subject.request(config.told(&*plugin), request.secrets));
+        let redacted = |text: &str| censor.text(&config.censor.text(text));
+        let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
+            Raw::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,
+            Raw::Deadline => return Err(format!("no answer within {} s", TIMEOUT_MILLIS / 1000)),
+        };
+        let left_out = review.warnings.len().saturating_sub(MOST_MESSAGES);
+        review.warnings.truncate(MOST_MESSAGES);
+        review.rejections.truncate(MOST_MESSAGES);
+        for text in review.warnings.iter_mut().chain(review.rejections.iter_mut().map(|it| &mut it.message)) {
+            *text = redacted(text);
+        }
+        review.warnings.extend((left_out > 0).then(|| format!("{left_out} more warnings")));
+        Ok(review)
+    }
+}

@@ -1,0 +1,75 @@
+//! Plans as they are sent: the published types, with the members that were added to them since.
+
+use crate::views;
+use formwork_api as wire;
+use formwork_control as control;
+use formwork_model::Json;
+use serde::Serialize;
+
+/// The plan of a formation.
+pub(crate) fn formation(planned: control::PlannedFormation) -> Json {
+    let details = planned.changes.iter().map(change_details).collect();
+    detailed(&views::planned(planned), details)
+}
+
+/// The answer to a command on a forma.
+pub(crate) fn forma(
+    planned: control::PlannedForma,
+    answer: impl FnOnce(wire::PlanResult) -> wire::FormaAnswer,
+) -> Json {
+    let details = planned.changes.iter().map(change_details).collect();
+    let mut further = wire::PlanDetails::default();
+    further.settings = planned.settings.iter().map(setting).collect();
+    let mut answer = serde_json::json!(answer(views::planned_forma(planned)));
+    add_details(&mut answer["plan"], details);
+    merge(&mut answer["plan"], &further);
+    answer
+}
+
+fn detailed(plan: &wire::PlanResult, details: Vec<wire::ChangeDetails>) -> Json {
+    let mut plan = serde_json::json!(plan);
+    add_details(&mut plan, details);
+    plan
+}
+
+fn add_details(plan: &mut Json, details: Vec<wire::ChangeDetails>) {
+    for (change, details) in plan["changes"].as_array_mut().into_iter().flatten().zip(details) {
+        merge(change, &details);
+    }
+}
+
+/// Adds the members of one object to another.
+pub(crate) fn merge(object: &mut Json, more: &impl Serialize) {
+    if let (Some(object), Ok(Json::Object(more))) = (object.as_object_mut(), serde_json::to_value(more)) {
+        object.extend(more);
+    }
+}
+
+fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
+    let details = &change.details;
+    let mut view = wire::ChangeDetails::default();
+    view.target = details.target.as_ref().map(ToString::to_string);
+    view.properties = details.properties.as_ref().map(|all| all.iter().map(property).collect());
+    view.settings = details.settings.iter().map(property).collect();
+    view.keeps_object = details.keeps_object;
+    view.warnings.clone_from(&details.warnings);
+    view
+}
+
+fn property(change: &control::PropertyChange) -> wire::PropertyChange {
+    let mut view = wire::PropertyChange::new(&change.name, change.before.as_ref(), change.after.as_ref());
+    view.forces_replacement = change.forces_replacement.iter().map(ToString::to_string).collect();
+    view.unordered = change.unordered;
+    view.place = change.place.as_ref().map(Into::into);
+    view
+}
+
+fn setting(change: &control::SettingChange) -> wire::SettingChange {
+    let mut view = wire::SettingChange::default();
+    view.kind.clone_from(&change.kind);
+    view.stack.clone_from(&change.stack);
+    view.effect.clone_from(&change.effect);
+    view.change = wire::PropertyChange::plain(&change.name, change.before.as_ref(), change.after.as_ref());
+    view.change.place = change.place.as_ref().map(Into::into);
+    view
+}
