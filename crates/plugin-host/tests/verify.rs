@@ -60,7 +60,7 @@ class Thing extends formae.Resource {
 #[test]
 fn the_plugins_of_this_repository_have_no_mistakes() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    for (plugin, types) in [("plugins/local", 7), ("plugins/postgres", 9), ("examples/plugin-tutorial", 1)] {
+    for (plugin, types) in [("plugins/local", 7), ("plugins/postgres", 10), ("examples/plugin-tutorial", 1)] {
         let Verified { types: found, mistakes, warnings } = verify(&root.join(plugin)).unwrap();
         assert_eq!((mistakes, warnings), (vec![], vec![]), "{plugin}");
         assert_eq!(found.len(), types, "{plugin}: {found:?}");

@@ -84,6 +84,21 @@ resources:
       contracts:
         siblings:
           - { database: { ref: Shop }, objectType: SCHEMA, object: "a.b/c\"d", role: { ref: Reader }, privileges: [USAGE] }
+  Auditor:
+    type: POSTGRES::Server::Role
+    target: Server
+    properties: { name: { sub: "try auditor ${RunId}" } }
+  Everything:
+    type: POSTGRES::Database::GrantOnAll
+    target: Server
+    depends_on: [Orders]
+    properties:
+      database: { ref: Shop }
+      schema: "a.b/c\"d"
+      objectType: TABLES
+      role: { ref: Auditor }
+      privileges: [SELECT]
+    metadata: { contracts: {} }
   Later:
     type: POSTGRES::Database::DefaultPrivileges
     target: Server

@@ -3,7 +3,8 @@
 use formwork_model::{Json, same};
 
 /// What a nested member is where nothing is declared, wherever it stands.
-const DEFAULTS: [(&str, Scalar); 12] = [
+const DEFAULTS: [(&str, Scalar); 13] = [
+    ("comment", Scalar::Text("")),
     ("nullable", Scalar::Bool(true)),
     ("unique", Scalar::Bool(false)),
     ("method", Scalar::Text("btree")),
@@ -32,7 +33,7 @@ pub(crate) fn align(found: &mut Json, declared: &Json) {
     for (name, value) in wanted {
         match members.get_mut(name) {
             Some(found) => align_value(name, found, value),
-            None if says_nothing(value) => {
+            None if says_nothing(value) || name == "comment" && value == "" => {
                 members.insert(name.clone(), value.clone());
             }
             None => {}

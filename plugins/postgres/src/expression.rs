@@ -30,7 +30,7 @@ impl Expression {
 
 /// The name of a type, as PostgreSQL reads it: `integer`, `numeric(10, 2)`, `app."Mood"[]`.
 ///
-/// [`canonical_types`](crate::session::Session::canonical_types) has PostgreSQL confirm that it is one
+/// [`canonical_types`](crate::type_names::canonical_types) has PostgreSQL confirm that it is one
 /// type name before it becomes part of a statement.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(try_from = "String")]

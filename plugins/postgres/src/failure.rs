@@ -4,9 +4,9 @@ use formwork_plugin::OperationErrorCode::{
     self, AccessDenied, AlreadyExists, InternalFailure, InvalidRequest, NotFound, NotStabilized,
     ServiceUnavailable, Throttling,
 };
-use std::error::Error as _;
+use std::error::Error;
 use std::io;
-use tokio_postgres::error::DbError;
+use tokio_postgres::error::{DbError, Severity};
 use tokio_rustls::rustls;
 
 /// Why a call did not do what it should.
@@ -16,6 +16,11 @@ pub(crate) enum Failure {
     Refused {
         /// The protocol's code.
         code: OperationErrorCode,
+        /// For a person.
+        message: String,
+    },
+    /// Another session was in the way. The transaction did nothing and can be run again at once.
+    Blocked {
         /// For a person.
         message: String,
     },
@@ -44,6 +49,16 @@ impl Failure {
         matches!(self, Self::Refused { code, .. } if *code == wanted)
     }
 
+    /// Whether this has the SQLSTATE under which `PgBouncer` reports all its errors.
+    pub(crate) fn is_of_pooler(&self) -> bool {
+        matches!(self, Self::Refused { message, .. } if message.ends_with("(SQLSTATE 08P01)"))
+    }
+
+    /// Whether the server rejected the statement itself, so that trying again would not help.
+    pub(crate) fn is_final(&self) -> bool {
+        matches!(self, Self::Refused { code, .. } if !code.may_pass())
+    }
+
     /// The same failure of an update of something that is there: what does not exist is something that
     /// the declaration refers to.
     pub(crate) fn of_update(self) -> Self {
@@ -57,11 +72,24 @@ impl Failure {
 impl From<tokio_postgres::Error> for Failure {
     fn from(error: tokio_postgres::Error) -> Self {
         if let Some(said) = error.as_db_error() {
+            if is_blocked(said) {
+                return Self::Blocked { message: in_words(said) };
+            }
             return Self::new(code_of(said), in_words(said));
         }
-        let cause = innermost(&error);
+        let advice = tls_error(&error).and_then(crate::trust::advice);
+        let cause = advice.map_or_else(|| innermost(&error), str::to_owned);
         let message = if cause.is_empty() { error.to_string() } else { format!("{error}: {cause}") };
         Self::new(code_of_client(&error), message)
+    }
+}
+
+/// Whether the error is a lock timeout, a deadlock, or two transactions changing one catalog row.
+fn is_blocked(said: &DbError) -> bool {
+    match said.code().code() {
+        "55P03" | "40P01" => true,
+        "XX000" => said.message().contains("concurrently"),
+        _ => false,
     }
 }
 
@@ -69,8 +97,6 @@ impl From<tokio_postgres::Error> for Failure {
 fn code_of(said: &DbError) -> OperationErrorCode {
     let state = said.code().code();
     match state {
-        // Several transactions change one row of a catalog; the second has to try again.
-        "XX000" if said.message().contains("concurrently") => NotStabilized,
         // Two transactions make the same object; the catalog's index notices.
         "23505" if said.schema() == Some("pg_catalog") => AlreadyExists,
         _ => code_of_state(state),
@@ -110,18 +136,10 @@ fn in_words(said: &DbError) -> String {
 
 /// The code of what went wrong without a word of the server.
 fn code_of_client(error: &tokio_postgres::Error) -> OperationErrorCode {
-    let mut cause = error.source();
-    while let Some(found) = cause {
-        if found.is::<rustls::Error>() {
-            return AccessDenied;
-        }
-        if let Some(io) = found.downcast_ref::<io::Error>() {
-            let within = io.get_ref().is_some_and(<dyn std::error::Error + Send + Sync>::is::<rustls::Error>);
-            return if within { AccessDenied } else { ServiceUnavailable };
-        }
-        cause = found.source();
+    if tls_error(error).is_some() {
+        return AccessDenied;
     }
-    if error.is_closed() {
+    if error.is_closed() || causes(error).any(<dyn Error>::is::<io::Error>) {
         return ServiceUnavailable;
     }
     // The library tells these apart by nothing else; the tests of connections show that it still does.
@@ -132,23 +150,28 @@ fn code_of_client(error: &tokio_postgres::Error) -> OperationErrorCode {
     }
 }
 
-fn innermost(error: &tokio_postgres::Error) -> String {
-    let mut words = String::new();
-    let mut cause = error.source();
-    while let Some(found) = cause {
-        words = found.to_string();
-        cause = found.source();
-    }
-    words
+fn causes(error: &tokio_postgres::Error) -> impl Iterator<Item = &(dyn Error + 'static)> {
+    std::iter::successors(error.source(), |&cause| cause.source())
 }
 
-/// Whether the connection is gone, so that the server may not have heard or not have answered.
+fn tls_error(error: &tokio_postgres::Error) -> Option<&rustls::Error> {
+    causes(error).find_map(|cause| match cause.downcast_ref::<io::Error>() {
+        Some(io) => io.get_ref()?.downcast_ref(),
+        None => cause.downcast_ref(),
+    })
+}
+
+fn innermost(error: &tokio_postgres::Error) -> String {
+    causes(error).last().map(ToString::to_string).unwrap_or_default()
+}
+
+/// Whether the connection is gone, so that the last statement may or may not have taken effect.
 pub(crate) fn is_lost(error: &tokio_postgres::Error) -> bool {
-    match error.as_db_error() {
-        // The server ends the connection; whatever it did not acknowledge may or may not have happened.
-        Some(said) => matches!(said.code().code(), "57P01" | "57P02" | "57P03" | "57P05"),
-        None => true,
-    }
+    let Some(said) = error.as_db_error() else { return true };
+    let state = said.code().code();
+    // A connection pooler reports the loss of its server as class 08.
+    let is_of_connection = state.starts_with("08") || state.starts_with("57P") || state == "40003";
+    is_of_connection || matches!(said.parsed_severity(), Some(Severity::Fatal | Severity::Panic))
 }
 
 #[cfg(test)]

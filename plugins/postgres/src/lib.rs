@@ -9,16 +9,23 @@
 //! one that cannot leave its parentheses (`expression::Expression`).
 
 mod align;
+mod borrow;
+mod call;
 mod expression;
 mod failure;
 mod id;
 mod kinds;
+mod listing;
 mod plugin;
 mod pool;
 mod properties;
+mod review;
 mod session;
 mod sql;
+mod system;
 mod target;
 mod tls;
+mod trust;
+mod type_names;
 
 pub use plugin::PostgresPlugin;

@@ -1,7 +1,7 @@
 //! Connections: a bounded number for each target, kept for a while after use.
 
 use crate::failure::{Failure, is_lost};
-use crate::session::{Doubt, Session};
+use crate::session::{Limits, Session};
 use crate::target::{Target, TlsMode};
 use crate::tls::Tls;
 use formwork_plugin::OperationErrorCode;
@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
-use tokio::sync::Semaphore;
+use tokio::sync::{RwLock, Semaphore};
 use tokio_postgres::config::SslMode;
 use tokio_postgres::{Client, Config};
 
@@ -22,15 +22,6 @@ const MOST_TARGETS: usize = 64;
 /// How long a connection is kept that nobody uses. It keeps its database from being dropped by others.
 const IDLE: Duration = Duration::from_secs(15);
 
-/// What every connection is told first: how it spells and reads values must not depend on the role or
-/// the database. Only `pg_catalog` is searched, so that whatever else is named is named in full.
-const SETTINGS: &str = "SET search_path TO pg_catalog; SET standard_conforming_strings TO on; \
-    SET check_function_bodies TO on; SET client_min_messages TO warning; SET TimeZone TO 'UTC'; \
-    SET DateStyle TO 'ISO, YMD'; SET IntervalStyle TO iso_8601; SET extra_float_digits TO 1; \
-    SET quote_all_identifiers TO off; SET synchronous_commit TO on; \
-    SET default_transaction_isolation TO 'read committed'; \
-    SET idle_in_transaction_session_timeout TO '60s'";
-
 /// The pools of all targets.
 #[derive(Default)]
 pub(crate) struct Pools(Arc<All>);
@@ -42,6 +33,9 @@ type All = Mutex<HashMap<String, Arc<Pool>>>;
 pub(crate) struct Pool {
     pub(crate) target: Target,
     pub(crate) tls: Tls,
+    /// Shared by all writes. A write that commits a borrowed role has it alone, so that no other write mistakes
+    /// that membership for a lasting one.
+    pub(crate) writes: RwLock<()>,
     permits: Arc<Semaphore>,
     idle: Mutex<Vec<Idle>>,
     /// The pools that this one is among: other targets may be the same server.
@@ -50,9 +44,45 @@ pub(crate) struct Pool {
     watched: AtomicBool,
 }
 
+/// An open connection. Nothing is ever set or prepared on it outside a transaction: behind a pooler, the next
+/// transaction on the same server process may be an application's.
+pub(crate) struct Connection {
+    pub(crate) client: Client,
+    pub(crate) server: ServerFacts,
+}
+
+/// Facts about the server and the target's user, read when connecting.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ServerFacts {
+    /// Whether a role membership has a grantor and the options `INHERIT` and `SET` (PostgreSQL 16 and newer).
+    pub(crate) has_membership_options: bool,
+    pub(crate) is_superuser: bool,
+    /// Whether the server's platform supports `client_connection_check_interval`.
+    pub(crate) detects_disconnects: bool,
+}
+
+impl ServerFacts {
+    async fn read(client: &Client) -> Result<Self, tokio_postgres::Error> {
+        let facts = "SELECT pg_catalog.current_setting('server_version_num')::pg_catalog.int4, \
+            pg_catalog.current_setting('is_superuser')::pg_catalog.bool";
+        let row = client.query_typed_one(facts, &[]).await?;
+        let probe = "SELECT pg_catalog.set_config('client_connection_check_interval', '1s', true)";
+        let detects_disconnects = match client.batch_execute(probe).await {
+            Err(error) if is_lost(&error) => return Err(error),
+            outcome => outcome.is_ok(),
+        };
+        let version: i32 = row.try_get(0)?;
+        Ok(Self {
+            has_membership_options: version >= 160_000,
+            is_superuser: row.try_get(1)?,
+            detects_disconnects,
+        })
+    }
+}
+
 struct Idle {
     database: String,
-    client: Client,
+    connection: Connection,
     since: Instant,
 }
 
@@ -70,7 +100,7 @@ impl Pools {
         let key = target.key.clone();
         let permits = Arc::new(Semaphore::new(MOST_CONNECTIONS));
         let (idle, all, watched) = (Mutex::default(), Arc::downgrade(&self.0), AtomicBool::new(false));
-        let pool = Arc::new(Pool { target, tls, permits, idle, all, watched });
+        let pool = Arc::new(Pool { target, tls, writes: RwLock::default(), permits, idle, all, watched });
         pools.insert(key, pool.clone());
         Ok(pool)
     }
@@ -78,39 +108,34 @@ impl Pools {
 
 impl Pool {
     /// Begins a transaction in a database.
-    pub(crate) async fn begin(
-        self: &Arc<Self>,
-        database: &str,
-        deadline: Instant,
-        doubt: &Doubt,
-    ) -> Result<Session, Failure> {
+    pub(crate) async fn begin(self: &Arc<Self>, database: &str, limits: &Limits) -> Result<Session, Failure> {
         let closed = |_| Failure::new(OperationErrorCode::ServiceUnavailable, "the plugin stops");
         let permit = self.permits.clone().acquire_owned().await.map_err(closed)?;
         let kept = self.take(database);
-        let begin = |client, permit| {
-            let session = Session::new(self.clone(), database, client, permit, deadline, doubt.clone());
+        let begin = |connection, permit| {
+            let session = Session::new(self.clone(), database, connection, permit, limits.clone());
             async move { session.begin().await.map(|()| session) }
         };
         let permit = match kept {
             None => permit,
             // It may have been lost while nobody used it; nothing was said on it yet.
-            Some(client) => match begin(client, permit).await {
+            Some(connection) => match begin(connection, permit).await {
                 Err(error) if is_lost(&error) => {
                     self.permits.clone().acquire_owned().await.map_err(closed)?
                 }
                 outcome => return outcome.map_err(Failure::from),
             },
         };
-        let client = self.connect(database).await?;
-        begin(client, permit).await.map_err(Failure::from)
+        let connection = self.connect(database).await?;
+        begin(connection, permit).await.map_err(Failure::from)
     }
 
     /// Takes back a connection that is outside of any transaction.
-    pub(crate) fn give_back(self: &Arc<Self>, database: String, client: Client) {
-        if client.is_closed() {
+    pub(crate) fn give_back(self: &Arc<Self>, database: String, connection: Connection) {
+        if connection.client.is_closed() {
             return;
         }
-        locked(&self.idle).push(Idle { database, client, since: Instant::now() });
+        locked(&self.idle).push(Idle { database, connection, since: Instant::now() });
         if !self.watched.swap(true, Ordering::AcqRel) {
             tokio::spawn(watch(Arc::downgrade(self)));
         }
@@ -124,20 +149,20 @@ impl Pool {
         }
     }
 
-    fn take(&self, database: &str) -> Option<Client> {
+    fn take(&self, database: &str) -> Option<Connection> {
         let mut idle = locked(&self.idle);
-        idle.retain(|kept| !kept.client.is_closed() && kept.since.elapsed() < IDLE);
+        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE);
         let found = idle.iter().rposition(|kept| kept.database == database);
-        let client = found.map(|at| idle.remove(at).client);
+        let connection = found.map(|at| idle.remove(at).connection);
         // Whoever connects anew has a permit already.
         let used = MOST_CONNECTIONS - self.permits.available_permits();
-        while client.is_none() && !idle.is_empty() && idle.len() + used > MOST_CONNECTIONS {
+        while connection.is_none() && !idle.is_empty() && idle.len() + used > MOST_CONNECTIONS {
             idle.remove(0);
         }
-        client
+        connection
     }
 
-    async fn connect(&self, database: &str) -> Result<Client, Failure> {
+    async fn connect(&self, database: &str) -> Result<Connection, Failure> {
         let Target { host, port, user, password, .. } = &self.target;
         let mut config = Config::new();
         config.host(host).port(*port).user(user).dbname(database).application_name("formwork");
@@ -157,16 +182,16 @@ impl Pool {
                     tracing::debug!(%error, "a connection to PostgreSQL ended");
                 }
             });
-            client.batch_execute(SETTINGS).await?;
-            Ok::<_, tokio_postgres::Error>(client)
+            let server = ServerFacts::read(&client).await?;
+            Ok::<_, tokio_postgres::Error>(Connection { client, server })
         };
         let place =
             || format!("cannot connect to {} as `{user}`, database `{database}`", self.target.place());
         match tokio::time::timeout(self.target.connect_timeout, connecting).await {
-            Ok(Ok(client)) => Ok(client),
+            Ok(Ok(connection)) => Ok(connection),
             Ok(Err(error)) => Err(match Failure::from(error) {
                 Failure::Refused { code, message } => Failure::new(code, format!("{}: {message}", place())),
-                doubt @ Failure::InDoubt { .. } => doubt,
+                other => other,
             }),
             Err(_) => {
                 let seconds = self.target.connect_timeout.as_secs();
@@ -178,7 +203,7 @@ impl Pool {
 
     fn close_old(&self) -> bool {
         let mut idle = locked(&self.idle);
-        idle.retain(|kept| !kept.client.is_closed() && kept.since.elapsed() < IDLE);
+        idle.retain(|kept| !kept.connection.client.is_closed() && kept.since.elapsed() < IDLE);
         idle.is_empty()
     }
 }

@@ -1,21 +1,48 @@
 //! One connection in use by one call, and the transaction that the call is.
 
-use crate::expression::TypeText;
 use crate::failure::{Failure, is_lost};
-use crate::id::Id;
-use crate::pool::Pool;
-use crate::sql::Name;
-use formwork_model::{Json, NativeId};
+use crate::pool::{Connection, Pool, ServerFacts};
+use crate::sql::{Name, add};
+use formwork_model::Json;
 use formwork_plugin::OperationErrorCode;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::OwnedSemaphorePermit;
-use tokio_postgres::types::ToSql;
+use tokio_postgres::types::{FromSqlOwned, ToSql, Type};
 use tokio_postgres::{Client, Row};
 
 /// A parameter of a statement.
-pub(crate) type Param<'a> = &'a (dyn ToSql + Sync);
+pub(crate) type Param<'a> = &'a dyn Typed;
+
+/// A value that knows its SQL type. That lets statements be unnamed, so that none outlives its transaction.
+pub(crate) trait Typed: ToSql + Sync {
+    fn sql_type(&self) -> Type;
+}
+
+macro_rules! typed {
+    ($($rust:ty => $sql:ident),* $(,)?) => {
+        $(impl Typed for $rust {
+            fn sql_type(&self) -> Type {
+                Type::$sql
+            }
+        })*
+    };
+}
+
+typed! {
+    &str => TEXT, Option<&str> => TEXT, u32 => OID, i64 => INT8,
+    Vec<&str> => TEXT_ARRAY, Option<Vec<String>> => TEXT_ARRAY, &[u32] => OID_ARRAY, &[i32] => INT4_ARRAY,
+}
+
+/// The start of every transaction. How values are spelled and read must not depend on the role or the database, and
+/// only `pg_catalog` is searched, so that everything else is named in full.
+const BEGIN: &str = "BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL search_path TO pg_catalog; \
+    SET LOCAL standard_conforming_strings TO on; SET LOCAL check_function_bodies TO on; \
+    SET LOCAL client_min_messages TO warning; SET LOCAL TimeZone TO 'UTC'; SET LOCAL DateStyle TO 'ISO, YMD'; \
+    SET LOCAL IntervalStyle TO iso_8601; SET LOCAL extra_float_digits TO 1; \
+    SET LOCAL quote_all_identifiers TO off; SET LOCAL synchronous_commit TO on; \
+    SET LOCAL idle_in_transaction_session_timeout TO '60s'";
 
 /// What a statement has at least, so that a call that is almost over still fails by its own end.
 const SHORTEST: Duration = Duration::from_millis(100);
@@ -32,7 +59,7 @@ pub(crate) struct Doubt(Arc<Effects>);
 struct Effects {
     open: AtomicBool,
     lasting: AtomicBool,
-    made: OnceLock<NativeId>,
+    created: AtomicBool,
 }
 
 impl Doubt {
@@ -41,27 +68,19 @@ impl Doubt {
         !self.0.open.load(Ordering::Acquire) && !self.0.lasting.load(Ordering::Acquire)
     }
 
-    /// The object that the call made for good.
-    pub(crate) fn made(&self) -> Option<&NativeId> {
-        self.0.made.get()
+    /// Whether the call has created its object for good, whatever has failed since.
+    pub(crate) fn has_created(&self) -> bool {
+        self.0.created.load(Ordering::Acquire)
     }
+}
 
-    fn open(&self) {
-        self.0.open.store(true, Ordering::Release);
-    }
-
-    fn settle(&self) {
-        self.0.open.store(false, Ordering::Release);
-    }
-
-    fn lasts(&self) {
-        self.0.lasting.store(true, Ordering::Release);
-    }
-
-    fn makes(&self, id: &Id) {
-        // A call makes one object.
-        let _ = self.0.made.set(id.native());
-    }
+/// The time limits of a call, and the record of its effects.
+#[derive(Clone, Debug)]
+pub(crate) struct Limits {
+    pub(crate) deadline: Instant,
+    /// How long a statement may wait for a lock; zero is until the deadline.
+    pub(crate) lock_timeout: Duration,
+    pub(crate) doubt: Doubt,
 }
 
 /// A connection in a transaction. If it is dropped there, the connection is closed, which rolls the
@@ -70,27 +89,36 @@ pub(crate) struct Session {
     pool: Arc<Pool>,
     database: String,
     /// Taken when it goes back to the pool.
-    client: Option<Client>,
+    connection: Option<Connection>,
     permit: Option<OwnedSemaphorePermit>,
-    deadline: Instant,
-    doubt: Doubt,
+    pub(crate) server: ServerFacts,
+    limits: Limits,
+    /// The statements that give back borrowed roles before the transaction commits.
+    loans: Mutex<Vec<String>>,
 }
 
 impl Session {
     pub(crate) fn new(
         pool: Arc<Pool>,
         database: &str,
-        client: Client,
+        connection: Connection,
         permit: OwnedSemaphorePermit,
-        deadline: Instant,
-        doubt: Doubt,
+        limits: Limits,
     ) -> Self {
-        let (client, permit) = (Some(client), Some(permit));
-        Self { pool, database: database.to_owned(), client, permit, deadline, doubt }
+        let (server, connection, permit) = (connection.server, Some(connection), Some(permit));
+        Self {
+            pool,
+            database: database.to_owned(),
+            connection,
+            permit,
+            server,
+            limits,
+            loans: Mutex::default(),
+        }
     }
 
     fn client(&self) -> &Client {
-        self.client.as_ref().expect("a session has its connection until it ends")
+        &self.connection.as_ref().expect("a session has its connection until it ends").client
     }
 
     pub(crate) fn pool(&self) -> &Arc<Pool> {
@@ -99,92 +127,162 @@ impl Session {
 
     /// Begins the transaction; no statement of it takes longer than the call has.
     pub(crate) async fn begin(&self) -> Result<(), tokio_postgres::Error> {
-        let millis = self.left().as_millis();
-        let begin =
-            format!("BEGIN; SET LOCAL statement_timeout TO {millis}; SET LOCAL search_path TO pg_catalog");
+        let mut begin = BEGIN.to_owned();
+        add(&mut begin, format_args!("; SET LOCAL statement_timeout TO {}", self.left().as_millis()));
+        add(&mut begin, format_args!("; SET LOCAL lock_timeout TO {}", self.limits.lock_timeout.as_millis()));
+        if self.server.detects_disconnects {
+            // If this process is killed, the server aborts the statement instead of running it to its end.
+            begin.push_str("; SET LOCAL client_connection_check_interval TO '500ms'");
+        }
         self.client().batch_execute(&begin).await
     }
 
-    fn left(&self) -> Duration {
-        self.deadline.saturating_duration_since(Instant::now()).max(SHORTEST).min(Duration::from_secs(86_400))
+    /// The time until the call's deadline.
+    pub(crate) fn left(&self) -> Duration {
+        self.limits
+            .deadline
+            .saturating_duration_since(Instant::now())
+            .clamp(SHORTEST, Duration::from_secs(86_400))
     }
 
-    /// Commits, and gives the connection back.
+    /// Gives back borrowed roles, commits, and returns the connection to the pool.
     pub(crate) async fn commit(mut self) -> Result<(), Failure> {
+        self.repay().await?;
         self.decisive("COMMIT").await?;
         self.give_back();
         Ok(())
     }
 
-    /// Rolls back, and gives the connection back.
+    /// Rolls back, and returns the connection to the pool.
     pub(crate) async fn roll_back(mut self) -> Result<(), Failure> {
         self.client().batch_execute("ROLLBACK").await?;
         self.give_back();
         Ok(())
     }
 
+    /// Rolls back, and begins the next transaction.
+    pub(crate) async fn restart(&self) -> Result<(), Failure> {
+        self.client().batch_execute("ROLLBACK").await?;
+        self.take_loans();
+        Ok(self.begin().await?)
+    }
+
     fn give_back(&mut self) {
-        if let Some(client) = self.client.take() {
-            self.pool.give_back(std::mem::take(&mut self.database), client);
+        if let Some(connection) = self.connection.take() {
+            self.pool.give_back(std::mem::take(&mut self.database), connection);
         }
         drop(self.permit.take());
     }
 
-    /// Runs a statement that PostgreSQL has outside of transactions only, and begins the next
-    /// transaction. What was done before is committed.
+    /// Notes the statements that give back borrowed roles.
+    pub(crate) fn owe(&self, statements: Vec<String>) {
+        self.loans.lock().unwrap_or_else(PoisonError::into_inner).extend(statements);
+    }
+
+    /// Whether the transaction has borrowed a role.
+    pub(crate) fn has_loans(&self) -> bool {
+        !self.loans.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+    }
+
+    fn take_loans(&self) -> Vec<String> {
+        std::mem::take(&mut self.loans.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Gives back borrowed roles.
+    pub(crate) async fn repay(&self) -> Result<(), Failure> {
+        for statement in self.take_loans().iter().rev() {
+            self.run(statement).await?;
+        }
+        Ok(())
+    }
+
+    /// Commits, runs a statement that PostgreSQL allows only outside a transaction, and begins the next
+    /// transaction. Borrowed roles last for the statement and are given back whether or not it succeeds.
     pub(crate) async fn run_alone(&self, sql: &str) -> Result<(), Failure> {
-        self.alone(sql, None).await
+        self.alone(sql, false).await
     }
 
-    /// [`run_alone`](Self::run_alone), with a statement that makes an object: whatever goes wrong after it, the
-    /// object is there.
-    pub(crate) async fn make_alone(&self, id: &Id, sql: &str) -> Result<(), Failure> {
-        self.alone(sql, Some(id)).await
+    /// [`run_alone`](Self::run_alone), with the statement that creates the call's object.
+    pub(crate) async fn create_alone(&self, sql: &str) -> Result<(), Failure> {
+        self.alone(sql, true).await
     }
 
-    async fn alone(&self, sql: &str, made: Option<&Id>) -> Result<(), Failure> {
-        let millis = self.left().as_millis();
+    async fn alone(&self, sql: &str, creates: bool) -> Result<(), Failure> {
+        let effects = &self.limits.doubt.0;
         self.decisive("COMMIT").await?;
-        self.client().batch_execute(&format!("SET statement_timeout TO {millis}")).await?;
-        self.doubt.open();
-        let outcome = self.client().execute(sql, &[]).await;
-        self.settle(outcome.err())?;
-        self.doubt.lasts();
-        if let Some(id) = made {
-            self.doubt.makes(id);
+        let outcome = self.decisive(sql).await;
+        match outcome {
+            Ok(()) => {
+                effects.lasting.store(true, Ordering::Release);
+                effects.created.fetch_or(creates, Ordering::AcqRel);
+            }
+            Err(Failure::InDoubt { .. }) => return outcome,
+            Err(_) => {}
         }
-        self.client().batch_execute("RESET statement_timeout").await?;
-        self.begin().await.map_err(Failure::from)
+        self.begin().await?;
+        if self.has_loans() {
+            self.repay().await?;
+            self.decisive("COMMIT").await?;
+            self.begin().await?;
+        }
+        outcome
     }
 
+    /// Runs a statement that takes effect for good.
     async fn decisive(&self, sql: &str) -> Result<(), Failure> {
-        self.doubt.open();
-        let outcome = self.client().batch_execute(sql).await;
-        self.settle(outcome.err())
-    }
-
-    fn settle(&self, error: Option<tokio_postgres::Error>) -> Result<(), Failure> {
-        let Some(error) = error else {
-            self.doubt.settle();
-            return Ok(());
-        };
-        if is_lost(&error) {
-            let reason = format!("the connection was lost before the server confirmed the change ({error})");
-            return Err(Failure::InDoubt { reason });
+        let open = &self.limits.doubt.0.open;
+        open.store(true, Ordering::Release);
+        match self.client().execute_typed(sql, &[]).await {
+            Err(error) if is_lost(&error) => {
+                let cause =
+                    error.as_db_error().map_or_else(|| error.to_string(), |said| said.message().to_owned());
+                let reason =
+                    format!("the connection was lost before the server confirmed the change ({cause})");
+                Err(Failure::InDoubt { reason })
+            }
+            outcome => {
+                open.store(false, Ordering::Release);
+                outcome.map(drop).map_err(Failure::from)
+            }
         }
-        self.doubt.settle();
-        Err(error.into())
     }
 
     /// Runs one statement without parameters. Two at once are a syntax error.
     pub(crate) async fn run(&self, sql: &str) -> Result<(), Failure> {
-        self.client().execute(sql, &[]).await?;
+        self.client().execute_typed(sql, &[]).await?;
         Ok(())
     }
 
-    /// Runs a query.
+    /// Runs `work` and undoes its effects. The inner error is a statement that the server rejected; the transaction
+    /// goes on after it.
+    pub(crate) async fn try_out<T>(
+        &self,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<Result<T, Failure>, Failure> {
+        self.run("SAVEPOINT trial").await?;
+        let outcome = match work.await {
+            Err(failure) if !failure.is_final() => return Err(failure),
+            outcome => outcome,
+        };
+        self.run("ROLLBACK TO SAVEPOINT trial").await?;
+        self.run("RELEASE SAVEPOINT trial").await?;
+        Ok(outcome)
+    }
+
+    /// Runs a query. Its columns must have built-in types: the client library prepares statements to look up others.
     pub(crate) async fn rows(&self, sql: &str, params: &[Param<'_>]) -> Result<Vec<Row>, Failure> {
-        Ok(self.client().query(sql, params).await?)
+        let typed: Vec<(&(dyn ToSql + Sync), Type)> =
+            params.iter().map(|param| (*param as &(dyn ToSql + Sync), param.sql_type())).collect();
+        Ok(self.client().query_typed(sql, &typed).await?)
+    }
+
+    /// The first column of all rows.
+    pub(crate) async fn column<T: FromSqlOwned>(
+        &self,
+        sql: &str,
+        params: &[Param<'_>],
+    ) -> Result<Vec<T>, Failure> {
+        self.rows(sql, params).await?.iter().map(|row| Ok(row.try_get(0)?)).collect()
     }
 
     /// The text in the first column of the first row.
@@ -225,50 +323,11 @@ impl Session {
     pub(crate) async fn names_in_full(&self) -> Result<(), Failure> {
         self.run("SET LOCAL search_path TO pg_catalog").await
     }
-
-    /// What PostgreSQL calls these types without their limits, which a function's arguments don't have.
-    pub(crate) async fn type_names(&self, types: &[&TypeText]) -> Result<Vec<String>, Failure> {
-        let texts: Vec<&str> = types.iter().map(|text| text.as_str()).collect();
-        let read =
-            "SELECT array_agg(t::regtype::oid ORDER BY n) FROM unnest($1::text[]) WITH ORDINALITY AS g(t, n)";
-        let rows = self.rows(read, &[&texts]).await?;
-        let oids: Option<Vec<u32>> = rows.first().map(|row| row.try_get(0)).transpose()?.flatten();
-        let oids = oids.unwrap_or_default();
-        self.named(&oids, &vec![-1; oids.len()]).await
-    }
-
-    /// What PostgreSQL calls these types, which are looked up where unqualified names are. What is
-    /// answered can be part of a statement: PostgreSQL has read it as one type name.
-    pub(crate) async fn canonical_types(&self, types: &[&TypeText]) -> Result<Vec<String>, Failure> {
-        if types.is_empty() {
-            return Ok(Vec::new());
-        }
-        let texts: Vec<&str> = types.iter().map(|text| text.as_str()).collect();
-        self.rows("SELECT t::regtype::oid FROM unnest($1::text[]) AS g(t)", &[&texts]).await?;
-        // Each of them is a type name and nothing else, or the query before had failed.
-        let nulls: Vec<_> = texts.iter().map(|text| format!("NULL::{text}")).collect();
-        let described = self.client().prepare(&format!("SELECT {}", nulls.join(", "))).await?;
-        let columns = described.columns();
-        let oids: Vec<u32> = columns.iter().map(|column| column.type_().oid()).collect();
-        let modifiers: Vec<i32> = columns.iter().map(tokio_postgres::Column::type_modifier).collect();
-        self.named(&oids, &modifiers).await
-    }
-
-    /// The names of types, whole but for those of `pg_catalog`.
-    async fn named(&self, oids: &[u32], modifiers: &[i32]) -> Result<Vec<String>, Failure> {
-        let path = self.text("SELECT current_setting('search_path')", &[]).await?.unwrap_or_default();
-        self.names_in_full().await?;
-        let named = "SELECT format_type(o, nullif(m, -1)) FROM unnest($1::oid[], $2::integer[]) \
-            WITH ORDINALITY AS g(o, m, n) ORDER BY n";
-        let rows = self.rows(named, &[&oids, &modifiers]).await?;
-        self.rows("SELECT set_config('search_path', $1, true)", &[&path]).await?;
-        rows.iter().map(|row| Ok(row.try_get(0)?)).collect()
-    }
 }
 
 impl Drop for Session {
     fn drop(&mut self) {
-        let Some(client) = self.client.take() else { return };
+        let Some(Connection { client, .. }) = self.connection.take() else { return };
         // A statement that still runs would hold its locks until it is over.
         let (cancel, tls) = (client.cancel_token(), self.pool.tls.clone());
         if let Ok(runtime) = tokio::runtime::Handle::try_current() {

@@ -1,12 +1,16 @@
 //! A target: one server, and as whom to reach it.
 
 use crate::failure::Failure;
+use crate::sql::Name;
 use formwork_model::{Json, Secret, sha256_hex};
 use serde::Deserialize;
 use std::time::Duration;
 
 /// How long connecting may take where the target says nothing else.
 const CONNECT_SECONDS: u64 = 10;
+
+/// How long a statement may wait for a lock by default. Other sessions queue behind it for that long.
+const LOCK_SECONDS: u64 = 2;
 
 /// A server, as a target's configuration describes it.
 #[derive(Clone, Debug)]
@@ -22,6 +26,9 @@ pub(crate) struct Target {
     /// The database to be in for what belongs to none.
     pub(crate) database: String,
     pub(crate) connect_timeout: Duration,
+    pub(crate) lock_timeout: Duration,
+    /// Distinguishes a server from the one that it is a physical copy of.
+    pub(crate) clone_name: Option<String>,
     /// Tells targets apart without holding their secrets.
     pub(crate) key: String,
 }
@@ -54,6 +61,8 @@ struct Written {
     ssl_mode: Option<TlsMode>,
     ca_certificate: Option<String>,
     connect_timeout_seconds: Option<u64>,
+    lock_timeout_seconds: Option<u64>,
+    clone_name: Option<Name>,
 }
 
 impl Target {
@@ -83,6 +92,8 @@ impl Target {
             authority: written.ca_certificate,
             database: written.database.unwrap_or_else(|| "postgres".to_owned()),
             connect_timeout: Duration::from_secs(written.connect_timeout_seconds.unwrap_or(CONNECT_SECONDS)),
+            lock_timeout: Duration::from_secs(written.lock_timeout_seconds.unwrap_or(LOCK_SECONDS)),
+            clone_name: written.clone_name.map(|name| name.as_str().to_owned()),
             host: written.host,
             key,
         })
@@ -112,8 +123,14 @@ impl Written {
         if self.port == Some(0) {
             return Err("`Port` must not be 0".to_owned());
         }
-        if self.connect_timeout_seconds.is_some_and(|seconds| !(1..=600).contains(&seconds)) {
-            return Err("`ConnectTimeoutSeconds` must be from 1 to 600".to_owned());
+        let limits = [
+            ("ConnectTimeoutSeconds", self.connect_timeout_seconds),
+            ("LockTimeoutSeconds", self.lock_timeout_seconds),
+        ];
+        for (name, seconds) in limits {
+            if seconds.is_some_and(|seconds| !(1..=600).contains(&seconds)) {
+                return Err(format!("`{name}` must be from 1 to 600"));
+            }
         }
         if self.host.starts_with('/') && self.ssl_mode.is_some_and(|mode| mode != TlsMode::Disable) {
             return Err(
@@ -173,6 +190,7 @@ mod tests {
             (json!({ "Host": "/s", "User": "me", "SslMode": "require" }), "SslMode"),
             (json!({ "Host": "h", "User": "me", "Password": ["hunter2"] }), "Password"),
             (json!({ "Host": "h", "User": "me", "ConnectTimeoutSeconds": 0 }), "ConnectTimeoutSeconds"),
+            (json!({ "Host": "h", "User": "me", "LockTimeoutSeconds": 601 }), "LockTimeoutSeconds"),
             (json!("h"), "configuration"),
         ] {
             let Err(Failure::Refused { message, .. }) = parsed(config.clone()) else {

@@ -1,7 +1,8 @@
 //! TLS below PostgreSQL's protocol.
 
 use crate::failure::Failure;
-use crate::target::{Target, TlsMode};
+use crate::target::Target;
+use crate::trust::Verifier;
 use std::future::Future;
 use std::io;
 use std::pin::Pin;
@@ -10,14 +11,9 @@ use std::task::{Context, Poll};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, MakeTlsConnect, TlsConnect, TlsStream};
 use tokio_rustls::client::TlsStream as RustlsStream;
-use tokio_rustls::rustls::client::WebPkiServerVerifier;
-use tokio_rustls::rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use tokio_rustls::rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
-use tokio_rustls::rustls::pki_types::pem::PemObject as _;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use tokio_rustls::rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme,
-};
+use tokio_rustls::rustls::ClientConfig;
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::pki_types::ServerName;
 use tokio_rustls::{Connect, TlsConnector};
 
 /// Makes the TLS side of connections to one target.
@@ -27,105 +23,15 @@ pub(crate) struct Tls {
 }
 
 impl Tls {
-    /// As a target wants it; what is in here for [`TlsMode::Disable`] is never asked.
+    /// The TLS settings of a target; unused if its mode is `disable`.
     pub(crate) fn of(target: &Target) -> Result<Self, Failure> {
         let provider = Arc::new(ring::default_provider());
         let builder = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
-            .map_err(|error| Failure::invalid(format!("TLS is not to be had: {error}")))?;
-        let config = match target.tls {
-            TlsMode::VerifyFull => builder.with_root_certificates(authorities(target)?).with_no_client_auth(),
-            TlsMode::VerifyCa => {
-                let chain = WebPkiServerVerifier::builder_with_provider(
-                    Arc::new(authorities(target)?),
-                    provider.clone(),
-                )
-                .build()
-                .map_err(|error| Failure::invalid(format!("the target's authorities are no use: {error}")))?;
-                let verifier = Arc::new(Lenient { chain: Some(chain), provider });
-                builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()
-            }
-            TlsMode::Require | TlsMode::Disable => {
-                let verifier = Arc::new(Lenient { chain: None, provider });
-                builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth()
-            }
-        };
+            .map_err(|error| Failure::invalid(format!("cannot set up TLS: {error}")))?;
+        let verifier = Arc::new(Verifier::of(target, provider)?);
+        let config = builder.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth();
         Ok(Self { config: Arc::new(config) })
-    }
-}
-
-fn authorities(target: &Target) -> Result<RootCertStore, Failure> {
-    let mut roots = RootCertStore::empty();
-    match &target.authority {
-        None => {
-            roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
-        }
-        Some(pem) => {
-            for certificate in CertificateDer::pem_slice_iter(pem.as_bytes()) {
-                let added = certificate
-                    .map_err(|error| error.to_string())
-                    .and_then(|certificate| roots.add(certificate).map_err(|error| error.to_string()));
-                added.map_err(|error| {
-                    Failure::invalid(format!("the target's `CaCertificate` is wrong: {error}"))
-                })?;
-            }
-        }
-    }
-    if roots.is_empty() {
-        let message = "there is no certificate authority to check the server with: \
-            name one in the target's `CaCertificate`";
-        return Err(Failure::invalid(message));
-    }
-    Ok(roots)
-}
-
-/// Checks less than the standard verifier, as the mode of the target says: the chain without the
-/// host's name, or nothing but that the server holds its certificate's key.
-#[derive(Debug)]
-struct Lenient {
-    chain: Option<Arc<WebPkiServerVerifier>>,
-    provider: Arc<CryptoProvider>,
-}
-
-impl ServerCertVerifier for Lenient {
-    fn verify_server_cert(
-        &self,
-        end_entity: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-        server_name: &ServerName<'_>,
-        ocsp_response: &[u8],
-        now: UnixTime,
-    ) -> Result<ServerCertVerified, Error> {
-        let Some(chain) = &self.chain else { return Ok(ServerCertVerified::assertion()) };
-        // The name is checked after the chain.
-        match chain.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
-            Err(Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Ok(ServerCertVerified::assertion()),
-            verdict => verdict,
-        }
-    }
-
-    fn verify_tls12_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls12_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
-    }
-
-    fn verify_tls13_signature(
-        &self,
-        message: &[u8],
-        certificate: &CertificateDer<'_>,
-        signed: &DigitallySignedStruct,
-    ) -> Result<HandshakeSignatureValid, Error> {
-        verify_tls13_signature(message, certificate, signed, &self.provider.signature_verification_algorithms)
-    }
-
-    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
     }
 }
 

@@ -55,7 +55,7 @@ fn the_schema_has_the_types_of_the_plugin() {
     let declared: BTreeSet<_> = described.resources.iter().map(|it| it.type_name.clone()).collect();
     let plugin = PostgresPlugin::new();
     assert_eq!(declared, plugin.types().iter().map(|it| it.name.to_string()).collect());
-    assert_eq!(declared.len(), 9);
+    assert_eq!(declared.len(), 10);
     assert!(declared.iter().all(|name| name.split("::").next() == Some(plugin.namespace())));
 }
 

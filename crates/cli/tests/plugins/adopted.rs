@@ -51,14 +51,14 @@ fn what_somebody_else_made_is_taken_over_without_a_change() {
     apply(&["--yes"]);
     assert_eq!(server.ask("shop", STATE), before, "taking over changes nothing");
     let again = told(&apply(&["--yes"]));
-    assert!(again.contains("Plan   23 unchanged"), "{again}");
+    assert!(again.contains("Plan   15 unchanged"), "{again}");
 
     // From here on it is like any other forma: a change at its line, and nothing else.
     let main = home.path().join("shop/main.pkl");
     let text = fs::read_to_string(&main).expect("there");
     fs::write(&main, text.replace("connectionLimit = 20", "connectionLimit = 25")).expect("written");
     let changed = told(&apply(&["--yes"]));
-    assert!(changed.contains("Plan   1 to update · 22 unchanged"), "{changed}");
+    assert!(changed.contains("Plan   1 to update · 14 unchanged"), "{changed}");
     let limit = "SELECT rolconnlimit::text FROM pg_roles WHERE rolname = 'shop_app'";
     assert_eq!(server.ask("postgres", limit), "25");
 }
@@ -71,3 +71,20 @@ const STATE: &str = "SELECT string_agg(row, E'\\n' ORDER BY row) FROM (\
     UNION ALL SELECT 'function ' || oid || ' ' || xmin FROM pg_proc WHERE pronamespace = 'sales'::regnamespace \
     UNION ALL SELECT 'schema ' || nspname || ' ' || xmin FROM pg_namespace \
     UNION ALL SELECT 'publication ' || pubname || ' ' || xmin FROM pg_publication) AS all_of_it (row)";
+
+#[test]
+fn a_table_in_a_system_schema_refers_to_its_database() {
+    let server = match TestPostgres::start() {
+        Ok(server) => server,
+        Err(reason) => return eprintln!("skipped: {reason}"),
+    };
+    server.execute("postgres", "CREATE DATABASE blog");
+    server.execute("blog", "CREATE TABLE posts (id integer); CREATE SCHEMA drafts");
+    let (home, _) = crate::real::world();
+    let host = server.directory().display().to_string();
+    home.run(&["apply", &example("server.pkl"), "--mode", "reconcile", "--yes", "--host", &host]).ok();
+    home.run(&["discover"]).ok();
+    home.run(&["extract", "blog", "--query", "managed:false", "--stack", "blog"]).ok();
+    let shown = fs::read_to_string(home.path().join("blog/main.pkl")).expect("written");
+    assert!(shown.contains(".res.name\n  schema = \"public\"\n  name = \"posts\""), "{shown}");
+}

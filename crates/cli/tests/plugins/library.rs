@@ -49,3 +49,62 @@ fn a_library_is_applied_changed_and_destroyed() {
         "0"
     );
 }
+
+/// A database whose owner has this name, closed to everybody but a reader, as an admin that is not a superuser.
+fn archive(server: &TestPostgres, owner: &str) -> String {
+    let host = server.directory().display();
+    format!(
+        r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@postgres/postgres.pkl"
+import "@postgres/server.pkl"
+import "@postgres/database.pkl" as db
+local o = new server.Role {{ label = "o"; name = "{owner}" }}
+local r = new server.Role {{ label = "r"; name = "archive_reader" }}
+local d = new server.Database {{ label = "d"; name = "archive"; owner = o.res.name; template = "template0" }}
+local s = new db.Schema {{ label = "s"; database = d.res.name; name = "app"; owner = o.res.name }}
+forma {{
+  new formae.Stack {{ label = "archive" }}
+  new formae.Target {{ label = "pg"; config = new postgres.Config {{ host = "{host}"; user = "archive_admin" }} }}
+  o
+  r
+  d
+  s
+  new db.GrantOnAll {{
+    label = "all"; database = d.res.name; schema = s.res.name; objectType = "TABLES"; role = r.res.name
+    privileges {{ "SELECT" }}
+  }}
+  new db.Table {{
+    label = "t"; database = d.res.name; schema = s.res.name; name = "t"; columns {{ new {{ name = "i"; type = "int" }} }}
+  }}
+  new db.Grant {{
+    label = "closed"; database = d.res.name; objectType = "DATABASE"; object = d.res.name; role = "public"
+    privileges {{}}
+  }}
+  new db.Grant {{
+    label = "own"; database = d.res.name; objectType = "SCHEMA"; object = "public"; role = o.res.name
+    privileges {{ "ALL" }}
+  }}
+}}
+"#
+    )
+}
+
+#[test]
+fn an_admin_that_is_not_a_superuser_applies_renames_an_owner_and_destroys() {
+    let Some(server) = TestPostgres::shared() else { return };
+    server.execute("postgres", "CREATE ROLE archive_admin LOGIN CREATEROLE CREATEDB");
+    let (home, _) = world();
+    home.run(&["project", "init", "site"]).ok();
+    for owner in ["archive_old", "archive_new"] {
+        home.write("site/main.pkl", archive(server, owner));
+        home.run(&["apply", "site/main.pkl", "--mode", "reconcile", "--yes"]).ok();
+        crate::round_trips::assert_unchanged(&home, "site/main.pkl", &[]);
+        let state = "SELECT concat_ws(' ', datdba::regrole, has_table_privilege('archive_reader', 'app.t', 'SELECT'), \
+            has_database_privilege('public', oid, 'CONNECT')) FROM pg_database WHERE datname = 'archive'";
+        assert_eq!(server.ask("archive", state), format!("{owner} t f"));
+    }
+    home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
+    let left = "SELECT string_agg(rolname, ' ') FROM pg_roles WHERE rolname LIKE 'archive\\_%'";
+    assert_eq!(server.ask("postgres", left), "archive_admin");
+}

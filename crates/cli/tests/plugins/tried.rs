@@ -85,10 +85,10 @@ fn the_postgres_plugin_passes() {
     let report = try_out(&home, "plugins/postgres", "postgres", &["--value", &host, "--json"]);
     assert_eq!(report.code, Some(0), "{}\n{}", report.stdout, report.stderr);
     let report = report.json();
-    assert_eq!(tried(&report).len(), 9, "{report:#}");
+    assert_eq!(tried(&report).len(), 10, "{report:#}");
     let secrecy = verdicts(&report, SECRECY);
     // All of them are told the password of the server's user.
-    assert!(secrecy.len() == 9 && secrecy.iter().all(|(_, verdict)| *verdict == "kept"), "{report:#}");
+    assert!(secrecy.len() == 10 && secrecy.iter().all(|(_, verdict)| *verdict == "kept"), "{report:#}");
 }
 
 const MANIFEST: &str = "amends \"@formae/plugin-manifest.pkl\"\nname = \"fake\"\nversion = \"0.1.0\"\n\

@@ -11,6 +11,9 @@ use std::collections::BTreeSet;
 /// What everybody is called where a role is named, by PostgreSQL too: no role can have this name.
 pub(super) const EVERYBODY: &str = "public";
 
+/// Every privilege that the server has for a type of object.
+const ALL: &str = "ALL";
+
 /// A privilege, as PostgreSQL spells it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 #[serde(try_from = "String")]
@@ -20,7 +23,8 @@ impl TryFrom<String> for Privilege {
     type Error = String;
 
     fn try_from(text: String) -> Result<Self, String> {
-        const KNOWN: [&str; 14] = [
+        const KNOWN: [&str; 15] = [
+            ALL,
             "CONNECT",
             "CREATE",
             "DELETE",
@@ -39,57 +43,152 @@ impl TryFrom<String> for Privilege {
         if KNOWN.contains(&text.as_str()) {
             return Ok(Self(text));
         }
-        Err(format!("`{text}` is no privilege; there are `{}`", KNOWN.join("`, `")))
+        Err(format!("`{text}` is not a privilege; use one of `{}`", KNOWN.join("`, `")))
     }
 }
 
 /// What a role may do, and what of it the role may grant to others.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Held {
     all: BTreeSet<Privilege>,
     grantable: BTreeSet<Privilege>,
 }
 
+/// The privileges that exist for a type of object, which is named by its letter in `acldefault`.
+fn applicable(letter: char) -> &'static [&'static str] {
+    match letter {
+        'd' => &["CONNECT", "CREATE", "TEMPORARY"],
+        'n' => &["CREATE", "USAGE"],
+        's' => &["SELECT", "UPDATE", "USAGE"],
+        'f' => &["EXECUTE"],
+        'T' => &["USAGE"],
+        _ => &["DELETE", "INSERT", "MAINTAIN", "REFERENCES", "SELECT", "TRIGGER", "TRUNCATE", "UPDATE"],
+    }
+}
+
 impl Held {
-    /// What is declared.
-    pub(super) fn declared(all: &[Privilege], grantable: Option<&[Privilege]>) -> Result<Self, Failure> {
+    /// The declared privileges on a type of object, with `ALL` not yet expanded.
+    pub(super) fn declared(
+        letter: char,
+        all: &[Privilege],
+        grantable: Option<&[Privilege]>,
+    ) -> Result<Self, Failure> {
         let all: BTreeSet<_> = all.iter().cloned().collect();
         let grantable: BTreeSet<_> = grantable.unwrap_or_default().iter().cloned().collect();
-        if all.is_empty() {
-            return Err(Failure::invalid("`privileges` must not be empty"));
+        let known = applicable(letter);
+        let is_wrong = |privilege: &&Privilege| privilege.0 != ALL && !known.contains(&privilege.0.as_str());
+        if let Some(Privilege(wrong)) = all.union(&grantable).find(is_wrong) {
+            let known = known.join("`, `");
+            return Err(Failure::invalid(format!(
+                "`privileges`: `{wrong}` does not apply to this type of object; use `{known}` or `ALL`"
+            )));
         }
-        if let Some(Privilege(other)) = grantable.difference(&all).next() {
-            return Err(Failure::invalid(format!("`grantable` has `{other}`, which is not in `privileges`")));
+        match grantable.difference(&all).next() {
+            Some(Privilege(other)) if !has_all(&all) => {
+                Err(Failure::invalid(format!("`grantable` has `{other}`, which is not in `privileges`")))
+            }
+            _ => Ok(Self { all, grantable }),
         }
-        Ok(Self { all, grantable })
     }
 
-    /// What a query of privileges and whether they can be granted finds.
+    /// The privileges in a caller's model of a grant.
+    pub(super) fn of_model(model: &Json) -> Self {
+        let set = |name: &str| {
+            let texts =
+                model.get(name).and_then(Json::as_array).into_iter().flatten().filter_map(Json::as_str);
+            texts.map(|text| Privilege(text.to_owned())).collect()
+        };
+        Self { all: set("privileges"), grantable: set("grantable") }
+    }
+
+    /// The same privileges, with `ALL` replaced by those that this server has for the type of object.
+    pub(super) async fn expanded(mut self, session: &Session, letter: char) -> Result<Self, Failure> {
+        if has_all(&self.all) || has_all(&self.grantable) {
+            let sql = format!(
+                "SELECT privilege_type, false FROM aclexplode(acldefault('{letter}', 10)) WHERE grantee = 10"
+            );
+            let everything = Self::query(session, &sql, &[]).await?.all;
+            for set in [&mut self.all, &mut self.grantable].into_iter().filter(|set| has_all(set)) {
+                set.clone_from(&everything);
+            }
+        }
+        Ok(self)
+    }
+
+    /// The result of a query for privileges and whether they can be granted.
     pub(super) async fn query(session: &Session, sql: &str, params: &[Param<'_>]) -> Result<Self, Failure> {
         let mut held = Self::default();
         for row in session.rows(sql, params).await? {
-            let privilege = Privilege(row.try_get(0)?);
-            if row.try_get(1)? {
-                held.grantable.insert(privilege.clone());
-            }
-            held.all.insert(privilege);
+            held.add(row.try_get(0)?, row.try_get(1)?);
         }
         Ok(held)
+    }
+
+    pub(super) fn add(&mut self, privilege: String, is_grantable: bool) {
+        if is_grantable {
+            self.grantable.insert(Privilege(privilege.clone()));
+        }
+        self.all.insert(Privilege(privilege));
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.all.is_empty()
     }
 
-    /// Adds what is held to an object's properties.
-    pub(super) fn describe(&self, into: &mut Json) {
+    pub(super) fn is_within(&self, other: &Self) -> bool {
+        self.all.is_subset(&other.all) && self.grantable.is_subset(&other.grantable)
+    }
+
+    /// What an owner that holds `self` should hold under a grant of `wanted`: a grant never takes anything from it.
+    pub(super) fn of_owner(&self, wanted: &Self) -> Self {
+        Self { all: &self.all | &wanted.all, grantable: self.grantable.clone() }
+    }
+
+    /// Adds the privileges to a grant's properties. `ALL` stays `ALL` while it is true. Of an owner's privileges only
+    /// the declared ones are shown; it may always pass them on.
+    pub(super) async fn describe(
+        mut self,
+        session: &Session,
+        (letter, is_owner): (char, bool),
+        model: Option<&Json>,
+        into: &mut Json,
+    ) -> Result<(), Failure> {
+        if let Some(spelled) = model.map(Self::of_model) {
+            let meant = spelled.clone().expanded(session, letter).await?;
+            if is_owner {
+                self = Self { all: &meant.all & &self.all, grantable: &meant.grantable & &self.all };
+            }
+            if self.all == meant.all {
+                self.all = spelled.all;
+            }
+            if self.grantable == meant.grantable {
+                self.grantable = spelled.grantable;
+            }
+        }
         let texts =
             |set: &BTreeSet<Privilege>| set.iter().map(|of| Json::from(of.0.as_str())).collect::<Json>();
         into["privileges"] = texts(&self.all);
         if !self.grantable.is_empty() {
             into["grantable"] = texts(&self.grantable);
         }
+        Ok(())
     }
+}
+
+fn has_all(privileges: &BTreeSet<Privilege>) -> bool {
+    privileges.iter().any(|privilege| privilege.0 == ALL)
+}
+
+/// Whether one of the caller's models is a grant of nothing.
+pub(super) fn expects_nothing(known: &[&Json]) -> bool {
+    known.iter().any(|model| model.get("privileges").and_then(Json::as_array).is_some_and(Vec::is_empty))
+}
+
+/// The error for a grant of nothing to the owner, which would not do what it says.
+pub(super) fn owner_keeps_privileges(role: &str) -> Failure {
+    Failure::invalid(format!(
+        "`privileges` is empty, but `{role}` is the owner and keeps its privileges. Remove the grant, or change the owner"
+    ))
 }
 
 /// Where privileges are granted, to whom.

@@ -42,9 +42,3 @@ pub(super) async fn set_comment(
 pub(super) fn text_of<'a>(current: Option<&'a Json>, name: &str) -> Option<&'a str> {
     current?.get(name)?.as_str()
 }
-
-/// A list of texts among current properties.
-pub(super) fn texts_of(current: Option<&Json>, name: &str) -> Vec<String> {
-    let items = current.and_then(|current| current.get(name)?.as_array());
-    items.into_iter().flatten().filter_map(|item| item.as_str().map(str::to_owned)).collect()
-}

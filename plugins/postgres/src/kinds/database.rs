@@ -3,14 +3,20 @@
 use super::common::{set_comment, set_owner, text_of};
 use super::settings::{self, Settings};
 use super::{Kind, precious};
+use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add};
 use async_trait::async_trait;
-use formwork_model::{Json, LookupRule, Path, TypeCapabilities};
+use formwork_model::{Json, LookupRule, Path, TypeCapabilities, sha256_hex};
+use formwork_plugin::OperationErrorCode;
 use serde::Deserialize;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+/// How often to check whether an earlier call's statement has ended.
+const POLL: Duration = Duration::from_millis(100);
 
 pub(crate) struct Database;
 
@@ -36,10 +42,10 @@ impl Properties {
         format!("DATABASE {}", self.name.quoted())
     }
 
-    fn create(&self) -> String {
-        let mut sql = format!("CREATE {}", self.object());
-        let names = [("OWNER", &self.owner), ("TEMPLATE", &self.template), ("TABLESPACE", &self.tablespace)];
-        for (keyword, name) in names {
+    /// `CREATE DATABASE` under `name`, with the options that can only be given then.
+    fn create_as(&self, name: &Name) -> String {
+        let mut sql = format!("CREATE DATABASE {}", name.quoted());
+        for (keyword, name) in [("TEMPLATE", &self.template), ("TABLESPACE", &self.tablespace)] {
             if let Some(name) = name {
                 add(&mut sql, format_args!(" {keyword} {}", name.quoted()));
             }
@@ -54,7 +60,48 @@ impl Properties {
                 add(&mut sql, format_args!(" {keyword} {}", text.literal()));
             }
         }
-        sql + &self.options(&[])
+        sql
+    }
+
+    /// Whether one `CREATE DATABASE` of the target's user gives the database all its properties.
+    async fn is_one_statement(&self, session: &Session) -> Result<bool, Failure> {
+        let has_more = self.comment.is_some() || self.settings.iter().flatten().next().is_some();
+        Ok(!has_more && !borrow::is_needed(session, &self.owner_oid(session).await?).await?)
+    }
+
+    async fn owner_oid(&self, session: &Session) -> Result<Vec<u32>, Failure> {
+        let owner = self.owner.as_ref().map(Name::as_str);
+        session.column("SELECT oid FROM pg_roles WHERE rolname = $1", &[&owner]).await
+    }
+
+    /// Creates the database under a temporary name, closed to connections. One transaction then completes and renames
+    /// it, so that no failure or kill leaves an unfinished database under the declared name.
+    async fn create_staged(&self, session: &Session, change: &Change<'_>) -> Result<(), Failure> {
+        if exists(session, self.name.as_str()).await? {
+            let message = format!("database \"{}\" already exists", self.name.as_str());
+            return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
+        }
+        let nanos = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_nanos();
+        let staged = format!("{}{nanos:x}", staging_prefix(self.name.as_str()));
+        let staged = Name::try_from(staged).map_err(Failure::invalid)?;
+        session.run_alone(&format!("{} ALLOW_CONNECTIONS false", self.create_as(&staged))).await?;
+        let finish = async {
+            let object = self.object();
+            borrow::roles(session, &self.owner_oid(session).await?).await?;
+            session
+                .run(&format!("ALTER DATABASE {} RENAME TO {}", staged.quoted(), self.name.quoted()))
+                .await?;
+            let open = if self.allow_connections.is_none() { " ALLOW_CONNECTIONS true" } else { "" };
+            session.run(&format!("ALTER {object} WITH{open}{}", self.options(&[]))).await?;
+            self.complete(session, change, None).await?;
+            set_owner(session, &object, self.owner.as_ref(), None).await
+        };
+        let outcome = finish.await;
+        if outcome.is_err() && session.restart().await.is_ok() {
+            // If this fails too, the next create or delete of the database drops it.
+            let _ = session.run_alone(&drop_statement(&staged)).await;
+        }
+        outcome
     }
 
     /// The options that CREATE and ALTER DATABASE have in common, but for those that are so already.
@@ -82,6 +129,29 @@ impl Properties {
     }
 }
 
+async fn exists(session: &Session, name: &str) -> Result<bool, Failure> {
+    session.any("SELECT FROM pg_database WHERE datname = $1", &[&name]).await
+}
+
+fn drop_statement(name: &Name) -> String {
+    format!("DROP DATABASE IF EXISTS {}", name.quoted())
+}
+
+/// The start of the temporary names under which a database is created.
+fn staging_prefix(name: &str) -> String {
+    format!("formwork_new_{}_", &sha256_hex(name.as_bytes())[..16])
+}
+
+/// Drops what interrupted creates of a database left. These never accepted connections, so they hold no data.
+async fn drop_staged(session: &Session, name: &str) -> Result<(), Failure> {
+    let left = "SELECT datname::text FROM pg_database \
+        WHERE starts_with(datname::text, $1) AND NOT datallowconn AND pg_has_role(datdba, 'USAGE')";
+    for staged in session.column::<String>(left, &[&staging_prefix(name).as_str()]).await? {
+        session.run_alone(&drop_statement(&Name::try_from(staged).map_err(Failure::invalid)?)).await?;
+    }
+    Ok(())
+}
+
 #[async_trait]
 impl Kind for Database {
     fn name(&self) -> &'static str {
@@ -103,18 +173,39 @@ impl Kind for Database {
         precious(by_name, "a database")
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired).map(drop)
+    }
+
+    fn loss(&self, id: &Id) -> Option<String> {
+        Some(format!("drops the database `{}` and all data in it", id.part(0)))
+    }
+
+    async fn delete_obstacle(&self, session: &Session, id: &Id) -> Result<Option<String>, Failure> {
+        let is_template = "SELECT FROM pg_database WHERE datname = $1 AND datistemplate";
+        let obstacle = "PostgreSQL does not drop a template database. Apply `isTemplate = false` first";
+        Ok(session.any(is_template, &[&id.part(0)]).await?.then(|| obstacle.to_owned()))
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let id = Id::of([declared.name.as_str()]);
+        self.settle(session, &id).await?;
+        drop_staged(session, id.part(0)).await?;
         // Nobody may be connected to the template, and our own idle connections needn't be.
         let template = declared.template.as_ref().map_or("template1", Name::as_str);
         session.pool().close_idle(template);
-        session.make_alone(&id, &declared.create()).await?;
-        declared.complete(session, change, None).await?;
+        if declared.is_one_statement(session).await? {
+            let owner = declared.owner.as_ref().map(|owner| format!(" OWNER {}", owner.quoted()));
+            let (create, options) = (declared.create_as(&declared.name), declared.options(&[]));
+            session.create_alone(&format!("{create}{}{options}", owner.unwrap_or_default())).await?;
+        } else {
+            declared.create_staged(session, change).await?;
+        }
         Ok(id)
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         let query = format!(
             "SELECT json_build_object('name', d.datname, 'owner', pg_get_userbyid(d.datdba), \
                'encoding', pg_encoding_to_char(d.encoding), 'collation', d.datcollate, \
@@ -122,8 +213,7 @@ impl Kind for Database {
                'tablespace', (SELECT t.spcname FROM pg_tablespace AS t WHERE t.oid = d.dattablespace), \
                'allowConnections', d.datallowconn, 'isTemplate', d.datistemplate, \
                'settings', {}, \
-               'comment', shobj_description(d.oid, 'pg_database'), \
-               'system', CASE WHEN d.datistemplate THEN true END)::text \
+               'comment', shobj_description(d.oid, 'pg_database'))::text \
              FROM pg_database AS d WHERE d.datname = $1",
             settings::query("0", "d.oid")
         );
@@ -141,7 +231,7 @@ impl Kind for Database {
         let other = text_of(Some(declared), "encoding").map(str::to_owned);
         let same = "SELECT WHERE pg_char_to_encoding($1::text::name) = pg_char_to_encoding($2::text::name)";
         if let (Some(one), Some(other)) = (text_of(Some(found), "encoding"), other)
-            && session.any(same, &[&one, &other]).await?
+            && session.any(same, &[&one, &other.as_str()]).await?
         {
             found["encoding"] = other.into();
         }
@@ -166,6 +256,7 @@ impl Kind for Database {
         }
         set_owner(session, &declared.object(), declared.owner.as_ref(), Some(current)).await?;
         declared.complete(session, change, Some(current)).await?;
+        borrow::keep_access(session, &declared.name).await?;
         match &declared.tablespace {
             Some(tablespace) if text_of(Some(current), "tablespace") != Some(tablespace.as_str()) => {
                 session.pool().close_idle(id.part(0));
@@ -176,13 +267,47 @@ impl Kind for Database {
         }
     }
 
-    async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
-        if !session.any("SELECT FROM pg_database WHERE datname = $1", &[&id.part(0)]).await? {
-            return Ok(());
+    fn leaves_transaction(&self, update: Option<(&Json, &Json)>) -> bool {
+        update.is_none_or(|(prior, desired)| {
+            text_of(Some(desired), "tablespace")
+                .is_some_and(|to| text_of(Some(prior), "tablespace") != Some(to))
+        })
+    }
+
+    /// A statement outside a transaction runs to its end even if its client is killed. Until then the catalog
+    /// does not show whether the database will exist.
+    async fn settle(&self, session: &Session, id: &Id) -> Result<(), Failure> {
+        let Ok(name) = Name::try_from(id.part(0).to_owned()) else { return Ok(()) };
+        let starts = [
+            format!("CREATE DATABASE {} ", name.quoted()),
+            format!("CREATE DATABASE \"{}", staging_prefix(name.as_str())),
+            format!("ALTER DATABASE {} SET TABLESPACE ", name.quoted()),
+            format!("{} ", drop_statement(&name)),
+        ];
+        let starts: Vec<&str> = starts.iter().map(String::as_str).collect();
+        let running = "SELECT pid::text FROM pg_stat_activity, unnest($1) AS s(start) \
+            WHERE application_name = 'formwork' AND state = 'active' AND starts_with(query || ' ', start)";
+        while let Some(process) = session.text(running, &[&starts]).await? {
+            if session.left() < POLL * 5 {
+                let name = name.as_str();
+                let reason = format!(
+                    "an earlier statement on the database `{name}` is still running (server process {process})"
+                );
+                return Err(Failure::InDoubt { reason });
+            }
+            tokio::time::sleep(POLL).await;
+            session.run("SELECT pg_stat_clear_snapshot()").await?;
         }
-        let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;
-        session.pool().close_idle(id.part(0));
-        session.run_alone(&format!("DROP DATABASE IF EXISTS {}", name.quoted())).await
+        Ok(())
+    }
+
+    async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
+        if exists(session, id.part(0)).await? {
+            let name = Name::try_from(id.part(0).to_owned()).map_err(Failure::invalid)?;
+            session.pool().close_idle(id.part(0));
+            session.run_alone(&drop_statement(&name)).await?;
+        }
+        drop_staged(session, id.part(0)).await
     }
 
     fn list(&self) -> &'static str {

@@ -1,6 +1,8 @@
 //! `POSTGRES::Database::DefaultPrivileges`: what a role may do with the objects that another will make.
 
-use super::acl::{EVERYBODY, Granting, Held, Privilege, grantee_oid};
+use super::acl::{
+    EVERYBODY, Granting, Held, Privilege, expects_nothing, grantee_oid, owner_keeps_privileges,
+};
 use super::{Kind, found_by};
 use crate::failure::Failure;
 use crate::id::Id;
@@ -51,13 +53,13 @@ impl ObjectType {
     }
 
     /// The letters by which `pg_default_acl` and `acldefault` know the type.
-    fn letters(self) -> (&'static str, &'static str) {
+    fn letters(self) -> (char, char) {
         match self {
-            Self::Tables => ("r", "r"),
-            Self::Sequences => ("S", "s"),
-            Self::Functions => ("f", "f"),
-            Self::Types => ("T", "T"),
-            Self::Schemas => ("n", "n"),
+            Self::Tables => ('r', 'r'),
+            Self::Sequences => ('S', 's'),
+            Self::Functions => ('f', 'f'),
+            Self::Types => ('T', 'T'),
+            Self::Schemas => ('n', 'n'),
         }
     }
 
@@ -106,30 +108,44 @@ impl Found {
     }
 
     async fn held(&self, session: &Session) -> Result<Held, Failure> {
-        let sql = "SELECT a.privilege_type, bool_or(a.is_grantable) FROM aclexplode(coalesce( \
-              (SELECT d.defaclacl FROM pg_default_acl AS d WHERE d.defaclrole = $1 AND d.defaclnamespace = $2 \
-                AND d.defaclobjtype = $3::text::\"char\"), \
-              CASE WHEN $2::oid = 0 THEN acldefault($4::text::\"char\", $1::oid) END)) AS a \
-            WHERE a.grantee = $5 GROUP BY 1";
         let (letter, of_default) = self.kind.letters();
-        Held::query(session, sql, &[&self.owner, &self.schema, &letter, &of_default, &self.grantee]).await
+        let sql = format!(
+            "SELECT a.privilege_type, bool_or(a.is_grantable) FROM aclexplode(coalesce( \
+               (SELECT d.defaclacl FROM pg_default_acl AS d WHERE d.defaclrole = $1 AND d.defaclnamespace = $2 \
+                 AND d.defaclobjtype = '{letter}'), \
+               CASE WHEN $2 = 0 THEN acldefault('{of_default}', $1) END)) AS a \
+             WHERE a.grantee = $3 GROUP BY 1"
+        );
+        Held::query(session, &sql, &[&self.owner, &self.schema, &self.grantee]).await
     }
 
     /// What the role has where nothing was ever altered. In a single schema that is nothing, since
     /// there privileges only come on top.
     async fn held_by_default(&self, session: &Session) -> Result<Held, Failure> {
-        let sql = "SELECT a.privilege_type, bool_or(a.is_grantable) \
-            FROM aclexplode(acldefault($1::text::\"char\", $2::oid)) AS a WHERE a.grantee = $3 GROUP BY 1";
         if self.schema != 0 {
             return Ok(Held::default());
         }
-        Held::query(session, sql, &[&self.kind.letters().1, &self.owner, &self.grantee]).await
+        let sql = format!(
+            "SELECT privilege_type, is_grantable FROM aclexplode(acldefault('{}', $1)) WHERE grantee = $2",
+            self.kind.letters().1
+        );
+        Held::query(session, &sql, &[&self.owner, &self.grantee]).await
     }
 
-    async fn change(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+    /// Whether these are the privileges that the owner will have on its own objects.
+    fn is_of_owner(&self) -> bool {
+        self.schema == 0 && self.grantee == self.owner
+    }
+
+    async fn change(&self, session: &Session, wanted: Held) -> Result<(), Failure> {
         let held = self.held(session).await?;
-        self.granting.change(session, &held, wanted).await?;
-        self.granting.check(&self.held(session).await?, wanted)
+        let wanted = wanted.expanded(session, self.kind.letters().1).await?;
+        if self.is_of_owner() && wanted.is_empty() {
+            return Err(owner_keeps_privileges(self.granting.grantee.as_str()));
+        }
+        let wanted = if self.is_of_owner() { held.of_owner(&wanted) } else { wanted };
+        self.granting.change(session, &held, &wanted).await?;
+        self.granting.check(&self.held(session).await?, &wanted)
     }
 
     /// Waits until no other call of ours changes the same access list.
@@ -146,7 +162,7 @@ impl Properties {
     }
 
     fn held(&self) -> Result<Held, Failure> {
-        Held::declared(&self.privileges, self.grantable.as_deref())
+        Held::declared(self.object_type.letters().1, &self.privileges, self.grantable.as_deref())
     }
 }
 
@@ -168,6 +184,10 @@ impl Kind for DefaultPrivileges {
         found_by(&["database", "owner", "objectType", "role"])
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired)?.held().map(drop)
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let (id, wanted) = (declared.id(), declared.held()?);
@@ -175,19 +195,23 @@ impl Kind for DefaultPrivileges {
         let found = Found::find(session, &id).await?.map_err(missing)?;
         found.alone(session).await?;
         let held = found.held(session).await?;
-        if !held.is_empty() && held != found.held_by_default(session).await? {
+        if !held.is_empty() && !found.is_of_owner() && held != found.held_by_default(session).await? {
             let message = format!("`{}` already has such default privileges", declared.role.as_str());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
         }
-        found.change(session, &wanted).await?;
+        found.change(session, wanted).await?;
         Ok(id)
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
         let held = found.held(session).await?;
         if held.is_empty() {
-            return Ok(None);
+            let is_revoked =
+                known.is_empty() && found.grantee == 0 && !found.held_by_default(session).await?.is_empty();
+            if !is_revoked && !expects_nothing(known) {
+                return Ok(None);
+            }
         }
         let mut properties = json!({
             "database": id.part(0),
@@ -198,7 +222,8 @@ impl Kind for DefaultPrivileges {
         if !id.part(2).is_empty() {
             properties["schema"] = id.part(2).into();
         }
-        held.describe(&mut properties);
+        let of = (found.kind.letters().1, found.is_of_owner());
+        held.describe(session, of, known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -213,13 +238,16 @@ impl Kind for DefaultPrivileges {
         let wanted = declared.held()?;
         let found = Found::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
         found.alone(session).await?;
-        found.change(session, &wanted).await
+        found.change(session, wanted).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = Found::find(session, id).await? else { return Ok(()) };
+        if found.is_of_owner() {
+            return Ok(());
+        }
         found.alone(session).await?;
-        found.change(session, &Held::default()).await
+        found.change(session, Held::default()).await
     }
 
     fn list(&self) -> &'static str {
@@ -229,13 +257,12 @@ impl Kind for DefaultPrivileges {
            n.nspname::text AS parent \
          FROM pg_default_acl AS d JOIN pg_roles AS o ON o.oid = d.defaclrole \
          LEFT JOIN pg_namespace AS n ON n.oid = d.defaclnamespace \
-         CROSS JOIN LATERAL (SELECT a.grantee, \
-             array_agg(DISTINCT a.privilege_type ORDER BY a.privilege_type) AS held \
-           FROM aclexplode(d.defaclacl) AS a WHERE a.grantee <> d.defaclrole GROUP BY a.grantee) AS g \
+         CROSS JOIN LATERAL (SELECT CASE WHEN d.defaclnamespace = 0 THEN \
+           acldefault(CASE d.defaclobjtype WHEN 'S' THEN 's' ELSE d.defaclobjtype END, d.defaclrole) END) AS i(acl) \
+         CROSS JOIN LATERAL (SELECT grantee FROM aclexplode(d.defaclacl) UNION SELECT 0) AS g \
          LEFT JOIN pg_roles AS r ON r.oid = g.grantee \
-         WHERE d.defaclobjtype IN ('r', 'S', 'f', 'T', 'n') AND NOT (d.defaclnamespace = 0 AND EXISTS (SELECT FROM \
-           (SELECT array_agg(DISTINCT i.privilege_type ORDER BY i.privilege_type) AS held \
-             FROM aclexplode(acldefault(CASE d.defaclobjtype WHEN 'S' THEN 's' ELSE d.defaclobjtype END, \
-               d.defaclrole)) AS i WHERE i.grantee = g.grantee) AS i WHERE i.held = g.held))"
+         WHERE d.defaclobjtype IN ('r', 'S', 'f', 'T', 'n') AND g.grantee <> d.defaclrole \
+         AND ARRAY(SELECT DISTINCT privilege_type FROM aclexplode(d.defaclacl) WHERE grantee = g.grantee ORDER BY 1) \
+           <> ARRAY(SELECT DISTINCT privilege_type FROM aclexplode(i.acl) WHERE grantee = g.grantee ORDER BY 1)"
     }
 }

@@ -41,6 +41,10 @@ impl Kind for Extension {
         found_by(&["database", "name"])
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired).map(drop)
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let mut sql = format!("CREATE EXTENSION {}", declared.name.quoted());
@@ -61,10 +65,10 @@ impl Kind for Extension {
         Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         let query = "SELECT json_build_object('database', current_database(), 'name', e.extname, \
               'schema', (SELECT n.nspname FROM pg_namespace AS n WHERE n.oid = e.extnamespace), \
-              'version', e.extversion, 'system', CASE WHEN e.extname = 'plpgsql' THEN true END)::text \
+              'version', e.extversion)::text \
             FROM pg_extension AS e WHERE e.extname = $1";
         session.json(query, &[&id.part(1)]).await
     }

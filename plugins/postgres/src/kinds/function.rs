@@ -10,6 +10,7 @@ use crate::id::Id;
 use crate::properties::{Change, read};
 use crate::session::Session;
 use crate::sql::{Name, Text, add, qualified};
+use crate::type_names;
 use async_trait::async_trait;
 use formwork_model::{Json, TypeCapabilities};
 use serde::Deserialize;
@@ -115,7 +116,7 @@ impl Definition {
         }
         session.names_in(&properties.schema).await?;
         let all = properties.arguments.iter().map(|argument| &argument.kind).chain(&properties.returns);
-        let mut types = session.type_names(&all.collect::<Vec<_>>()).await?;
+        let mut types = type_names::without_limits(session, &all.collect::<Vec<_>>()).await?;
         session.names_in_full().await?;
         let returns = properties.returns.as_ref().and_then(|_| types.pop());
         Ok(Self { properties, types, returns })
@@ -240,6 +241,10 @@ impl Kind for Function {
         found_by(&["database", "schema", "name", "arguments"])
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired).map(drop)
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let definition = Definition::read(session, change.desired).await?;
         let sql = format!("CREATE {}", definition.create(&definition.name())?);
@@ -249,7 +254,7 @@ impl Kind for Function {
         Ok(Id::of([database.as_str(), schema.as_str(), name.as_str(), &definition.signature()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         match oid_of(session, id).await? {
             Some(oid) => session.json(FUNCTION, &[&oid]).await,
             None => Ok(None),

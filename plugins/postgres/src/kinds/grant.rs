@@ -1,7 +1,9 @@
 //! `POSTGRES::Database::Grant`: what a role may do with an object.
 
-use super::acl::{Granting, Held, Privilege, grantee_oid};
+use super::acl::{Granting, Held, Privilege, expects_nothing, grantee_oid, owner_keeps_privileges};
+use super::securable::ObjectType;
 use super::{Kind, found_by};
+use crate::borrow;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -28,87 +30,13 @@ struct Properties {
     grantable: Option<Vec<Privilege>>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "UPPERCASE")]
-enum ObjectType {
-    Database,
-    Schema,
-    Table,
-    Sequence,
-    Function,
-    Type,
-}
-
-impl ObjectType {
-    const ALL: [Self; 6] =
-        [Self::Database, Self::Schema, Self::Table, Self::Sequence, Self::Function, Self::Type];
-
-    fn keyword(self) -> &'static str {
-        match self {
-            Self::Database => "DATABASE",
-            Self::Schema => "SCHEMA",
-            Self::Table => "TABLE",
-            Self::Sequence => "SEQUENCE",
-            Self::Function => "FUNCTION",
-            Self::Type => "TYPE",
-        }
-    }
-
-    fn of(keyword: &str) -> Result<Self, Failure> {
-        let found = Self::ALL.into_iter().find(|kind| kind.keyword() == keyword);
-        found.ok_or_else(|| Failure::invalid(format!("there are no grants on a `{keyword}`")))
-    }
-
-    fn is_in_schema(self) -> bool {
-        !matches!(self, Self::Database | Self::Schema)
-    }
-
-    /// The catalog: its table, and its columns for the access list and the owner; and by which letter
-    /// `acldefault` knows the type.
-    fn catalog(self) -> (&'static str, &'static str, &'static str, char) {
-        match self {
-            Self::Database => ("pg_database", "datacl", "datdba", 'd'),
-            Self::Schema => ("pg_namespace", "nspacl", "nspowner", 'n'),
-            Self::Table => ("pg_class", "relacl", "relowner", 'r'),
-            Self::Sequence => ("pg_class", "relacl", "relowner", 's'),
-            Self::Function => ("pg_proc", "proacl", "proowner", 'f'),
-            Self::Type => ("pg_type", "typacl", "typowner", 'T'),
-        }
-    }
-
-    /// Finds an object by schema, name and arguments.
-    fn lookup(self) -> &'static str {
-        match self {
-            Self::Database => {
-                "SELECT oid, '' FROM pg_database WHERE datname = $2 AND $1::text || $3::text = ''"
-            }
-            Self::Schema => {
-                "SELECT oid, '' FROM pg_namespace WHERE nspname = $2 AND $1::text || $3::text = ''"
-            }
-            Self::Table => {
-                "SELECT c.oid, '' FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace \
-                 WHERE n.nspname = $1 AND c.relname = $2 AND c.relkind IN ('r', 'p', 'v', 'm', 'f') AND $3 = ''"
-            }
-            Self::Sequence => {
-                "SELECT c.oid, '' FROM pg_class AS c JOIN pg_namespace AS n ON n.oid = c.relnamespace \
-                 WHERE n.nspname = $1 AND c.relname = $2 AND c.relkind = 'S' AND $3 = ''"
-            }
-            Self::Function => {
-                "SELECT p.oid, oidvectortypes(p.proargtypes) FROM pg_proc AS p WHERE p.oid = \
-                 to_regprocedure(quote_ident($1) || '.' || quote_ident($2) || '(' || $3::text || ')')"
-            }
-            Self::Type => {
-                "SELECT t.oid, '' FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = t.typnamespace \
-                 WHERE n.nspname = $1 AND t.typname = $2 AND $3 = ''"
-            }
-        }
-    }
-}
-
 /// An object and a role, found.
 struct Found {
     kind: ObjectType,
     oid: u32,
+    owner: u32,
+    /// The object's name, without its schema.
+    name: Name,
     grantee: u32,
     /// A function's arguments in PostgreSQL's spelling.
     arguments: String,
@@ -158,35 +86,61 @@ impl<'a> Key<'a> {
             object: format!("{} {place}", kind.keyword()),
             grantee: name(role)?,
         };
-        Ok(Ok(Found { kind, oid, grantee, arguments, granting }))
+        let (table, _, owner, _) = kind.catalog();
+        let owners = session.column(&format!("SELECT {owner} FROM {table} WHERE oid = $1"), &[&oid]).await?;
+        let Some(&owner) = owners.first() else { return Ok(Err(self.words())) };
+        Ok(Ok(Found { kind, oid, owner, name: name(object)?, grantee, arguments, granting }))
     }
 }
 
 impl Found {
     async fn held(&self, session: &Session) -> Result<Held, Failure> {
-        let (table, acl, owner, letter) = self.kind.catalog();
-        self.query(session, &format!("coalesce(o.{acl}, acldefault('{letter}', o.{owner}))"), table).await
-    }
-
-    /// What the role has on any such object that nobody granted or revoked anything on.
-    async fn held_by_default(&self, session: &Session) -> Result<Held, Failure> {
-        let (table, _, owner, letter) = self.kind.catalog();
-        self.query(session, &format!("acldefault('{letter}', o.{owner})"), table).await
-    }
-
-    async fn query(&self, session: &Session, acl: &str, table: &str) -> Result<Held, Failure> {
+        let ((table, acl, owner, _), letter) = (self.kind.catalog(), self.kind.letter());
         let sql = format!(
-            "SELECT a.privilege_type, bool_or(a.is_grantable) FROM {table} AS o, aclexplode({acl}) AS a \
+            "SELECT a.privilege_type, bool_or(a.is_grantable) \
+             FROM {table} AS o, aclexplode(coalesce(o.{acl}, acldefault('{letter}', o.{owner}))) AS a \
              WHERE o.oid = $1 AND a.grantee = $2 GROUP BY 1"
         );
         Held::query(session, &sql, &[&self.oid, &self.grantee]).await
     }
 
-    /// Makes what is held what is wanted.
-    async fn change(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+    fn is_of_owner(&self) -> bool {
+        self.grantee == self.owner
+    }
+
+    /// Whether a new grant may replace what the role holds, because nobody granted it on this object by hand.
+    async fn may_take_over(&self, session: &Session) -> Result<bool, Failure> {
         let held = self.held(session).await?;
-        self.granting.change(session, &held, wanted).await?;
-        self.granting.check(&self.held(session).await?, wanted)
+        if held.is_empty() || self.is_of_owner() {
+            return Ok(true);
+        }
+        // What `borrow::keep_access` leaves.
+        let is_kept_access = held == Held::of_model(&json!({ "privileges": ["CONNECT"] }))
+            && session.pool().target.user == self.granting.grantee.as_str();
+        let defaults = self.kind.defaults(session, self.oid, self.grantee).await?;
+        Ok(is_kept_access || defaults.values().any(|default| *default == held))
+    }
+
+    /// Gets the right to change the object's access list, and waits until no other call of ours changes it.
+    async fn prepare(&self, session: &Session) -> Result<(), Failure> {
+        borrow::roles(session, &[self.owner]).await?;
+        session.alone_with(&self.granting.object).await
+    }
+
+    /// Makes what is held what is wanted.
+    async fn change(&self, session: &Session, wanted: Held) -> Result<(), Failure> {
+        let held = self.held(session).await?;
+        let wanted = wanted.expanded(session, self.kind.letter()).await?;
+        if self.is_of_owner() && wanted.is_empty() {
+            return Err(owner_keeps_privileges(self.granting.grantee.as_str()));
+        }
+        let wanted = if self.is_of_owner() { held.of_owner(&wanted) } else { wanted };
+        self.granting.change(session, &held, &wanted).await?;
+        self.granting.check(&self.held(session).await?, &wanted)?;
+        if self.kind == ObjectType::Database {
+            borrow::keep_access(session, &self.name).await?;
+        }
+        Ok(())
     }
 }
 
@@ -209,7 +163,7 @@ impl Properties {
     }
 
     fn held(&self) -> Result<Held, Failure> {
-        Held::declared(&self.privileges, self.grantable.as_deref())
+        Held::declared(self.object_type.letter(), &self.privileges, self.grantable.as_deref())
     }
 }
 
@@ -231,28 +185,39 @@ impl Kind for Grant {
         found_by(&["database", "objectType", "object", "role"])
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        let declared: Properties = read(desired)?;
+        declared.key()?;
+        declared.held().map(drop)
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let (key, wanted) = (declared.key()?, declared.held()?);
         let missing = |what| Failure::new(OperationErrorCode::NotFound, format!("{what} does not exist"));
         let found = key.find(session).await?.map_err(missing)?;
-        session.alone_with(&found.granting.object).await?;
-        let held = found.held(session).await?;
-        if !held.is_empty() && held != found.held_by_default(session).await? {
+        found.prepare(session).await?;
+        if !found.may_take_over(session).await? {
             let message = format!("`{}` already has privileges on {}", key.role, key.words());
             return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
         }
-        found.change(session, &wanted).await?;
+        found.change(session, wanted).await?;
         let database = declared.database.as_str();
         Ok(Id::of([database, key.kind.keyword(), key.schema, key.object, &found.arguments, key.role]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
         let key = Key::of_id(id)?;
         let Ok(found) = key.find(session).await? else { return Ok(None) };
         let held = found.held(session).await?;
         if held.is_empty() {
-            return Ok(None);
+            // Without a model, a revoked default of PUBLIC is the one grant of nothing that can be seen.
+            let is_revoked = known.is_empty()
+                && found.grantee == 0
+                && key.kind.defaults(session, found.oid, 0).await?.contains_key(&0);
+            if !is_revoked && !expects_nothing(known) {
+                return Ok(None);
+            }
         }
         let mut properties = json!({
             "database": id.part(0),
@@ -266,7 +231,8 @@ impl Kind for Grant {
         if key.kind == ObjectType::Function {
             properties["arguments"] = found.arguments.as_str().into();
         }
-        held.describe(&mut properties);
+        let of = (key.kind.letter(), found.is_of_owner());
+        held.describe(session, of, known.first().copied(), &mut properties).await?;
         Ok(Some(properties))
     }
 
@@ -295,14 +261,17 @@ impl Kind for Grant {
         let declared: Properties = read(change.desired)?;
         let wanted = declared.held()?;
         let found = Key::of_id(id)?.find(session).await?.map_err(|what| Failure::gone(&what))?;
-        session.alone_with(&found.granting.object).await?;
-        found.change(session, &wanted).await
+        found.prepare(session).await?;
+        found.change(session, wanted).await
     }
 
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
         let Ok(found) = Key::of_id(id)?.find(session).await? else { return Ok(()) };
-        session.alone_with(&found.granting.object).await?;
-        found.change(session, &Held::default()).await
+        if found.is_of_owner() {
+            return Ok(());
+        }
+        found.prepare(session).await?;
+        found.change(session, Held::default()).await
     }
 
     fn list(&self) -> &'static str {
@@ -313,7 +282,9 @@ impl Kind for Grant {
          o(kind, schema, name, arguments, acl, owner, initial) AS ( \
            SELECT 'DATABASE', '', datname, '', datacl, datdba, acldefault('d', datdba) FROM pg_database \
              WHERE datname = current_database() \
-           UNION ALL SELECT 'SCHEMA', '', n.nspname, '', n.nspacl, n.nspowner, acldefault('n', n.nspowner) \
+           UNION ALL SELECT 'SCHEMA', '', n.nspname, '', n.nspacl, n.nspowner, coalesce((SELECT initprivs \
+               FROM pg_init_privs WHERE objoid = n.oid AND classoid = 'pg_namespace'::regclass), \
+               acldefault('n', n.nspowner)) \
              FROM pg_namespace AS n JOIN s ON s.oid = n.oid \
            UNION ALL SELECT CASE c.relkind WHEN 'S' THEN 'SEQUENCE' ELSE 'TABLE' END, s.nspname, c.relname, '', \
              c.relacl, c.relowner, acldefault(CASE c.relkind WHEN 'S' THEN 's' ELSE 'r' END::\"char\", c.relowner) \
@@ -328,11 +299,10 @@ impl Kind for Grant {
              WHERE ('pg_type'::regclass, t.oid) NOT IN (SELECT classid, objid FROM e)) \
          SELECT ARRAY[o.kind, o.schema, o.name::text, o.arguments, coalesce(r.rolname::text, 'public')] AS parts, \
            o.schema AS parent \
-         FROM o CROSS JOIN LATERAL (SELECT a.grantee, \
-             array_agg(DISTINCT a.privilege_type ORDER BY a.privilege_type) AS held \
-           FROM aclexplode(o.acl) AS a WHERE a.grantee <> o.owner GROUP BY a.grantee) AS g \
+         FROM o CROSS JOIN LATERAL (SELECT grantee FROM aclexplode(o.acl) UNION SELECT 0) AS g \
          LEFT JOIN pg_roles AS r ON r.oid = g.grantee \
-         WHERE NOT EXISTS (SELECT FROM (SELECT array_agg(DISTINCT d.privilege_type ORDER BY d.privilege_type) AS held \
-             FROM aclexplode(o.initial) AS d WHERE d.grantee = g.grantee) AS i WHERE i.held = g.held)"
+         WHERE o.acl IS NOT NULL AND g.grantee <> o.owner \
+         AND ARRAY(SELECT DISTINCT privilege_type FROM aclexplode(o.acl) WHERE grantee = g.grantee ORDER BY 1) \
+           <> ARRAY(SELECT DISTINCT privilege_type FROM aclexplode(o.initial) WHERE grantee = g.grantee ORDER BY 1)"
     }
 }

@@ -7,18 +7,23 @@ mod default_privileges;
 mod extension;
 mod function;
 mod grant;
+mod grant_on_all;
+mod membership;
 mod publication;
 mod role;
 mod schema;
+mod securable;
 mod settings;
 mod table;
 
+use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::Change;
 use crate::session::Session;
 use async_trait::async_trait;
 use formwork_model::{ImmutableRule, Json, LookupRule, Path, TypeCapabilities};
+use formwork_plugin::{Review, ReviewRequest};
 
 /// What can be done with the objects of a type. All of one call happens in one transaction.
 #[async_trait]
@@ -35,12 +40,36 @@ pub(crate) trait Kind: Send + Sync {
     /// How the engine may treat the type.
     fn capabilities(&self) -> TypeCapabilities;
 
+    /// Checks a declaration as far as that is possible without the server.
+    fn check(&self, desired: &Json) -> Result<(), Failure>;
+
+    /// Reviews a planned update against the object at the server.
+    async fn review_update(
+        &self,
+        _call: &Call,
+        _id: &Id,
+        _request: &ReviewRequest,
+    ) -> Result<Review, Failure> {
+        Ok(Review::default())
+    }
+
+    /// The warning for deleting an object, if the type holds data.
+    fn loss(&self, _id: &Id) -> Option<String> {
+        None
+    }
+
+    /// Why deleting an object that holds data would fail, whatever else a plan deletes first.
+    async fn delete_obstacle(&self, _session: &Session, _id: &Id) -> Result<Option<String>, Failure> {
+        Ok(None)
+    }
+
     /// Makes an object. [`OperationErrorCode::AlreadyExists`](formwork_plugin::OperationErrorCode) if it
     /// is there.
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure>;
 
-    /// What there is of an object, in PostgreSQL's spelling.
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure>;
+    /// An object's properties, in PostgreSQL's spelling. `known` has the caller's models of it, the newest first:
+    /// the catalog alone does not say whether a grant of nothing exists.
+    async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure>;
 
     /// Takes the declared spelling wherever it means what was found.
     async fn respell(
@@ -63,6 +92,17 @@ pub(crate) trait Kind: Send + Sync {
         change: &Change<'_>,
     ) -> Result<(), Failure>;
 
+    /// Whether an update (`Some` of the prior and the desired properties) or a delete (`None`) may run a statement
+    /// outside a transaction.
+    fn leaves_transaction(&self, _update: Option<(&Json, &Json)>) -> bool {
+        false
+    }
+
+    /// Waits for statements on this object that an earlier call left running at the server.
+    async fn settle(&self, _session: &Session, _id: &Id) -> Result<(), Failure> {
+        Ok(())
+    }
+
     /// Deletes an object, if it is there.
     async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure>;
 
@@ -78,12 +118,13 @@ pub(crate) trait Kind: Send + Sync {
 }
 
 /// All types.
-pub(crate) static KINDS: [&dyn Kind; 9] = [
+pub(crate) static KINDS: [&dyn Kind; 10] = [
     &role::Role,
     &database::Database,
     &schema::Schema,
     &extension::Extension,
     &grant::Grant,
+    &grant_on_all::GrantOnAll,
     &default_privileges::DefaultPrivileges,
     &table::Table,
     &function::Function,

@@ -159,6 +159,10 @@ impl Kind for Publication {
         found_by(&["database", "name"])
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        Properties::read(desired).map(drop)
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared = Properties::read(change.desired)?;
         session.run(&declared.create(&declared.name.quoted())).await?;
@@ -167,7 +171,7 @@ impl Kind for Publication {
         Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         session.json(PUBLICATION, &[&id.part(1)]).await
     }
 

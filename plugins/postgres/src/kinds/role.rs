@@ -1,17 +1,18 @@
 //! `POSTGRES::Server::Role`.
 
 use super::Kind;
-use super::common::{set_comment, texts_of};
+use super::common::set_comment;
+use super::membership;
 use super::settings::{self, Settings};
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
 use crate::session::Session;
-use crate::sql::{Name, Text, add, list, literal};
+use crate::sql::{Name, Text, add, literal};
 use crate::target::take_password;
 use async_trait::async_trait;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use formwork_model::{Json, LookupRule, Path, Secret, TypeCapabilities};
+use formwork_model::{ImmutableRule, Json, LookupRule, Path, Secret, TypeCapabilities};
 use postgres_protocol::password::scram_sha_256;
 use serde::Deserialize;
 
@@ -102,7 +103,7 @@ impl Declared {
     ) -> Result<(), Failure> {
         let of = &self.properties;
         if let Some(wanted) = change.wanted("memberOf", of.member_of.clone(), Vec::new()) {
-            set_memberships(session, &of.name, &wanted, &texts_of(current, "memberOf")).await?;
+            membership::set(session, &of.name, &wanted).await?;
         }
         let object = format!("ROLE {}", of.name.quoted());
         let wanted = change.wanted("settings", of.settings.clone(), Settings::new());
@@ -144,24 +145,6 @@ fn is_scram(text: &str) -> bool {
     })
 }
 
-async fn set_memberships(
-    session: &Session,
-    member: &Name,
-    wanted: &[Name],
-    current: &[String],
-) -> Result<(), Failure> {
-    for group in current.iter().filter(|group| !wanted.iter().any(|name| name.as_str() == **group)) {
-        let group = Name::try_from(group.clone()).map_err(Failure::invalid)?;
-        session.run(&format!("REVOKE {} FROM {}", group.quoted(), member.quoted())).await?;
-    }
-    let new: Vec<_> =
-        wanted.iter().filter(|name| !current.iter().any(|group| group == name.as_str())).collect();
-    if new.is_empty() {
-        return Ok(());
-    }
-    session.run(&format!("GRANT {} TO {}", list(new), member.quoted())).await
-}
-
 #[async_trait]
 impl Kind for Role {
     fn name(&self) -> &'static str {
@@ -178,7 +161,12 @@ impl Kind for Role {
 
     fn capabilities(&self) -> TypeCapabilities {
         let lookup = LookupRule::ByNativeId(Path::of(["name"]));
-        TypeCapabilities { lookup, ..TypeCapabilities::of_plugin() }
+        // A role cannot be dropped while it owns or may use anything, so a renamed role is created first.
+        TypeCapabilities { lookup, on_immutable: ImmutableRule::Replace, ..TypeCapabilities::of_plugin() }
+    }
+
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        Declared::read(desired).map(drop)
     }
 
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
@@ -190,7 +178,7 @@ impl Kind for Role {
         Ok(Id::of([name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         let query = format!(
             "SELECT json_build_object('name', r.rolname, 'login', r.rolcanlogin, 'superuser', r.rolsuper, \
                'inherit', r.rolinherit, 'createRole', r.rolcreaterole, 'createDatabase', r.rolcreatedb, \
@@ -200,11 +188,11 @@ impl Kind for Role {
                  THEN to_char(r.rolvaliduntil AT TIME ZONE 'UTC', 'YYYY-MM-DD\"T\"HH24:MI:SS\"Z\"') \
                  ELSE r.rolvaliduntil::text END, \
                'memberOf', (SELECT json_agg(DISTINCT g.rolname ORDER BY g.rolname) FROM pg_auth_members AS m \
-                 JOIN pg_roles AS g ON g.oid = m.roleid WHERE m.member = r.oid), \
+                 JOIN pg_roles AS g ON g.oid = m.roleid WHERE m.member = r.oid AND {}), \
                'settings', {}, \
-               'comment', shobj_description(r.oid, 'pg_authid'), \
-               'system', CASE WHEN r.rolname LIKE 'pg\\_%' OR r.oid = 10 THEN true END)::text \
+               'comment', shobj_description(r.oid, 'pg_authid'))::text \
              FROM pg_roles AS r WHERE r.rolname = $1",
+            membership::counts(session),
             settings::query("r.oid", "0")
         );
         session.json(&query, &[&id.part(0)]).await
@@ -218,6 +206,11 @@ impl Kind for Role {
         declared: &Json,
     ) -> Result<(), Failure> {
         settings::respell(found, declared);
+        if found.get("validUntil").is_none()
+            && declared.get("validUntil").is_some_and(|until| until == "infinity")
+        {
+            found["validUntil"] = "infinity".into();
+        }
         let (one, other) = (found.get("validUntil"), declared.get("validUntil").and_then(Json::as_str));
         if let (Some(one), Some(other)) = (one.and_then(Json::as_str), other)
             && one != other

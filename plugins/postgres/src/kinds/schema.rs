@@ -46,6 +46,14 @@ impl Kind for Schema {
         precious(found_by(&["database", "name"]), "a schema")
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired).map(drop)
+    }
+
+    fn loss(&self, id: &Id) -> Option<String> {
+        Some(format!("drops the schema `{}`", id.part(1)))
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         let owner = declared.owner.as_ref().map(|owner| format!(" AUTHORIZATION {}", owner.quoted()));
@@ -54,10 +62,9 @@ impl Kind for Schema {
         Ok(Id::of([declared.database.as_str(), declared.name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         let query = "SELECT json_build_object('database', current_database(), 'name', n.nspname, \
-              'owner', pg_get_userbyid(n.nspowner), 'comment', obj_description(n.oid, 'pg_namespace'), \
-              'system', CASE WHEN n.nspname LIKE 'pg\\_%' OR n.nspname = 'information_schema' THEN true END)::text \
+              'owner', pg_get_userbyid(n.nspowner), 'comment', obj_description(n.oid, 'pg_namespace'))::text \
             FROM pg_namespace AS n WHERE n.nspname = $1";
         session.json(query, &[&id.part(1)]).await
     }

@@ -60,10 +60,17 @@ pub(super) fn assignment(name: &str, value: &Text) -> Result<String, Failure> {
     Ok(format!("SET {} TO {value}", variable(name)?))
 }
 
-/// Takes the declared spelling of lists.
+/// Takes the declared spelling of names (`timezone` is stored as `TimeZone`) and of lists.
 pub(super) fn respell(found: &mut Json, declared: &Json) {
     let Some(declared) = declared.get("settings").and_then(Json::as_object) else { return };
     let Some(found) = found.get_mut("settings").and_then(Json::as_object_mut) else { return };
+    for name in declared.keys() {
+        let stored =
+            found.keys().find(|stored| stored.eq_ignore_ascii_case(name) && !declared.contains_key(*stored));
+        if let Some(value) = stored.cloned().and_then(|stored| found.shift_remove(&stored)) {
+            found.insert(name.clone(), value);
+        }
+    }
     for (name, value) in found.iter_mut().filter(|(name, _)| is_list(name)) {
         if let (Some(one), Some(other)) = (value.as_str(), declared.get(name).and_then(Json::as_str))
             && items(one) == items(other)

@@ -1,15 +1,10 @@
 //! What each type does beyond its plain life: spelling, drift, takeovers, refusals.
 
-use crate::support::{Fixture, failure};
+use crate::support::{FUNCTION, Fixture, GRANT, ROLE, TABLE, failure};
 use formwork_model::Json;
 use formwork_plugin::{OperationErrorCode, OperationStatus, ResourcePlugin as _};
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
-
-const TABLE: &str = "POSTGRES::Database::Table";
-const ROLE: &str = "POSTGRES::Server::Role";
-const GRANT: &str = "POSTGRES::Database::Grant";
-const FUNCTION: &str = "POSTGRES::Database::Function";
 
 fn table(fixture: &Fixture, columns: Json) -> Json {
     let mut declared = json!({ "database": fixture.database, "schema": "app", "name": "t" });
@@ -286,7 +281,7 @@ async fn lists_are_by_parent_and_leave_out_what_nobody_made() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_is_in_use_is_left_and_half_a_database_is_named() {
+async fn a_database_that_is_in_use_is_left() {
     let Some(fixture) = Fixture::new().await else { return };
     let kind = "POSTGRES::Server::Database";
     let (id, _) = fixture.made(kind, json!({ "name": "in use", "template": "template0" })).await;
@@ -295,10 +290,6 @@ async fn a_database_that_is_in_use_is_left_and_half_a_database_is_named() {
     assert_eq!(code, OperationErrorCode::NotStabilized, "{message}");
     drop(user);
     assert_eq!(fixture.delete(kind, &id).await.operation_status, OperationStatus::Success);
-    let half = json!({ "name": "half", "template": "template0", "settings": { "no_such_setting": "1" } });
-    let result = fixture.create(kind, half).await;
-    assert_eq!(failure(&result).0, OperationErrorCode::InvalidRequest);
-    assert_eq!(result.native_id, Some("half".into()));
 }
 
 #[tokio::test(flavor = "multi_thread")]

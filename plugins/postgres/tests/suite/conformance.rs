@@ -1,7 +1,6 @@
 //! Every type passes the conformance suite.
 
-use crate::support::Fixture;
-use formwork_model::Json;
+use crate::support::{Fixture, GRANT_ON_ALL, with};
 use formwork_plugin_conformance::conformance::{Case, Finding, run};
 use serde_json::json;
 
@@ -12,13 +11,6 @@ async fn passes(case: Case, fixture: &Fixture) {
     assert!(report.is_conformant(), "{report}");
     // What is left out is what the type has no property for.
     assert_eq!(report.left_out().collect::<Vec<_>>(), Vec::<&Finding>::new());
-}
-
-/// A bag with more in it.
-fn with(mut base: Json, more: Json) -> Json {
-    let (Some(base_members), Json::Object(more)) = (base.as_object_mut(), more) else { panic!("objects") };
-    base_members.extend(more);
-    base
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -104,6 +96,17 @@ async fn grants() {
     let update = json!({ "privileges": ["DELETE", "SELECT", "UPDATE"], "grantable": ["DELETE", "SELECT"] });
     let case = Case::new("POSTGRES::Database::Grant", with(table.clone(), create));
     passes(case.update(with(table, update)).siblings(siblings), &fixture).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn grants_on_all() {
+    let Some(fixture) = Fixture::new().await else { return };
+    fixture.sql("CREATE ROLE conf_auditor; CREATE TABLE app.t (a serial); CREATE TABLE app.u ()").await;
+    let base = json!({ "database": fixture.database, "schema": "app", "role": "conf_auditor", "objectType": "TABLES" });
+    let siblings = vec![with(base.clone(), json!({ "objectType": "SEQUENCES", "privileges": ["USAGE"] }))];
+    let case = Case::new(GRANT_ON_ALL, with(base.clone(), json!({ "privileges": ["INSERT", "SELECT"] })));
+    let update = with(base, json!({ "privileges": ["SELECT"], "grantable": ["SELECT"] }));
+    passes(case.tokens().update(update).siblings(siblings), &fixture).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,16 +1,13 @@
 //! How the server is reached, and what happens when it goes.
 
-use crate::support::{Fixture, PASSWORD, Server, context, failure};
-use formwork_model::{Json, NativeId};
-use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin as _};
+use crate::support::{Fixture, PASSWORD, SCHEMA, Server, TABLE, context, failure, with};
+use formwork_model::{Json, Secret};
+use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin as _, ScopeRequest};
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
-
-const SCHEMA: &str = "POSTGRES::Database::Schema";
-const TABLE: &str = "POSTGRES::Database::Table";
 
 /// The fixture with a target over TCP.
 async fn over_tcp(more: Json) -> Option<Fixture> {
@@ -70,16 +67,20 @@ async fn tls_is_as_strict_as_it_is_asked_to_be() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn wrong_credentials_are_denied_and_nobody_there_is_unavailable() {
+    // A port that is ours and does not listen, and a name that is too long to be sent to a resolver.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let (port, no_host) = (closed.local_addr().unwrap().port(), format!("{}.invalid", "x".repeat(64)));
     for (target, code) in [
         (json!({ "SslMode": "disable", "Password": "wrong horse" }), OperationErrorCode::AccessDenied),
         (json!({ "SslMode": "disable", "User": "nobody" }), OperationErrorCode::AccessDenied),
         (json!({ "SslMode": "disable", "Password": null }), OperationErrorCode::AccessDenied),
-        (json!({ "SslMode": "disable", "Port": 1 }), OperationErrorCode::ServiceUnavailable),
-        (json!({ "Host": "/nowhere", "Password": null }), OperationErrorCode::ServiceUnavailable),
         (
-            json!({ "Host": "no-such-host.invalid", "SslMode": "disable" }),
+            json!({ "SslMode": "disable", "Host": "127.0.0.1", "Port": port }),
             OperationErrorCode::ServiceUnavailable,
         ),
+        (json!({ "Host": "/nowhere", "Password": null }), OperationErrorCode::ServiceUnavailable),
+        (json!({ "Host": no_host, "SslMode": "disable" }), OperationErrorCode::ServiceUnavailable),
         (json!({ "Hots": "x" }), OperationErrorCode::InvalidRequest),
     ] {
         let Some(fixture) = over_tcp(target.clone()).await else { return };
@@ -210,30 +211,26 @@ async fn a_connection_that_is_killed_did_nothing_or_says_that_it_does_not_know()
     drop(reader);
 }
 
-/// CREATE DATABASE is for good at once: whatever fails after it, the database is not lost sight of (INV-3).
+/// CREATE DATABASE is for good at once: whatever fails after it, the answer never says that nothing was made
+/// (INV-3).
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_was_made_is_named_by_whatever_goes_wrong_after_it() {
+async fn a_database_that_was_made_has_an_unknown_outcome_if_reading_it_fails() {
     let Some(shared) = Fixture::new().await else { return };
     // One of its own: what is locked and killed here is the whole server's.
     let server = tokio::task::spawn_blocking(|| Server::start().unwrap()).await.unwrap();
     let (plugin, target) = (PostgresPlugin::new(), server.socket());
     let fixture = Fixture { plugin, target, database: "postgres".to_owned(), ..shared };
     let database = "POSTGRES::Server::Database";
-    let names = |made: &formwork_plugin::ProgressResult, name: &str| {
-        assert_eq!(failure(made).0, OperationErrorCode::ServiceUnavailable, "{made:?}");
-        assert_eq!(made.native_id.as_ref().map(NativeId::as_str), Some(name));
-    };
-    // A comment waits for whoever holds what comments are kept in.
+    // Reading a database waits for whoever holds what comments are kept in.
     let holder = server.client("postgres").await;
     let lock = "BEGIN; LOCK TABLE pg_catalog.pg_shdescription IN ACCESS EXCLUSIVE MODE";
-    let declared = |name: &str| json!({ "name": name, "comment": "what it is for" });
     holder.batch_execute(lock).await.unwrap();
-    let late = fixture.try_create(database, declared("late"), &context(4_000)).await.unwrap();
-    names(&late, "late");
+    let late = fixture.try_create(database, json!({ "name": "late" }), &context(8_000)).await;
+    assert!(matches!(late, Err(PluginError::Lost { .. } | PluginError::Deadline { .. })), "{late:?}");
     let killed = context(30_000);
-    let made = fixture.try_create(database, declared("killed"), &killed);
+    let made = fixture.try_create(database, json!({ "name": "killed" }), &killed);
     let (made, ()) = tokio::join!(made, kill_once_there(&server, "killed"));
-    names(&made.unwrap(), "killed");
+    assert!(matches!(made, Err(PluginError::Lost { .. })), "{made:?}");
     holder.batch_execute("ROLLBACK").await.unwrap();
     for name in ["late", "killed"] {
         fixture.seen(database, &name.into(), None).await;
@@ -283,7 +280,7 @@ async fn a_server_that_starts_again_is_found_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn the_types_say_how_they_are_found_again() {
     let types = PostgresPlugin::new().types();
-    assert_eq!(types.len(), 9);
+    assert_eq!(types.len(), 10);
     assert!(types.iter().all(|it| it.capabilities.lookup != formwork_model::LookupRule::None));
 }
 
@@ -293,4 +290,30 @@ fn the_process_says_that_it_is_a_plugin() {
     assert!(!started.status.success());
     let said = String::from_utf8(started.stderr).unwrap();
     assert!(said.contains("this is a plugin"), "{said}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_has_one_scope_under_every_address_and_user() {
+    let Some(fixture) = over_tcp(json!({ "SslMode": "require" })).await else { return };
+    fixture.sql("CREATE ROLE scope_user LOGIN").await;
+    let scope = async |target: Json| {
+        fixture
+            .plugin
+            .scope(&context(30_000), ScopeRequest::new(Secret::new(target)))
+            .await
+            .map(|it| it.to_string())
+    };
+    let socket = fixture.server.socket();
+    let own = scope(socket.clone()).await.unwrap();
+    assert_eq!(own, fixture.ask("SELECT 'postgres:' || system_identifier FROM pg_control_system()").await);
+    assert_eq!(scope(fixture.target.clone()).await.unwrap(), own);
+    let plain = with(socket.clone(), json!({ "User": "scope_user", "Database": fixture.database }));
+    assert_eq!(scope(plain.clone()).await.unwrap(), own);
+    assert_eq!(
+        scope(with(socket.clone(), json!({ "CloneName": "staging" }))).await.unwrap(),
+        format!("{own}/staging")
+    );
+    assert!(scope(with(socket, json!({ "User": "nobody" }))).await.is_err());
+    fixture.sql("REVOKE EXECUTE ON FUNCTION pg_control_system FROM PUBLIC").await;
+    assert_eq!(scope(plain).await.unwrap(), "");
 }

@@ -1,8 +1,14 @@
 //! The plugin on a real PostgreSQL.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod admin;
 mod behaviour;
+mod certificates;
 mod conformance;
 mod connection;
 mod injection;
+mod neighbours;
+mod privileges;
+mod recovery;
+mod review;
 mod support;

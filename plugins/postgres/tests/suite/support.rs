@@ -16,6 +16,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio_postgres::NoTls;
 
+pub(crate) const ROLE: &str = "POSTGRES::Server::Role";
+pub(crate) const DATABASE: &str = "POSTGRES::Server::Database";
+pub(crate) const SCHEMA: &str = "POSTGRES::Database::Schema";
+pub(crate) const TABLE: &str = "POSTGRES::Database::Table";
+pub(crate) const FUNCTION: &str = "POSTGRES::Database::Function";
+pub(crate) const GRANT: &str = "POSTGRES::Database::Grant";
+pub(crate) const GRANT_ON_ALL: &str = "POSTGRES::Database::GrantOnAll";
+pub(crate) const DEFAULTS: &str = "POSTGRES::Database::DefaultPrivileges";
+
 /// The password of the superuser `admin` over TCP; on the socket nobody asks.
 pub(crate) const PASSWORD: &str = "correct horse ☂ battery";
 
@@ -49,12 +58,12 @@ impl Server {
 
     /// A server of one's own.
     pub(crate) fn start() -> Option<Self> {
-        Self::try_start()
-            .inspect_err(|reason| {
-                assert!(std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none(), "{reason}");
-                eprintln!("skipped: {reason}");
-            })
-            .ok()
+        Self::try_start().inspect_err(|reason| skip(reason)).ok()
+    }
+
+    /// Makes a command run as the user that the server runs as.
+    pub(crate) fn as_its_user<'a>(&self, command: &'a mut Command) -> &'a mut Command {
+        as_user(command, self.user)
     }
 
     fn try_start() -> Result<Self, String> {
@@ -188,7 +197,22 @@ fn as_user(command: &mut Command, user: Option<(u32, u32)>) -> &mut Command {
     }
 }
 
+/// Prints why a test cannot run, or fails if all tests must.
+pub(crate) fn skip(reason: &str) {
+    assert!(std::env::var_os("FORMWORK_TEST_REQUIRE_ALL").is_none(), "{reason}");
+    eprintln!("skipped: {reason}");
+}
+
+/// The directory of PostgreSQL's programs: `FORMWORK_TEST_POSTGRES_BIN`, or the newest of Debian's packages.
 fn binaries() -> Option<PathBuf> {
+    if let Some(chosen) = std::env::var_os("FORMWORK_TEST_POSTGRES_BIN").map(PathBuf::from) {
+        assert!(
+            chosen.join("initdb").is_file(),
+            "FORMWORK_TEST_POSTGRES_BIN: no `initdb` in {}",
+            chosen.display()
+        );
+        return Some(chosen);
+    }
     let versions = std::fs::read_dir("/usr/lib/postgresql").ok()?;
     let number = |path: &PathBuf| path.file_name()?.to_str()?.parse::<u32>().ok();
     let newest = versions.flatten().map(|version| version.path()).max_by_key(number)?;
@@ -272,6 +296,25 @@ impl Fixture {
         client.query_one(sql, &[]).await.unwrap_or_else(|error| panic!("{sql}: {error:?}")).get(0)
     }
 
+    /// Whether the server is PostgreSQL 16 or newer.
+    pub(crate) async fn has_membership_options(&self) -> bool {
+        self.ask("SELECT (current_setting('server_version_num')::int >= 160000)::text").await == "true"
+    }
+
+    /// Returns once so many of the plugin's statements that begin like this wait for a lock in the fixture's database.
+    pub(crate) async fn until_waiting(&self, statement: &str, count: i64) {
+        let client = self.server.client(&self.database).await;
+        let waiting = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'formwork' \
+            AND datname = current_database() AND wait_event_type = 'Lock' AND starts_with(query, $1)";
+        for _ in 0..1500 {
+            if client.query_one(waiting, &[&statement]).await.unwrap().get::<_, i64>(0) == count {
+                return;
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        panic!("`{statement}` never had {count} waiting statements");
+    }
+
     pub(crate) async fn create(&self, kind: &str, properties: Json) -> ProgressResult {
         self.try_create(kind, properties, &context(30_000)).await.expect("an answer")
     }
@@ -299,6 +342,16 @@ impl Fixture {
     }
 
     pub(crate) async fn read(&self, kind: &str, id: &NativeId, prior: Option<&Json>) -> ReadResult {
+        self.try_read(kind, id, prior, &context(30_000)).await.expect("an answer")
+    }
+
+    pub(crate) async fn try_read(
+        &self,
+        kind: &str,
+        id: &NativeId,
+        prior: Option<&Json>,
+        context: &CallContext,
+    ) -> Result<ReadResult, PluginError> {
         let request = ReadRequest {
             resource_type: kind.into(),
             native_id: id.clone(),
@@ -306,13 +359,15 @@ impl Fixture {
             redact_sensitive: true,
             prior_properties: prior.cloned(),
         };
-        self.plugin.read(&context(30_000), request).await.expect("an answer")
+        self.plugin.read(context, request).await
     }
 
     /// The properties of what is there.
     pub(crate) async fn seen(&self, kind: &str, id: &NativeId, prior: Option<&Json>) -> Json {
         let found = self.read(kind, id, prior).await;
-        found.resource_properties.unwrap_or_else(|| panic!("{id}: {:?}", found.error_code))
+        found
+            .resource_properties
+            .unwrap_or_else(|| panic!("{id}: {:?} {:?}", found.error_code, found.status_message))
     }
 
     /// Updates as the engine does, from what was declared to what is.
@@ -357,6 +412,7 @@ impl Fixture {
                     .collect::<BTreeMap<_, _>>(),
             };
             let page = self.plugin.list(&context(30_000), request).await.expect("a page");
+            assert_eq!(page.error_code, None, "{:?}", page.status_message);
             ids.extend(page.native_ids.iter().map(ToString::to_string));
             page_token = page.next_page_token;
             if page_token.is_none() {
@@ -376,4 +432,18 @@ pub(crate) fn context(millis: u64) -> CallContext {
 pub(crate) fn failure(result: &ProgressResult) -> (OperationErrorCode, String) {
     assert_eq!(result.operation_status, OperationStatus::Failure, "it succeeded: {result:?}");
     (result.error_code.expect("a code"), result.status_message.clone().unwrap_or_default())
+}
+
+/// The properties of a success.
+#[track_caller]
+pub(crate) fn succeeded(result: ProgressResult) -> Json {
+    assert_eq!(result.operation_status, OperationStatus::Success, "{:?}", result.status_message);
+    result.resource_properties.unwrap_or_default()
+}
+
+/// Properties with more of them.
+pub(crate) fn with(mut base: Json, more: Json) -> Json {
+    let (Some(base_members), Json::Object(more)) = (base.as_object_mut(), more) else { panic!("objects") };
+    base_members.extend(more);
+    base
 }

@@ -10,6 +10,7 @@ use formwork_model::{
     Json, Parent, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, TypeName, Visibility,
 };
 use std::collections::{BTreeMap, HashMap};
+use std::iter::successors;
 use std::sync::Arc;
 
 /// How many resources may be within each other.
@@ -30,8 +31,13 @@ pub fn refer_to_parents(
     let mut known = Known { resources: &*resources, by_value: HashMap::new() };
     let mut links = Links::new();
     for (at, resource) in resources.iter().enumerate().filter(|(_, it)| it.managed_stack().is_none()) {
-        let Some(parent) = parents.get(&resource.type_name) else { continue };
-        let Some(whole) = known.parent_of(resource, parent).filter(|whole| *whole != at) else { continue };
+        // If the parent is not extracted, as a system object is not, the nearest ancestor that is stands in for it.
+        let ancestors = successors(parents.get(&resource.type_name).cloned(), |it| grandparent(it, parents));
+        let nearest = ancestors.take(MOST_LEVELS).find_map(|parent| {
+            let whole = known.parent_of(resource, &parent).filter(|whole| *whole != at)?;
+            Some((parent, whole))
+        });
+        let Some((parent, whole)) = nearest else { continue };
         let Some(class) = index.of_resource(resource).first().copied() else { continue };
         for mapping in &parent.list_parameters {
             let member = class.shape.members.iter().find(|member| member.key == *mapping.parameter);
@@ -51,6 +57,16 @@ pub fn refer_to_parents(
     for (at, parameter, to) in found {
         refer(&mut resources[at].properties, &parameter, &to);
     }
+}
+
+/// The parent of a parent, with the properties by which the child names it; `None` if the child lacks one of them.
+fn grandparent(parent: &Parent, parents: &Parents) -> Option<Parent> {
+    let mut above = parents.get(&parent.type_name)?.clone();
+    for mapping in &mut above.list_parameters {
+        let own = parent.list_parameters.iter().find(|it| it.parent_property == mapping.parameter)?;
+        mapping.parameter = Arc::clone(&own.parameter);
+    }
+    Some(above)
 }
 
 /// Of a resource and its property, the one that it is part of and the property of that which says the same.

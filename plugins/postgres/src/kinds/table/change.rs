@@ -24,7 +24,10 @@ pub(super) async fn change(
     }
     session.names_in(&declared.schema).await?;
     let types = declared.types(session).await?;
-    let columns = column_actions(declared, &types, current, change.desired)?;
+    let (columns, losses) = column_actions(declared, &types, current, change.desired)?;
+    if let Some(message) = refusal(declared, &losses) {
+        return Err(Failure::invalid(message));
+    }
     if !columns.is_empty() {
         session.run(&format!("ALTER TABLE {table} {}", columns.join(", "))).await?;
     }
@@ -67,14 +70,14 @@ pub(super) async fn complete(
 }
 
 /// The named parts of a table: what is there and what should be.
-struct Parts<'a> {
+pub(super) struct Parts<'a> {
     declared: &'a Properties,
     current: &'a Json,
     change: &'a Change<'a>,
 }
 
 impl<'a> Parts<'a> {
-    fn of(declared: &'a Properties, current: &'a Json, change: &'a Change<'a>) -> Self {
+    pub(super) fn of(declared: &'a Properties, current: &'a Json, change: &'a Change<'a>) -> Self {
         Self { declared, current, change }
     }
 
@@ -96,7 +99,7 @@ impl<'a> Parts<'a> {
 
     /// The statements that drop what is not wanted, or not as it is. Foreign keys come first, since
     /// they hold on to keys.
-    fn drops(&self, table: &str, schema: &Name) -> Result<Vec<String>, Failure> {
+    pub(super) fn drops(&self, table: &str, schema: &Name) -> Result<Vec<String>, Failure> {
         let mut sql = Vec::new();
         for list in ["foreignKeys", "checks", "uniqueKeys", "indexes"] {
             let Some(wanted) = self.wanted(list) else { continue };
@@ -176,20 +179,40 @@ fn name_of(element: &Json) -> Result<Name, Failure> {
     Name::try_from(name.to_owned()).map_err(Failure::invalid)
 }
 
-/// The actions of ALTER TABLE that make the columns what they should be.
-fn column_actions(
+/// A change of a column that may lose data.
+pub(super) enum Loss {
+    Dropped { column: String },
+    Converted { column: String, from: String, to: String },
+}
+
+/// Why an update with these losses is rejected, unless the declaration allows them.
+pub(super) fn refusal(declared: &Properties, losses: &[Loss]) -> Option<String> {
+    if losses.is_empty() || declared.allow_data_loss == Some(true) {
+        return None;
+    }
+    let words = |loss: &Loss| match loss {
+        Loss::Dropped { column } => format!("the column `{column}` would be dropped"),
+        Loss::Converted { column, from, to } => {
+            format!("the column `{column}` would change from `{from}` to `{to}`")
+        }
+    };
+    let losses: Vec<_> = losses.iter().map(words).collect();
+    Some(format!("data would be lost: {}. Set `allowDataLoss` to true if that is meant", losses.join("; ")))
+}
+
+/// The actions of ALTER TABLE that make the columns what they should be, and the data that they may lose.
+pub(super) fn column_actions(
     declared: &Properties,
     types: &[String],
     current: &Json,
     desired: &Json,
-) -> Result<Vec<String>, Failure> {
-    let may_lose = declared.allow_data_loss == Some(true);
+) -> Result<(Vec<String>, Vec<Loss>), Failure> {
     let mut actions = Vec::new();
     let mut lost = Vec::new();
     for element in elements(current, "columns") {
         if named(desired, "columns", element).is_none() {
             let name = name_of(element)?;
-            lost.push(format!("the column `{}` would be dropped", name.as_str()));
+            lost.push(Loss::Dropped { column: name.as_str().to_owned() });
             actions.push(format!("DROP COLUMN {}", name.quoted()));
         }
     }
@@ -199,12 +222,7 @@ fn column_actions(
             Some(now) => ColumnChange { column, kind, now, wanted }.actions(&mut actions, &mut lost)?,
         }
     }
-    if lost.is_empty() || may_lose {
-        return Ok(actions);
-    }
-    let message =
-        format!("data would be lost: {}. Set `allowDataLoss` to true if that is meant", lost.join("; "));
-    Err(Failure::invalid(message))
+    Ok((actions, lost))
 }
 
 /// A column that is there, and what should become of it.
@@ -222,7 +240,7 @@ impl ColumnChange<'_> {
         now != wanted
     }
 
-    fn actions(&self, actions: &mut Vec<String>, lost: &mut Vec<String>) -> Result<(), Failure> {
+    fn actions(&self, actions: &mut Vec<String>, lost: &mut Vec<Loss>) -> Result<(), Failure> {
         let name = self.column.name.quoted();
         let mut alter = |action: String| actions.push(format!("ALTER COLUMN {name} {action}"));
         if self.differs("generated") {
@@ -241,11 +259,11 @@ impl ColumnChange<'_> {
         if default && self.now.get("default").is_some() {
             alter("DROP DEFAULT".to_owned());
         }
-        if self.differs("type") {
-            let from = self.now.get("type").and_then(Json::as_str).unwrap_or_default();
+        let from = self.now.get("type").and_then(Json::as_str).unwrap_or_default();
+        if self.differs("type") && from != self.kind {
             if !is_widening(from, self.kind) {
-                let (name, to) = (self.column.name.as_str(), self.kind);
-                lost.push(format!("the column `{name}` would change from `{from}` to `{to}`"));
+                let column = self.column.name.as_str().to_owned();
+                lost.push(Loss::Converted { column, from: from.to_owned(), to: self.kind.to_owned() });
             }
             alter(format!("TYPE {}", self.kind));
         }

@@ -4,6 +4,7 @@ use crate::expression::{Expression, TypeText};
 use crate::failure::Failure;
 use crate::session::Session;
 use crate::sql::{Name, Text, add, list, qualified};
+use crate::type_names::canonical_types;
 use serde::Deserialize;
 
 #[derive(Deserialize)]
@@ -159,7 +160,7 @@ impl Properties {
     /// The types of all columns, as PostgreSQL calls them.
     pub(super) async fn types(&self, session: &Session) -> Result<Vec<String>, Failure> {
         let types: Vec<_> = self.columns.iter().map(|column| &column.kind).collect();
-        session.canonical_types(&types).await
+        canonical_types(session, &types).await
     }
 
     /// The statement that makes the table (of another name, if wanted) with its columns and checks.

@@ -84,6 +84,7 @@ pub(super) async fn oid_of(session: &Session, schema: &str, name: &str) -> Resul
 pub(super) async fn respell(session: &Session, found: &mut Json, declared: &Json) -> Result<(), Failure> {
     without_chosen_names(found, declared);
     nullable_as_declared(found, declared);
+    deferrable_as_declared(found, declared);
     if !differs(found, declared) {
         return Ok(());
     }
@@ -157,6 +158,20 @@ fn nullable_as_declared(found: &mut Json, declared: &Json) {
             match wanted.get("nullable") {
                 Some(nullable) => column.insert("nullable".to_owned(), nullable.clone()),
                 None => column.shift_remove("nullable"),
+            };
+        }
+    }
+}
+
+/// A key that is initially deferred is deferrable whatever it says.
+fn deferrable_as_declared(found: &mut Json, declared: &Json) {
+    for list in ["uniqueKeys", "foreignKeys"] {
+        for wanted in elements(declared, list).filter(|key| key["initiallyDeferred"] == true) {
+            let key = named_mut(found, list, wanted).filter(|key| key["initiallyDeferred"] == true);
+            let Some(key) = key.and_then(Json::as_object_mut) else { continue };
+            match wanted.get("deferrable") {
+                Some(deferrable) => key.insert("deferrable".to_owned(), deferrable.clone()),
+                None => key.shift_remove("deferrable"),
             };
         }
     }

@@ -3,10 +3,12 @@
 mod change;
 mod declared;
 mod found;
+mod review;
 mod widening;
 
 use super::common::{set_comment, set_owner};
 use super::{Kind, found_by, precious};
+use crate::call::Call;
 use crate::failure::Failure;
 use crate::id::Id;
 use crate::properties::{Change, read};
@@ -15,6 +17,7 @@ use crate::sql::{Name, qualified};
 use async_trait::async_trait;
 use declared::Properties;
 use formwork_model::{Json, TypeCapabilities};
+use formwork_plugin::{Review, ReviewRequest};
 
 pub(crate) struct Table;
 
@@ -39,6 +42,24 @@ impl Kind for Table {
         precious(capabilities, "a table")
     }
 
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired)?.check()
+    }
+
+    async fn review_update(&self, call: &Call, id: &Id, request: &ReviewRequest) -> Result<Review, Failure> {
+        review::update(call, id, request).await
+    }
+
+    fn loss(&self, id: &Id) -> Option<String> {
+        Some(format!("drops the table `{}.{}` and all its rows", id.part(1), id.part(2)))
+    }
+
+    async fn delete_obstacle(&self, session: &Session, id: &Id) -> Result<Option<String>, Failure> {
+        let Some(oid) = found::oid_of(session, id.part(1), id.part(2)).await? else { return Ok(None) };
+        let views = review::views_on(session, oid, None).await?;
+        Ok(views.map(|views| format!("the table is used by {views}. Drop or change that first")))
+    }
+
     async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
         let declared: Properties = read(change.desired)?;
         declared.check()?;
@@ -55,7 +76,7 @@ impl Kind for Table {
         Ok(Id::of([declared.database.as_str(), declared.schema.as_str(), declared.name.as_str()]))
     }
 
-    async fn read(&self, session: &Session, id: &Id) -> Result<Option<Json>, Failure> {
+    async fn read(&self, session: &Session, id: &Id, _known: &[&Json]) -> Result<Option<Json>, Failure> {
         match found::oid_of(session, id.part(1), id.part(2)).await? {
             Some(oid) => found::by_oid(session, oid).await,
             None => Ok(None),

@@ -1,0 +1,311 @@
+//! One call of the plugin as a transaction.
+
+use crate::align::align;
+use crate::borrow;
+use crate::failure::Failure;
+use crate::id::Id;
+use crate::kinds::Kind;
+use crate::pool::Pool;
+use crate::properties::{Change, text};
+use crate::session::{Doubt, Limits, Session};
+use crate::system::is_system;
+use formwork_model::{Json, NativeId};
+use formwork_plugin::OperationErrorCode;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// The properties that a read shows and nobody declares.
+const ADDED: [&str; 2] = ["id", "system"];
+
+/// The first pause of a blocked write. It doubles up to [`LONGEST_PAUSE`].
+const FIRST_PAUSE: Duration = Duration::from_millis(500);
+
+/// The longest pause of a blocked write, during which other sessions get the locks they queued for.
+const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+
+/// The target's connections, and the time that a call has.
+pub(crate) struct Call {
+    pub(crate) pool: Arc<Pool>,
+    pub(crate) deadline: Instant,
+    pub(crate) doubt: Doubt,
+}
+
+impl Call {
+    /// Begins a transaction that will be rolled back. Nobody queues behind its locks, so it may wait for them.
+    pub(crate) async fn begin_read(&self, database: &str) -> Result<Session, Failure> {
+        self.begin(database, Duration::ZERO).await
+    }
+
+    async fn begin(&self, database: &str, lock_timeout: Duration) -> Result<Session, Failure> {
+        let limits = Limits { deadline: self.deadline, lock_timeout, doubt: self.doubt.clone() };
+        let failure = match self.pool.begin(database, &limits).await {
+            Err(failure) if failure.is_of_pooler() && database != self.pool.target.database => failure,
+            begun => return begun,
+        };
+        // A pooler has one code for every failure to connect, so the catalog is asked whether the database exists.
+        let Ok(session) = self.pool.begin(&self.pool.target.database, &limits).await else {
+            return Err(failure);
+        };
+        let exists = session.any("SELECT FROM pg_database WHERE datname = $1", &[&database]).await?;
+        session.roll_back().await?;
+        Err(if exists { failure } else { Failure::gone(&format!("the database `{database}`")) })
+    }
+
+    /// Begins a transaction in an object's database, or in the target's for a role or a database. `NOT_FOUND` means
+    /// that the object's database does not exist.
+    async fn begin_at(&self, kind: &dyn Kind, own: &str, lock_timeout: Duration) -> Result<Session, Failure> {
+        if kind.parts() > 1 {
+            return self.begin(own, lock_timeout).await;
+        }
+        let database = &self.pool.target.database;
+        match self.begin(database, lock_timeout).await {
+            Err(failure) if failure.is(OperationErrorCode::NotFound) => {
+                Err(Failure::invalid(format!("the database `{database}` of the target is not there")))
+            }
+            begun => begun,
+        }
+    }
+
+    async fn begin_write(&self, kind: &dyn Kind, own: &str) -> Result<Session, Failure> {
+        self.begin_at(kind, own, self.pool.target.lock_timeout).await
+    }
+
+    /// Runs a write, again and again while other sessions block it and the deadline leaves time for another attempt.
+    async fn write<T, F>(&self, leaves_transaction: bool, attempt: impl Fn() -> F) -> Result<T, Failure>
+    where
+        F: Future<Output = Result<T, Failure>>,
+    {
+        let is_exclusive = leaves_transaction && !self.is_superuser().await?;
+        let mut pause = FIRST_PAUSE;
+        loop {
+            let outcome = if is_exclusive {
+                let _alone = self.pool.writes.write().await;
+                attempt().await
+            } else {
+                let _shared = self.pool.writes.read().await;
+                attempt().await
+            };
+            let has_time =
+                Instant::now() + pause + self.pool.target.lock_timeout + FIRST_PAUSE < self.deadline;
+            match outcome {
+                Err(Failure::Blocked { message }) if has_time && !self.doubt.has_created() => {
+                    tracing::info!(%message, "blocked by another session; trying again");
+                }
+                outcome => return outcome,
+            }
+            tokio::time::sleep(pause).await;
+            pause = (pause * 2).min(LONGEST_PAUSE);
+        }
+    }
+
+    async fn is_superuser(&self) -> Result<bool, Failure> {
+        // Without the target's database, the write itself reports that.
+        let Some(session) = if_there(self.begin_read(&self.pool.target.database).await)? else {
+            return Ok(false);
+        };
+        let is_superuser = session.server.is_superuser;
+        session.roll_back().await?;
+        Ok(is_superuser)
+    }
+
+    /// The server's scope: the identifier that `initdb` gave it, which its physical replicas share. Empty if the
+    /// server does not let the target's user read that.
+    pub(crate) async fn scope(&self) -> Result<String, Failure> {
+        let session = self.begin_read(&self.pool.target.database).await?;
+        let identifier = "SELECT system_identifier::text FROM pg_control_system()";
+        let identifier = session.try_out(session.text(identifier, &[])).await?.unwrap_or_default();
+        session.roll_back().await?;
+        Ok(match (identifier, &self.pool.target.clone_name) {
+            (None, _) => String::new(),
+            (Some(identifier), None) => format!("postgres:{identifier}"),
+            (Some(identifier), Some(name)) => format!("postgres:{identifier}/{name}"),
+        })
+    }
+
+    pub(crate) async fn create(
+        &self,
+        kind: &dyn Kind,
+        properties: &Json,
+    ) -> Result<(NativeId, Json), Failure> {
+        let own = if kind.parts() == 1 { "" } else { text(properties, "database")? };
+        self.write(false, || async {
+            let session = self.begin_write(kind, own).await?;
+            let made = async {
+                // A database is created outside a transaction, and borrows its owner after that.
+                if kind.parts() > 1 {
+                    borrow_involved(&session, &[properties]).await?;
+                }
+                let id = kind.create(&session, &Change::anew(properties)).await?;
+                let shown = shown(kind, &session, &id, &[properties]).await?.ok_or_else(vanished)?;
+                Ok((id.native(), shown))
+            };
+            let made = made.await;
+            conclude(session, made).await
+        })
+        .await
+    }
+
+    pub(crate) async fn read(
+        &self,
+        kind: &dyn Kind,
+        id: &Id,
+        prior: Option<&Json>,
+    ) -> Result<Option<Json>, Failure> {
+        let Some(session) = if_there(self.begin_at(kind, id.part(0), Duration::ZERO).await)? else {
+            return Ok(None);
+        };
+        kind.settle(&session, id).await?;
+        let mut found = shown(kind, &session, id, prior.as_slice()).await?;
+        if let Some(found) = &mut found {
+            // The mark is for discovery. On a managed object it stays as it was, or it would count as drift.
+            let is_marked = match prior {
+                Some(prior) => prior["system"] == true,
+                None => is_system(&session, kind.name(), id).await?,
+            };
+            if is_marked {
+                found["system"] = true.into();
+            }
+        }
+        session.roll_back().await?;
+        Ok(found)
+    }
+
+    pub(crate) async fn update(
+        &self,
+        kind: &dyn Kind,
+        id: &Id,
+        prior: &Json,
+        change: &Change<'_>,
+    ) -> Result<Json, Failure> {
+        self.write(kind.leaves_transaction(Some((prior, change.desired))), || async {
+            let session = self.begin_write(kind, id.part(0)).await?;
+            let changed = async {
+                kind.settle(&session, id).await?;
+                let Some(current) = shown(kind, &session, id, &[change.desired, prior]).await? else {
+                    return Err(Failure::gone(&format!("`{}`", id.native())));
+                };
+                check_fixed(kind, &current, change.desired)?;
+                borrow_involved(&session, &[&current, change.desired]).await?;
+                kind.update(&session, id, &current, change).await.map_err(Failure::of_update)?;
+                shown(kind, &session, id, &[change.desired]).await?.ok_or_else(vanished)
+            };
+            let changed = changed.await;
+            conclude(session, changed).await
+        })
+        .await
+    }
+
+    pub(crate) async fn delete(&self, kind: &dyn Kind, id: &Id) -> Result<(), Failure> {
+        self.write(kind.leaves_transaction(None), || async {
+            let Some(session) = if_there(self.begin_write(kind, id.part(0)).await)? else {
+                return Ok(());
+            };
+            let deleted = async {
+                kind.settle(&session, id).await?;
+                if !session.server.is_superuser
+                    && let Some(current) = kind.read(&session, id, &[]).await?
+                {
+                    borrow_involved(&session, &[&current]).await?;
+                }
+                kind.delete(&session, id).await
+            };
+            let deleted = deleted.await;
+            conclude(session, deleted).await
+        })
+        .await
+    }
+}
+
+async fn borrow_involved(session: &Session, models: &[&Json]) -> Result<(), Failure> {
+    borrow::roles(session, &borrow::involved(session, models).await?).await
+}
+
+/// An object's properties with its id, spelled as in the first of the caller's models.
+async fn shown(
+    kind: &dyn Kind,
+    session: &Session,
+    id: &Id,
+    known: &[&Json],
+) -> Result<Option<Json>, Failure> {
+    let Some(mut found) = kind.read(session, id, known).await? else { return Ok(None) };
+    if let Some(declared) = known.first() {
+        respell(kind, session, id, &mut found, &without_additions(declared)).await?;
+    }
+    if kind.parts() > 1 {
+        found["id"] = id.native().as_str().into();
+    }
+    Ok(Some(found))
+}
+
+/// Gives `found` the declared spelling wherever the two mean the same. Returns `false` if the server cannot compare
+/// them; PostgreSQL's spelling stays then.
+pub(crate) async fn respell(
+    kind: &dyn Kind,
+    session: &Session,
+    id: &Id,
+    found: &mut Json,
+    declared: &Json,
+) -> Result<bool, Failure> {
+    align(found, declared);
+    let mut spelled = found.clone();
+    let mut outcome = session.try_out(kind.respell(session, id, &mut spelled, declared)).await?;
+    if outcome.is_err() && !session.server.is_superuser {
+        spelled.clone_from(found);
+        let as_owner = async {
+            // The trial's rollback gives the roles back.
+            borrow::grant(session, &borrow::involved(session, &[&*found]).await?).await?;
+            kind.respell(session, id, &mut spelled, declared).await
+        };
+        outcome = session.try_out(as_owner).await?;
+    }
+    match &outcome {
+        Ok(()) => *found = spelled,
+        Err(failure) => tracing::debug!(?failure, "a declared spelling can't be compared"),
+    }
+    Ok(outcome.is_ok())
+}
+
+/// The result of an earlier read as a declaration.
+fn without_additions(declared: &Json) -> Json {
+    let mut declared = declared.clone();
+    if let Some(members) = declared.as_object_mut() {
+        members.retain(|name, _| !ADDED.contains(&name.as_str()));
+    }
+    declared
+}
+
+/// Rejects a change of a property that cannot change in place.
+fn check_fixed(kind: &dyn Kind, current: &Json, desired: &Json) -> Result<(), Failure> {
+    for name in kind.fixed() {
+        match desired.get(name) {
+            Some(wanted) if !wanted.is_null() && current.get(name) != Some(wanted) => {
+                return Err(Failure::invalid(format!("`{name}` can't change in place")));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// `None` if the database does not exist, so that no object in it does.
+pub(crate) fn if_there(session: Result<Session, Failure>) -> Result<Option<Session>, Failure> {
+    match session {
+        Err(failure) if failure.is(OperationErrorCode::NotFound) => Ok(None),
+        session => session.map(Some),
+    }
+}
+
+fn vanished() -> Failure {
+    Failure::new(OperationErrorCode::NotStabilized, "the object was deleted during the call")
+}
+
+/// Commits a success, or rolls back a failure.
+async fn conclude<T>(session: Session, outcome: Result<T, Failure>) -> Result<T, Failure> {
+    if outcome.is_ok() {
+        session.commit().await?;
+    } else {
+        // A connection that does not take this is closed, which rolls back as well.
+        let _ = session.roll_back().await;
+    }
+    outcome
+}

@@ -1,0 +1,221 @@
+//! `POSTGRES::Database::GrantOnAll`: a role's privileges on all tables, sequences or functions of a schema.
+
+use super::Kind;
+use super::acl::{Granting, Held, Privilege, expects_nothing, grantee_oid};
+use super::securable::ObjectType;
+use crate::borrow;
+use crate::failure::Failure;
+use crate::id::Id;
+use crate::properties::{Change, read};
+use crate::session::Session;
+use crate::sql::Name;
+use async_trait::async_trait;
+use formwork_model::{Json, LookupRule, TypeCapabilities};
+use formwork_plugin::OperationErrorCode;
+use serde::Deserialize;
+use serde_json::json;
+use std::collections::BTreeMap;
+
+pub(crate) struct GrantOnAll;
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+struct Properties {
+    database: Name,
+    schema: Name,
+    object_type: String,
+    role: Name,
+    privileges: Vec<Privilege>,
+    grantable: Option<Vec<Privilege>>,
+}
+
+impl Properties {
+    fn held(&self) -> Result<Held, Failure> {
+        Held::declared(object_type(&self.object_type)?.letter(), &self.privileges, self.grantable.as_deref())
+    }
+}
+
+fn object_type(plural: &str) -> Result<ObjectType, Failure> {
+    match plural {
+        "TABLES" => Ok(ObjectType::Table),
+        "SEQUENCES" => Ok(ObjectType::Sequence),
+        "FUNCTIONS" => Ok(ObjectType::Function),
+        _ => Err(Failure::invalid("`objectType` must be `TABLES`, `SEQUENCES` or `FUNCTIONS`")),
+    }
+}
+
+/// The schema and the role, found.
+struct Found {
+    kind: ObjectType,
+    schema: u32,
+    grantee: u32,
+    role: Name,
+}
+
+/// An object of the schema, and what the role holds on it.
+struct Object {
+    oid: u32,
+    /// Its qualified name, quoted by PostgreSQL.
+    name: String,
+    owner: u32,
+    held: Held,
+}
+
+impl Found {
+    async fn find(session: &Session, id: &Id) -> Result<Result<Self, String>, Failure> {
+        let (schema, kind, role) = (id.part(1), object_type(id.part(2))?, id.part(3));
+        let schemas = session.column("SELECT oid FROM pg_namespace WHERE nspname = $1", &[&schema]).await?;
+        let Some(&schema) = schemas.first() else { return Ok(Err(format!("the schema `{schema}`"))) };
+        let Some(grantee) = grantee_oid(session, role).await? else {
+            return Ok(Err(format!("the role `{role}`")));
+        };
+        let role = Name::try_from(role.to_owned()).map_err(Failure::invalid)?;
+        Ok(Ok(Self { kind, schema, grantee, role }))
+    }
+
+    /// The objects of the schema, except those of extensions and those that the role owns.
+    async fn objects(&self, session: &Session) -> Result<Vec<Object>, Failure> {
+        let ((table, acl, owner, schema), letter) = (self.kind.catalog(), self.kind.letter());
+        let (alias, filter) = match self.kind {
+            ObjectType::Function => ("regprocedure", "prokind <> 'p'"),
+            ObjectType::Sequence => ("regclass", "relkind = 'S'"),
+            _ => ("regclass", "relkind IN ('r', 'p', 'v', 'm', 'f')"),
+        };
+        let sql = format!(
+            "SELECT o.oid, o.oid::{alias}::text, {owner}, a.privilege_type, a.is_grantable FROM {table} AS o \
+             LEFT JOIN LATERAL aclexplode(coalesce({acl}, acldefault('{letter}', {owner}))) AS a ON a.grantee = $2 \
+             WHERE {schema} = $1 AND {owner} <> $2 AND {filter} AND NOT EXISTS (SELECT FROM pg_depend \
+               WHERE classid = '{table}'::regclass AND objid = o.oid AND deptype = 'e')"
+        );
+        let mut objects = BTreeMap::new();
+        for row in session.rows(&sql, &[&self.schema, &self.grantee]).await? {
+            let (oid, name, owner): (u32, _, _) = (row.try_get(0)?, row.try_get(1)?, row.try_get(2)?);
+            let object = objects.entry(oid).or_insert(Object { oid, name, owner, held: Held::default() });
+            if let Some(privilege) = row.try_get::<_, Option<String>>(3)? {
+                object.held.add(privilege, row.try_get(4)?);
+            }
+        }
+        Ok(objects.into_values().collect())
+    }
+
+    fn granting(&self, names: &str) -> Granting {
+        let object = format!("{} {names}", self.kind.keyword());
+        Granting { before: String::new(), object, grantee: self.role.clone() }
+    }
+
+    /// Fails if the change would revoke what somebody granted on a single object.
+    async fn check_free(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+        for object in self.objects(session).await?.iter().filter(|object| !object.held.is_within(wanted)) {
+            let defaults = self.kind.defaults(session, object.oid, self.grantee).await?;
+            if !defaults.values().any(|default| *default == object.held) {
+                let message = format!(
+                    "`{}` has other privileges on {}, which this grant would revoke. Add them to `privileges`, or \
+                     revoke them first",
+                    self.role.as_str(),
+                    object.name
+                );
+                return Err(Failure::new(OperationErrorCode::AlreadyExists, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Names each object: `ON ALL TABLES IN SCHEMA` would also revoke from the role what it owns.
+    async fn change(&self, session: &Session, wanted: &Held) -> Result<(), Failure> {
+        let mut objects = self.objects(session).await?;
+        objects.retain(|object| object.held != *wanted);
+        borrow::roles(session, &objects.iter().map(|object| object.owner).collect::<Vec<_>>()).await?;
+        session.alone_with(&format!("ALL {} IN {}", self.kind.keyword(), self.schema)).await?;
+        let mut alike = BTreeMap::<&Held, Vec<&str>>::new();
+        for object in &objects {
+            alike.entry(&object.held).or_default().push(&object.name);
+        }
+        for (held, names) in alike {
+            self.granting(&names.join(", ")).change(session, held, wanted).await?;
+        }
+        let now = self.objects(session).await?;
+        now.iter().try_for_each(|object| self.granting(&object.name).check(&object.held, wanted))
+    }
+}
+
+#[async_trait]
+impl Kind for GrantOnAll {
+    fn name(&self) -> &'static str {
+        "POSTGRES::Database::GrantOnAll"
+    }
+
+    fn parts(&self) -> usize {
+        4
+    }
+
+    fn fixed(&self) -> &'static [&'static str] {
+        &["database", "schema", "objectType", "role"]
+    }
+
+    fn capabilities(&self) -> TypeCapabilities {
+        // A repeated create changes nothing and gives the same answer, which is all that a token promises.
+        TypeCapabilities { lookup: LookupRule::Token, ..TypeCapabilities::of_plugin() }
+    }
+
+    fn check(&self, desired: &Json) -> Result<(), Failure> {
+        read::<Properties>(desired)?.held().map(drop)
+    }
+
+    async fn create(&self, session: &Session, change: &Change<'_>) -> Result<Id, Failure> {
+        let declared: Properties = read(change.desired)?;
+        let Properties { database, schema, object_type, role, .. } = &declared;
+        let id = Id::of([database.as_str(), schema.as_str(), object_type, role.as_str()]);
+        let found = Found::find(session, &id).await?.map_err(|what| Failure::gone(&what))?;
+        let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
+        found.check_free(session, &wanted).await?;
+        found.change(session, &wanted).await?;
+        Ok(id)
+    }
+
+    /// Shows the privileges on the first object that differs from the caller's model, so that any difference is drift.
+    async fn read(&self, session: &Session, id: &Id, known: &[&Json]) -> Result<Option<Json>, Failure> {
+        let Ok(found) = Found::find(session, id).await? else { return Ok(None) };
+        let (model, letter) = (known.first().copied(), found.kind.letter());
+        let objects = found.objects(session).await?;
+        let holds_vacuously = objects.is_empty() && model.is_some();
+        if objects.iter().all(|object| object.held.is_empty()) && !holds_vacuously && !expects_nothing(known)
+        {
+            return Ok(None);
+        }
+        let expected = model.map(Held::of_model).unwrap_or_default().expanded(session, letter).await?;
+        let other = objects.into_iter().map(|object| object.held).find(|held| *held != expected);
+        let mut properties = json!({ "database": id.part(0), "schema": id.part(1), "objectType": id.part(2), "role": id.part(3) });
+        other.unwrap_or(expected).describe(session, (letter, false), model, &mut properties).await?;
+        Ok(Some(properties))
+    }
+
+    async fn update(
+        &self,
+        session: &Session,
+        id: &Id,
+        _current: &Json,
+        change: &Change<'_>,
+    ) -> Result<(), Failure> {
+        let declared: Properties = read(change.desired)?;
+        let found = Found::find(session, id).await?.map_err(|what| Failure::gone(&what))?;
+        let wanted = declared.held()?.expanded(session, found.kind.letter()).await?;
+        found.change(session, &wanted).await
+    }
+
+    async fn delete(&self, session: &Session, id: &Id) -> Result<(), Failure> {
+        let Ok(found) = Found::find(session, id).await? else { return Ok(()) };
+        found.change(session, &Held::default()).await
+    }
+
+    fn list(&self) -> &'static str {
+        // The roles that were granted something on an object of the schema.
+        "SELECT DISTINCT ARRAY[n.nspname::text, o.kind, coalesce(r.rolname::text, 'public')] AS parts, \
+           n.nspname::text AS parent \
+         FROM (SELECT CASE relkind WHEN 'S' THEN 'SEQUENCES' ELSE 'TABLES' END, relnamespace, relowner, relacl \
+             FROM pg_class UNION ALL SELECT 'FUNCTIONS', pronamespace, proowner, proacl FROM pg_proc \
+             WHERE prokind <> 'p') AS o(kind, schema, owner, acl) \
+         JOIN pg_namespace AS n ON n.oid = o.schema CROSS JOIN LATERAL aclexplode(o.acl) AS a \
+         LEFT JOIN pg_roles AS r ON r.oid = a.grantee \
+         WHERE a.grantee <> o.owner AND n.nspname NOT LIKE 'pg\\_%' AND n.nspname <> 'information_schema'"
+    }
+}

@@ -1,0 +1,69 @@
+//! The roles that a role is a member of.
+
+use crate::borrow;
+use crate::failure::Failure;
+use crate::session::Session;
+use crate::sql::{Name, list};
+use formwork_plugin::OperationErrorCode;
+
+/// The condition under which the row `m` of `pg_auth_members` is a membership. Since PostgreSQL 16 the creator of a
+/// role gets a row that only lets it administer the role.
+pub(super) fn counts(session: &Session) -> &'static str {
+    if session.server.has_membership_options {
+        "(m.inherit_option OR m.set_option OR NOT m.admin_option)"
+    } else {
+        "true"
+    }
+}
+
+/// One grant of a role. Since PostgreSQL 16 there is one for each grantor.
+struct Membership {
+    group: Name,
+    grantor: u32,
+    /// The grantor's name, quoted.
+    granted_by: String,
+}
+
+async fn of(session: &Session, member: &Name) -> Result<Vec<Membership>, Failure> {
+    let sql = format!(
+        "SELECT pg_get_userbyid(m.roleid)::text, m.grantor, m.grantor::regrole::text FROM pg_auth_members AS m \
+         JOIN pg_roles AS r ON r.oid = m.member WHERE r.rolname = $1 AND {} ORDER BY 1, 2",
+        counts(session)
+    );
+    let rows = session.rows(&sql, &[&member.as_str()]).await?;
+    let membership = |row: &tokio_postgres::Row| {
+        let group = Name::try_from(row.try_get::<_, String>(0)?).map_err(Failure::invalid)?;
+        Ok(Membership { group, grantor: row.try_get(1)?, granted_by: row.try_get(2)? })
+    };
+    rows.iter().map(membership).collect()
+}
+
+/// Makes a role a member of exactly these roles, whoever granted the others.
+pub(super) async fn set(session: &Session, member: &Name, wanted: &[Name]) -> Result<(), Failure> {
+    let current = of(session, member).await?;
+    for Membership { group, grantor, granted_by } in current.iter().filter(|it| !wanted.contains(&it.group)) {
+        let revoke = format!("REVOKE {} FROM {}", group.quoted(), member.quoted());
+        if session.server.has_membership_options {
+            borrow::roles(session, &[*grantor]).await?;
+            session.run(&format!("{revoke} GRANTED BY {granted_by}")).await?;
+            session.repay().await?;
+        } else {
+            session.run(&revoke).await?;
+        }
+    }
+    let new: Vec<_> = wanted.iter().filter(|group| !current.iter().any(|it| it.group == **group)).collect();
+    if !new.is_empty() {
+        session.run(&format!("GRANT {} TO {}", list(new), member.quoted())).await?;
+    }
+    // A REVOKE that removes nothing only warns.
+    let Some(left) = of(session, member).await?.into_iter().find(|it| !wanted.contains(&it.group)) else {
+        return Ok(());
+    };
+    let message = format!(
+        "cannot remove `{}` from `{}`: {} granted the membership. Revoke it as that role or as a superuser",
+        member.as_str(),
+        left.group.as_str(),
+        left.granted_by
+    );
+    Err(Failure::new(OperationErrorCode::AccessDenied, message))
+}

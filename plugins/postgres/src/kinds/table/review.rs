@@ -1,0 +1,177 @@
+//! Plan-time review of changes to a table.
+
+use super::change::{Loss, Parts, column_actions, refusal};
+use super::declared::Properties;
+use super::found::{self, elements, named};
+use crate::call::{Call, if_there, respell};
+use crate::failure::Failure;
+use crate::id::Id;
+use crate::properties::{Change, read};
+use crate::review::rejecting;
+use crate::session::Session;
+use crate::type_names::canonical_types;
+use formwork_model::{Json, Path};
+use formwork_plugin::{Review, ReviewRequest};
+
+/// Reviews an update: its losses of data, and the reasons why it would fail.
+pub(super) async fn update(call: &Call, id: &Id, request: &ReviewRequest) -> Result<Review, Failure> {
+    let Some(desired) = known_part(id, request) else {
+        return Ok(
+            Review::default().warn("may drop or convert columns: they are known only during the apply")
+        );
+    };
+    let Some(session) = if_there(call.begin_read(id.part(0)).await)? else { return Ok(Review::default()) };
+    let review = match found::oid_of(&session, id.part(1), id.part(2)).await? {
+        Some(oid) => judge(&session, (id, oid), &request.prior_properties, &desired).await?,
+        None => Review::default(),
+    };
+    session.roll_back().await?;
+    Ok(review)
+}
+
+/// The desired properties that are fully known; `None` if the columns are not.
+fn known_part(id: &Id, request: &ReviewRequest) -> Option<Json> {
+    let mut desired = request.desired_properties.as_ref()?.expose().as_object()?.clone();
+    let is_unknown = |name: &str| request.unknown_paths.iter().any(|path| Path::of([name]).contains(path));
+    if is_unknown("allowDataLoss") {
+        desired.insert("allowDataLoss".to_owned(), true.into());
+    }
+    desired.retain(|name, _| name == "allowDataLoss" || !is_unknown(name));
+    for (at, name) in ["database", "schema", "name"].into_iter().enumerate() {
+        desired.insert(name.to_owned(), id.part(at).into());
+    }
+    desired.contains_key("columns").then_some(Json::Object(desired))
+}
+
+async fn judge(
+    session: &Session,
+    (id, oid): (&Id, u32),
+    prior: &Json,
+    desired: &Json,
+) -> Result<Review, Failure> {
+    let declared: Properties = read(desired)?;
+    let Some(mut current) = found::by_oid(session, oid).await? else { return Ok(Review::default()) };
+    if !respell(&super::Table, session, id, &mut current, desired).await? {
+        spell_as_before(&mut current, prior, desired);
+    }
+    let change = Change::anew(desired);
+    let drops = Parts::of(&declared, &current, &change).drops(&declared.table(), &declared.schema);
+    let mut review = rejecting(Review::default(), drops.map(drop))?;
+
+    session.names_in(&declared.schema).await?;
+    let (mut types, mut missing) = (Vec::new(), Vec::new());
+    for column in &declared.columns {
+        // A type that does not exist yet may come with an extension of the same plan.
+        let found = session.try_out(canonical_types(session, &[&column.kind])).await?;
+        missing.extend(found.is_err().then_some(column.kind.as_str()));
+        types.push(
+            found.ok().and_then(|mut found| found.pop()).unwrap_or_else(|| column.kind.as_str().to_owned()),
+        );
+    }
+    let losses = match column_actions(&declared, &types, &current, desired) {
+        Ok((_, losses)) => losses,
+        Err(failure) => return rejecting(review, Err(failure)),
+    };
+    let columns = || Path::of(["columns"]);
+    if let Some(message) = refusal(&declared, &losses) {
+        review = review.reject(columns(), message);
+    }
+    for loss in &losses {
+        let (Loss::Dropped { column } | Loss::Converted { column, .. }) = loss;
+        if let Some(views) = views_on(session, oid, Some(column)).await? {
+            review = review.reject(
+                columns(),
+                format!("the column `{column}` is used by {views}. Drop or change that first"),
+            );
+        }
+        review = match loss {
+            Loss::Dropped { .. } => review.warn(format!("drops the column `{column}` and its data")),
+            Loss::Converted { from, to, .. }
+                if !missing.contains(&to.as_str()) && !has_cast(session, from, to).await? =>
+            {
+                let message = format!(
+                    "PostgreSQL cannot convert the column `{column}` from `{from}` to `{to}` by itself. Convert it \
+                     with `ALTER TABLE … USING`, or declare a new column"
+                );
+                review.reject(columns(), message)
+            }
+            Loss::Converted { from, to, .. } => review
+                .warn(format!("converts the column `{column}` from `{from}` to `{to}`, which may lose data")),
+        };
+    }
+    // Last, because a scan that times out aborts the transaction. The apply finds what this does not.
+    if let Ok(Some(message)) = null_violation(session, &declared, &current).await {
+        review = review.reject(columns(), message);
+    }
+    Ok(review)
+}
+
+/// Where the server could not compare spellings, a type or expression that is declared as before has not changed.
+fn spell_as_before(current: &mut Json, prior: &Json, desired: &Json) {
+    for column in current.get_mut("columns").and_then(Json::as_array_mut).into_iter().flatten() {
+        let (Some(before), Some(wanted)) =
+            (named(prior, "columns", column), named(desired, "columns", column))
+        else {
+            continue;
+        };
+        for member in ["type", "generated"] {
+            if wanted[member].is_string() && before[member] == wanted[member] {
+                column[member] = wanted[member].clone();
+            }
+        }
+    }
+}
+
+/// The views that use a table, or one of its columns, in words. No plan removes them: the plugin has no type for views.
+pub(super) async fn views_on(
+    session: &Session,
+    table: u32,
+    column: Option<&str>,
+) -> Result<Option<String>, Failure> {
+    let sql = "SELECT string_agg(DISTINCT 'the view `' || v.identity || '`', ', ') \
+        FROM pg_depend AS d JOIN pg_rewrite AS r ON r.oid = d.objid \
+        CROSS JOIN LATERAL pg_identify_object('pg_class'::regclass, r.ev_class, 0) AS v \
+        WHERE d.classid = 'pg_rewrite'::regclass AND d.refclassid = 'pg_class'::regclass AND d.refobjid = $1 \
+        AND r.ev_class <> $1 AND ($2 IS NULL \
+          OR d.refobjsubid = (SELECT attnum FROM pg_attribute WHERE attrelid = $1 AND attname = $2))";
+    session.text(sql, &[&table, &column]).await
+}
+
+/// Whether `ALTER COLUMN … TYPE` converts between two types without `USING`; true if that cannot be tried out.
+async fn has_cast(session: &Session, from: &str, to: &str) -> Result<bool, Failure> {
+    let trial = async {
+        session.run(&format!("CREATE TEMPORARY TABLE formwork_shadow (c {from})")).await?;
+        Ok(session.run(&format!("ALTER TABLE pg_temp.formwork_shadow ALTER c TYPE {to}")).await.is_ok())
+    };
+    Ok(session.try_out(trial).await?.unwrap_or(true))
+}
+
+/// Why existing rows keep a column from becoming `NOT NULL`, if a short scan finds such a row.
+async fn null_violation(
+    session: &Session,
+    declared: &Properties,
+    current: &Json,
+) -> Result<Option<String>, Failure> {
+    session.run("SET LOCAL statement_timeout TO '2s'").await?;
+    for column in declared.columns.iter().filter(|column| !column.is_nullable()) {
+        let name = column.name.as_str();
+        let has_value = column.default.is_some() || column.identity.is_some() || column.generated.is_some();
+        let (condition, message) = match elements(current, "columns").find(|now| now["name"] == name) {
+            None if !has_value => (
+                "true".to_owned(),
+                format!(
+                    "the new column `{name}` is not nullable, and the table has rows. Give it a `default`"
+                ),
+            ),
+            Some(now) if now["nullable"] == true => (
+                format!("{} IS NOT DISTINCT FROM NULL", column.name.quoted()),
+                format!("the column `{name}` contains nulls. Fill them in before making it not nullable"),
+            ),
+            _ => continue,
+        };
+        if session.any(&format!("SELECT FROM {} WHERE {condition} LIMIT 1", declared.table()), &[]).await? {
+            return Ok(Some(message));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,39 @@
+//! System objects: those that come with the server rather than from its users. Discovery leaves them out.
+
+use crate::failure::Failure;
+use crate::id::Id;
+use crate::session::Session;
+
+/// The databases that managed services keep for themselves.
+const SERVICE_DATABASES: [&str; 6] =
+    ["rdsadmin", "cloudsqladmin", "alloydbadmin", "alloydbmetadata", "azure_maintenance", "azure_sys"];
+
+/// The roles of managed services, as a regular expression.
+const SERVICE_ROLES: &str = "^(rds_.*|rds(admin|repladmin|topmgr|proxyadmin)|cloudsql.*|alloydb.*|azure_pg_admin|azure_superuser|azuresu)$";
+
+/// Whether an object is a system object. The session is in the object's database.
+pub(crate) async fn is_system(session: &Session, type_name: &str, id: &Id) -> Result<bool, Failure> {
+    match type_name.rsplit("::").next().unwrap_or_default() {
+        "Role" => {
+            // 10 is the role that initialised the server.
+            let sql = "SELECT FROM pg_roles WHERE rolname = $1 \
+                AND (oid = 10 OR rolname = session_user OR rolname LIKE 'pg\\_%' OR rolname ~ $2)";
+            return session.any(sql, &[&id.part(0), &SERVICE_ROLES]).await;
+        }
+        "Database" if id.part(0) == "postgres" => return Ok(true),
+        "Extension" if id.part(1) == "plpgsql" => return Ok(true),
+        "Schema" => {
+            // 2200 is the `public` that every new database has; once it has another owner, it is that owner's.
+            let sql = "SELECT FROM pg_namespace WHERE nspname = $1 AND (nspname LIKE 'pg\\_%' \
+                OR nspname = 'information_schema' \
+                OR oid = 2200 AND nspname = 'public' AND nspowner IN (10, 'pg_database_owner'::regrole::oid))";
+            if session.any(sql, &[&id.part(1)]).await? {
+                return Ok(true);
+            }
+        }
+        _ => {}
+    }
+    // Every other id begins with the name of a database.
+    let template = "SELECT FROM pg_database WHERE datname = $1 AND datistemplate";
+    Ok(SERVICE_DATABASES.contains(&id.part(0)) || session.any(template, &[&id.part(0)]).await?)
+}
