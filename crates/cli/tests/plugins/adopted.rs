@@ -79,7 +79,7 @@ fn a_table_in_a_system_schema_refers_to_its_database() {
         Err(reason) => return eprintln!("skipped: {reason}"),
     };
     server.execute("postgres", "CREATE DATABASE blog");
-    server.execute("blog", "CREATE TABLE posts (id integer); CREATE SCHEMA drafts");
+    server.execute("blog", "CREATE TABLE posts (id integer)");
     let (home, _) = crate::real::world();
     let host = server.directory().display().to_string();
     home.run(&["apply", &example("server.pkl"), "--mode", "reconcile", "--yes", "--host", &host]).ok();

@@ -86,8 +86,19 @@ impl Output {
     /// The types of what was found that are part of others.
     fn parents_of(&self, material: &Material) -> Parents {
         let types: BTreeSet<&TypeName> = material.resources.iter().map(|it| &it.type_name).collect();
-        let parent = |name: &TypeName| Some((name.clone(), self.catalog.get(name)?.parent()?.clone()));
-        types.into_iter().filter_map(parent).collect()
+        let mut open: Vec<TypeName> = types.into_iter().cloned().collect();
+        let mut parents = Parents::new();
+        // Ancestors too: a resource whose parent is not extracted refers to the next one up.
+        while let Some(name) = open.pop() {
+            let Some(parent) = self.catalog.get(&name).and_then(|rules| rules.parent().cloned()) else {
+                continue;
+            };
+            let above = parent.type_name.clone();
+            if parents.insert(name, parent).is_none() {
+                open.push(above);
+            }
+        }
+        parents
     }
 
     /// Reads the schema packages of what was found, each as far as its modules count (seed 2).
