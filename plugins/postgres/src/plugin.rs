@@ -15,7 +15,7 @@ use formwork_model::{Json, Secret, WireCode};
 use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest, ListResult,
     MatchFilter, Operation, OperationErrorCode, PluginError, PluginType, ProgressResult, RateLimitConfig,
-    RateLimitReview, ReadRequest, ReadResult, ResourcePlugin, ReviewRequest, Scope, ScopeRequest,
+    RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest,
     UpdateRequest,
 };
 use std::collections::BTreeMap;
