@@ -1,0 +1,17 @@
+module formwork-plugin-habits
+
+go 1.24.0
+
+require (
+	github.com/platform-engineering-labs/formae/pkg/model v0.1.26
+	github.com/platform-engineering-labs/formae/pkg/plugin v0.4.1
+)
+
+require (
+	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	go.opentelemetry.io/otel v1.39.0 // indirect
+)
+
+replace github.com/platform-engineering-labs/formae/pkg/model => ../model
+
+replace github.com/platform-engineering-labs/formae/pkg/plugin => ../plugin
