@@ -19,6 +19,8 @@ struct Reading {
     comment: Vec<String>,
     /// How many `{` are open.
     depth: usize,
+    /// The name of the `oneof` that is open.
+    oneof: Option<String>,
 }
 
 fn render(proto: &str) -> String {
@@ -26,7 +28,7 @@ fn render(proto: &str) -> String {
     let (preface, rest) = proto.split_once("syntax = ").unwrap_or_default();
     reading.page.push_str(
         "# The plugin protocol\n\nGenerated from [`plugin.proto`](../../crates/plugin/proto/plugin.proto) (`cargo xtask docs`). \
-         Authors who write Rust need none of this: `formwork_plugin::run` speaks it.\n\n",
+         The SDKs for [Rust](../how-to/plugins.md#write-a-plugin-in-rust) and [Go](../how-to/go-plugins.md) implement it.\n\n",
     );
     for line in preface.lines() {
         let text = line.trim_start_matches("//");
@@ -52,9 +54,13 @@ impl Reading {
         let words: Vec<&str> = line.split_whitespace().collect();
         match words.as_slice() {
             [] | ["package", ..] => self.comment.clear(),
-            ["}"] => self.depth -= 1,
-            ["oneof", ..] => {
+            ["}"] => {
+                self.depth -= 1;
+                self.oneof = None;
+            }
+            ["oneof", name, ..] => {
                 self.depth += 1;
+                self.oneof = Some((*name).to_owned());
                 self.comment.clear();
             }
             [kind @ ("service" | "message" | "enum"), name, ..] => self.declaration(kind, name),
@@ -76,9 +82,12 @@ impl Reading {
     fn member(&mut self, line: &str) {
         let comment = std::mem::take(&mut self.comment).join(" ").replace('|', "\\|");
         let line = line.trim_end_matches(';');
+        let oneof = self.oneof.as_ref().map(|name| format!(", in `oneof {name}`")).unwrap_or_default();
         let _ = match (line.strip_prefix("rpc "), line.rsplit_once(" = ")) {
             (Some(call), _) => writeln!(self.page, "| `{}` | {comment} |", call.replace(" returns ", " → ")),
-            (None, Some((field, number))) => writeln!(self.page, "| {number} | `{field}` | {comment} |"),
+            (None, Some((field, number))) => {
+                writeln!(self.page, "| {number} | `{field}`{oneof} | {comment} |")
+            }
             (None, None) => Ok(()),
         };
     }
@@ -95,7 +104,7 @@ mod tests {
         for part in [
             "How to.\n\n    VARIABLE   what\n",
             "\n## `S`\n\nIt answers.\n\n| call | what it does |\n|---|---|\n| `Do(A) → (B)` | Does. |\n",
-            "\n## `A`\n\nA thing.\n\n| number | field | meaning |\n|---|---|---|\n| 1 | `string text` | A \\| text. |\n",
+            "\n## `A`\n\nA thing.\n\n| number | field | meaning |\n|---|---|---|\n| 1 | `string text`, in `oneof it` | A \\| text. |\n",
         ] {
             assert!(page.contains(part), "{page}");
         }

@@ -28,7 +28,13 @@ const SECRET: &[&str] = &[
 
 /// The file's path in the workspace, and its text.
 pub(crate) fn generated() -> Result<(String, String), TaskError> {
-    let descriptors = protox::compile([PROTO], [root().join(DIRECTORY)])?;
+    let mut descriptors = protox::compile([PROTO], [root().join(DIRECTORY)])?;
+    // A new public field would break Rust code that builds this message, so it keeps its two released fields. The host
+    // sends the others, which a Rust plugin does not need, with a type of its own.
+    let messages = descriptors.file.iter_mut().flat_map(|file| &mut file.message_type);
+    for message in messages.filter(|message| message.name() == "AnnounceRequest") {
+        message.field.truncate(2);
+    }
     let scratch = tempfile::tempdir().map_err(|source| file("a temporary directory", source))?;
     tonic_prost_build::configure()
         .build_transport(false)

@@ -12,13 +12,25 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 /// The variables that every plugin's process has, where the process has them that starts it.
 const USUAL: [&str; 4] = ["PATH", "HOME", "TMPDIR", "LANG"];
 
 /// The settings of a plugin, as the file spells them.
-const KEYS: [&str; 6] =
-    ["enabled", "environment", "rateLimit", "discoveryFilters", "resourceTypesToDiscover", "labelConfig"];
+const KEYS: [&str; 8] = [
+    "enabled",
+    "environment",
+    "rateLimit",
+    "discoveryFilters",
+    "resourceTypesToDiscover",
+    "labelConfig",
+    "settings",
+    "stopTimeout",
+];
+
+/// The largest `settings` object, in bytes of JSON: it must fit into one environment variable.
+const LARGEST_SETTINGS: usize = 64 * 1024;
 
 /// Where plugins are, and what the operator says of them.
 #[derive(Clone, Debug)]
@@ -50,6 +62,10 @@ pub struct PluginEntry {
     pub types_to_discover: Vec<String>,
     /// Queries for labels that win over the plugin's.
     pub label_config: LabelConfig,
+    /// The plugin's own settings, as the text of a JSON object.
+    pub settings: Option<Secret<String>>,
+    /// How long its process may take to stop before it is killed.
+    pub stop_timeout: Option<Duration>,
 }
 
 impl PluginSettings {
@@ -132,6 +148,17 @@ fn parse_entry(
             "resourceTypesToDiscover" => {
                 parsed.types_to_discover = serde_json::from_value(value).map_err(wrong)?;
             }
+            "settings" => {
+                let text = value.is_object().then(|| value.to_string());
+                let text = text.filter(|text| text.len() <= LARGEST_SETTINGS);
+                let text = text.ok_or_else(|| invalid(path, place(), "an object of at most 64 KiB"))?;
+                parsed.settings = Some(Secret::new(text));
+            }
+            "stopTimeout" => {
+                let seconds = value.as_u64().filter(|seconds| (1..=600).contains(seconds));
+                let seconds = seconds.ok_or_else(|| invalid(path, place(), "seconds, from 1 to 600"))?;
+                parsed.stop_timeout = Some(Duration::from_secs(seconds));
+            }
             "enabled" => {
                 let enabled = value.as_bool().ok_or_else(|| invalid(path, place(), "true or false"))?;
                 parsed.disabled = !enabled;
@@ -203,6 +230,25 @@ mod tests {
         assert!(settings.plugins["off"].disabled);
         assert_eq!(settings.environment.keys().collect::<Vec<_>>(), ["HOME", "PATH"]);
         assert!(!format!("{settings:?}").contains("canary"));
+    }
+
+    #[test]
+    fn a_plugin_has_settings_of_its_own_within_limits() {
+        let read =
+            settings(r#"{"cloud": {"settings": {"zone": "canary"}, "stopTimeout": 12}}"#).expect("valid");
+        let cloud = &read.plugins["cloud"];
+        assert_eq!(cloud.settings.as_ref().map(|text| text.expose().as_str()), Some(r#"{"zone":"canary"}"#));
+        assert_eq!(cloud.stop_timeout, Some(Duration::from_secs(12)));
+        assert!(!format!("{read:?}").contains("canary"));
+        let large = format!(r#""settings": {{"text": "{}"}}"#, "x".repeat(LARGEST_SETTINGS));
+        for (entry, expected) in [
+            (r#""settings": []"#, "`settings` of the plugin `cloud` must be an object of at most 64 KiB"),
+            (large.as_str(), "at most 64 KiB"),
+            (r#""stopTimeout": 0"#, "`stopTimeout` of the plugin `cloud` must be seconds, from 1 to 600"),
+        ] {
+            let error = settings(&format!(r#"{{"cloud": {{{entry}}}}}"#)).expect_err("not valid").to_string();
+            assert!(error.contains(expected), "{error}");
+        }
     }
 
     #[test]

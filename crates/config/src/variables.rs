@@ -147,7 +147,7 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/plugins.json",
         mode: None,
-        doc: "What each plugin may have: `{\"<name>\": {\"enabled\": …, \"environment\": [\"VARIABLE\", …], \"rateLimit\": …}}`.",
+        doc: "What each plugin may have: `{\"<name>\": {\"enabled\": …, \"environment\": [\"VARIABLE\", …], \"settings\": {…}, \"rateLimit\": …, \"stopTimeout\": …}}`.",
     },
     FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/config.json",

@@ -10,7 +10,7 @@ use crate::tree::{self, WalkError};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_forma::package;
 use formwork_plugin::wire::Announcement;
-use formwork_secret::hex;
+use formwork_secret::{Secret, hex};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 use std::collections::BTreeMap;
@@ -122,6 +122,12 @@ impl Files {
             add(contents);
         }
         Ok(Self { key: hex(&digest.finalize()) })
+    }
+
+    /// The same files with the plugin's settings, on which its announcement may depend.
+    pub(crate) fn with_settings(self, settings: Option<&Secret<String>>) -> Self {
+        let Some(settings) = settings else { return self };
+        Self { key: hex(&Sha256::new().chain_update(&self.key).chain_update(settings.expose()).finalize()) }
     }
 
     /// What is kept of them, if anything is.

@@ -1,6 +1,7 @@
 //! Starting a plugin's process, and the handshake: the process proves that it is the one that was started, versions
 //! are compared, and it says what it is.
 
+use crate::announce::AnnounceRequest;
 use crate::error::LaunchError;
 use crate::hush::Hush;
 use crate::options::{HostLimits, Overhear};
@@ -48,6 +49,8 @@ pub(crate) struct Launch {
     pub(crate) version: Arc<str>,
     /// What the manifest says that it serves.
     pub(crate) namespace: Arc<str>,
+    /// The types that its schema declares.
+    pub(crate) declared: Vec<String>,
     /// What it served when it was asked first: what is planned and called rests on that.
     pub(crate) served: Arc<OnceLock<Vec<PluginType>>>,
     /// Its whole environment, but for what the handshake needs.
@@ -172,11 +175,21 @@ impl Launch {
     /// Connects and asks who answers.
     async fn greet(&self, socket: &Path, token: &Secret<String>) -> Result<(Client, Announcement), Greeting> {
         let stream = connect(socket).await.map_err(|error| Greeting::Broken(error.to_string()))?;
-        let mut client = client(stream).await.map_err(|error| Greeting::Broken(chain(&error)))?;
-        let host_version = env!("CARGO_PKG_VERSION").to_owned();
-        let question = pb::AnnounceRequest { protocol: PROTOCOL, host_version };
-        let answer = client.announce(question).await.map_err(|status| Greeting::Broken(chain(&status)))?;
-        let announcement = self.judge(answer.into_inner(), token).map_err(Greeting::Failed)?;
+        let channel = channel(stream).await.map_err(|error| Greeting::Broken(chain(&error)))?;
+        let question = AnnounceRequest {
+            protocol: PROTOCOL,
+            host_version: env!("CARGO_PKG_VERSION").to_owned(),
+            name: self.name.to_string(),
+            version: self.version.to_string(),
+            namespace: self.namespace.to_string(),
+            types: self.declared.clone(),
+        };
+        let answer =
+            question.send(channel.clone()).await.map_err(|status| Greeting::Broken(chain(&status)))?;
+        let announcement = self.judge(answer, token).map_err(Greeting::Failed)?;
+        let client = PluginClient::new(channel)
+            .max_decoding_message_size(LARGEST_MESSAGE)
+            .max_encoding_message_size(LARGEST_MESSAGE);
         Ok((client, announcement))
     }
 
@@ -260,26 +273,23 @@ async fn connect(socket: &Path) -> io::Result<UnixStream> {
     }
 }
 
-/// A client over one connection. Once that is gone there is no other: what was sent would not be sent again, and who
+/// A channel over one connection. Once that is gone there is no other: what was sent would not be sent again, and who
 /// answers then is for the next handshake to find out.
-async fn client(stream: UnixStream) -> Result<Client, tonic::transport::Error> {
+async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error> {
     let only = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_| {
         let stream = only.lock().unwrap_or_else(PoisonError::into_inner).take();
         let gone = || io::Error::new(io::ErrorKind::NotConnected, "the connection to the process is gone");
         std::future::ready(stream.map(TokioIo::new).ok_or_else(gone))
     });
-    let channel = Endpoint::from_static("http://plugin.invalid")
+    Endpoint::from_static("http://plugin.invalid")
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .http2_keep_alive_interval(PING)
         .keep_alive_timeout(PONG)
         .keep_alive_while_idle(true)
         .connect_with_connector(connector)
-        .await?;
-    Ok(PluginClient::new(channel)
-        .max_decoding_message_size(LARGEST_MESSAGE)
-        .max_encoding_message_size(LARGEST_MESSAGE))
+        .await
 }
 
 /// An error with its causes, fit to show.

@@ -14,12 +14,14 @@
 //! or too much), the call that meets it ends with one error within its deadline, and nothing else notices. This crate
 //! decides nothing about what is called or repeated, and reads no environment variable.
 
+mod announce;
 mod error;
 mod escape;
 mod hosted;
 mod hush;
 mod identity;
 mod inspect;
+mod install;
 mod installed;
 mod launch;
 mod manifest;
@@ -37,6 +39,7 @@ mod types;
 mod verify;
 
 pub use error::{Fault, InstallError, LaunchError};
+pub use install::{PreparedPlugin, SetupError, installed_versions, uninstall};
 pub use manifest::{Manifest, PluginKind};
 pub use options::{Hearing, HostLimits, HostOptions, Overhear, PluginOptions};
 pub use packages::PackageSource;

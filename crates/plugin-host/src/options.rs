@@ -86,6 +86,10 @@ pub struct PluginOptions {
     pub types_to_discover: Vec<String>,
     /// Queries for labels that win over the plugin's.
     pub label_config: LabelConfig,
+    /// The plugin's own settings, as the text of a JSON object.
+    pub settings: Option<Secret<String>>,
+    /// How long its process may take to stop before it is killed.
+    pub stop_timeout: Option<Duration>,
 }
 
 impl PluginOptions {

@@ -13,7 +13,7 @@ use crate::supervise::Supervisor;
 use crate::types::PluginTypeRules;
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use formwork_model::{Catalog, ConfigKey, ConfigShape, Kind, TypeName, TypeRules};
-use formwork_plugin::wire::Announcement;
+use formwork_plugin::wire::{Announcement, variable};
 use formwork_plugin::{LabelConfig, PluginType, RateLimitConfig, ResourcePlugin};
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
@@ -262,7 +262,8 @@ async fn namespace(installed: &Installed) -> Option<String> {
 
 /// What a plugin's files say, as it is kept or else evaluated.
 fn look(installed: &Installed, options: &HostOptions) -> Result<(Files, Inspected), InstallError> {
-    let files = Files::read(installed)?;
+    let settings = options.plugins.get(&installed.name).and_then(|said| said.settings.as_ref());
+    let files = Files::read(installed)?.with_settings(settings);
     let kept = options.cache.as_deref().and_then(|cache| files.kept(cache, installed));
     let inspected = kept.map_or_else(|| inspect::evaluate(installed, &options.packages), Ok)?;
     Ok((files, inspected))
@@ -276,7 +277,7 @@ async fn sound(
     said: &PluginOptions,
     options: &HostOptions,
 ) -> Plugin {
-    let launch = launch(&installed, &inspected.manifest, said, options);
+    let launch = launch(&installed, &inspected, said, options);
     if let Some(kept) = &inspected.announcement {
         // Nothing else knows of it yet.
         let _ = launch.served.set(kept.types.clone());
@@ -371,19 +372,29 @@ fn label_query<'c>(config: &'c LabelConfig, type_name: &str) -> Option<&'c str> 
     own.or(Some(&config.default_query)).map(String::as_str).filter(|query| !query.is_empty())
 }
 
-fn launch(installed: &Installed, manifest: &Manifest, said: &PluginOptions, options: &HostOptions) -> Launch {
+fn launch(
+    installed: &Installed,
+    inspected: &Inspected,
+    said: &PluginOptions,
+    options: &HostOptions,
+) -> Launch {
+    let Inspected { manifest, resources, .. } = inspected;
     let mut environment = options.environment.clone();
     environment.extend(said.environment.clone());
+    environment.extend(said.settings.clone().map(|settings| (variable::SETTINGS.to_owned(), settings)));
+    let mut limits = options.limits.clone();
+    limits.stop = said.stop_timeout.unwrap_or(limits.stop);
     Launch {
         name: installed.name.as_str().into(),
         program: installed.program(),
         directory: installed.directory.clone(),
         version: manifest.version.as_str().into(),
         namespace: manifest.namespace.as_deref().unwrap_or_default().into(),
+        declared: resources.iter().map(|resource| resource.type_name.clone()).collect(),
         served: Arc::default(),
         environment,
         sockets: options.sockets.clone(),
-        limits: options.limits.clone(),
+        limits,
         hush: Hush::default(),
         overhear: options.overhear.clone(),
     }

@@ -68,13 +68,18 @@ struct Named {
     version: String,
 }
 
-impl Staged {
-    /// Puts up a plugin from the directory of its source or of an installed version, or from its program, which is
-    /// below such a directory. Of a source, the program is the one that was built last, unless it is named.
-    ///
-    /// # Errors
-    /// [`StageError`]: something of it is missing.
-    pub fn of(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
+/// The files of a plugin that is not installed.
+pub(crate) struct Source {
+    /// The directory with the manifest.
+    pub(crate) directory: PathBuf,
+    pub(crate) program: PathBuf,
+    pub(crate) name: String,
+    pub(crate) version: String,
+}
+
+impl Source {
+    /// Finds a plugin from its directory, or from its program below that directory.
+    pub(crate) fn find(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
         let path = canonical(path)?;
         let (source, program) = if path.is_dir() {
             (path, program.map(canonical).transpose()?)
@@ -83,6 +88,21 @@ impl Staged {
             let missing = || StageError::NoManifest { path: directory_of(&path), above: true };
             (above.ok_or_else(missing)?.to_owned(), Some(path))
         };
+        Self::read(source, |source, name| {
+            program.or_else(|| bundled(source, name)).or_else(|| built(source, name))
+        })
+    }
+
+    /// Finds a plugin in a directory, without looking for its program above that directory.
+    pub(crate) fn find_within(directory: &Path, program: Option<&Path>) -> Result<Self, StageError> {
+        let program = program.map(canonical).transpose()?;
+        Self::read(canonical(directory)?, |source, name| program.or_else(|| bundled(source, name)))
+    }
+
+    fn read(
+        source: PathBuf,
+        program: impl FnOnce(&Path, &str) -> Option<PathBuf>,
+    ) -> Result<Self, StageError> {
         let manifest = source.join(MANIFEST);
         if !manifest.is_file() {
             return Err(StageError::NoManifest { path: source, above: false });
@@ -99,13 +119,21 @@ impl Staged {
             let reason = format!("`{}` is no version", crate::escape::shown(&version, 80));
             return Err(StageError::Manifest { path: manifest, reason });
         }
-        let Some(program) = program.or_else(|| built(&source, &name)) else {
+        let Some(program) = program(&source, &name) else {
             return Err(StageError::NoProgram { name, path: source });
         };
-        Self::put_up(source, name, version, &program)
+        Ok(Self { directory: source, program, name, version })
     }
+}
 
-    fn put_up(source: PathBuf, name: String, version: String, program: &Path) -> Result<Self, StageError> {
+impl Staged {
+    /// Puts up a plugin from the directory of its source or of an installed version, or from its program, which is
+    /// below such a directory. Of a source, the program is the one that was built last, unless it is named.
+    ///
+    /// # Errors
+    /// [`StageError`]: something of it is missing.
+    pub fn of(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
+        let Source { directory: source, program, name, version } = Source::find(path, program)?;
         let failed = |path: &Path| {
             let path = path.to_owned();
             move |source| StageError::Io { path, source }
@@ -139,13 +167,13 @@ fn directory_of(path: &Path) -> PathBuf {
     path.parent().unwrap_or(path).to_owned()
 }
 
-/// The program of a plugin: beside its manifest, as it is installed; else the one that Cargo built last, for the
-/// plugin alone or for the workspace that it is in.
+/// The program beside the manifest, as it is installed, or in `bin`, where Go plugins build it.
+fn bundled(source: &Path, name: &str) -> Option<PathBuf> {
+    [source.join(name), source.join("bin").join(name)].into_iter().find(|path| path.is_file())
+}
+
+/// The program that Cargo built last, for the plugin alone or for the workspace that it is in.
 fn built(source: &Path, name: &str) -> Option<PathBuf> {
-    let installed = source.join(name);
-    if installed.is_file() {
-        return Some(installed);
-    }
     let profiles =
         |above: &Path| ["release", "debug"].map(|profile| above.join("target").join(profile).join(name));
     let when = |path: &PathBuf| {

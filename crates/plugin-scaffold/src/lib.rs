@@ -3,6 +3,10 @@
 //! They are those of the tutorial's plugin under another name, so that what is scaffolded is compiled and
 //! tested wherever the tutorial is. Nothing here touches a file.
 
+mod go;
+
+pub use go::{go_files, go_sdk, go_sdk_modules};
+
 use std::path::{Path, PathBuf};
 
 /// A file of the tutorial's plugin, by its path there.

@@ -36,7 +36,7 @@ pub use result::{
 pub use review::{ChangeKind, Review, ReviewRequest};
 pub use scope::{Scope, ScopeRequest};
 #[cfg(feature = "serve")]
-pub use serve::{About, ServeError, run, serve, serve_as};
+pub use serve::{About, ServeError, SettingsError, run, serve, serve_as, settings};
 
 use async_trait::async_trait;
 use formwork_model::{Json, Secret, TypeName};

@@ -43,7 +43,8 @@ pub(crate) use pkl::{
     PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklTest, TraceMode,
 };
 pub(crate) use plugin::{
-    Plugin, PluginInfo, PluginInit, PluginList, PluginTest, PluginVerify, Schema, SchemaDiff,
+    Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginTest,
+    PluginUninstall, PluginVerify, Schema, SchemaDiff,
 };
 pub(crate) use project::{Project, ProjectInit};
 pub(crate) use properties::Parameter;
@@ -248,7 +249,7 @@ pub(crate) enum Static {
     /// Run, stop or look at the process that serves the data directory
     #[command(subcommand)]
     Agent(Agent),
-    /// Look at the plugins of this machine; write one, and try it out
+    /// Install, inspect, write and test plugins
     #[command(subcommand)]
     Plugin(Plugin),
     /// Look at the schemas that formae are written with

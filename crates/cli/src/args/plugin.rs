@@ -1,6 +1,7 @@
 //! Arguments of the `plugin` commands.
 
-use clap::{Args, Subcommand};
+use super::FormaOutput;
+use clap::{Args, Subcommand, ValueEnum};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -11,8 +12,14 @@ pub(crate) enum Plugin {
     List(PluginList),
     /// Show a plugin: what it serves, where it is, and what is wrong with it
     Info(PluginInfo),
+    /// Install a plugin from a source directory or an archive
+    Install(PluginInstall),
+    /// Remove an installed plugin, or one version of it
+    Uninstall(PluginUninstall),
     /// Write the source of a new plugin, which compiles and passes its tests
     Init(PluginInit),
+    /// Write the source of the Go SDK, to build an existing Go plugin against it
+    GoSdk(PluginGoSdk),
     /// Find all that is wrong with a plugin's manifest and schema
     VerifySchema(PluginVerify),
     /// Try a plugin out: what plugins must keep, and the scenarios that come with it
@@ -53,6 +60,49 @@ pub(crate) struct PluginList {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
+    #[command(flatten)]
+    pub(crate) output: FormaOutput,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PluginInstall {
+    /// The directory with `formae-plugin.pkl` and `schema/pkl`, or a `.tar.gz`, `.tar` or `.zip` archive of it
+    #[arg(value_name = "PATH")]
+    pub(crate) path: PathBuf,
+    /// The built program [default: NAME or bin/NAME beside the manifest, or Cargo's latest build]
+    #[arg(long, value_name = "FILE")]
+    pub(crate) program: Option<PathBuf>,
+    /// Install without evaluating the schema and starting the program first
+    #[arg(long)]
+    pub(crate) no_verify: bool,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PluginUninstall {
+    /// The plugin; without a version, all its versions
+    #[arg(value_name = "NAME[@VERSION]")]
+    pub(crate) plugin: String,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct PluginGoSdk {
+    /// The directory to create
+    #[arg(value_name = "DIR")]
+    pub(crate) directory: PathBuf,
+}
+
+/// The language of a new plugin.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PluginLanguage {
+    #[default]
+    Rust,
+    Go,
 }
 
 #[derive(Debug, Args)]
@@ -70,13 +120,16 @@ pub(crate) struct PluginInit {
     /// The plugin's name: small letters, digits and dashes
     #[arg(value_name = "NAME")]
     pub(crate) name: String,
+    /// The language to write it in
+    #[arg(long, value_enum, default_value_t)]
+    pub(crate) language: PluginLanguage,
     /// The first segment of its types; the name in capitals, if nothing is said
     #[arg(long, value_name = "NAMESPACE")]
     pub(crate) namespace: Option<String>,
     /// The directory to make; the name, if nothing is said
     #[arg(long, value_name = "DIR")]
     pub(crate) output_dir: Option<PathBuf>,
-    /// A checkout of Formwork to take its crates from, instead of its repository
+    /// A checkout of Formwork to take the SDK from [default: the repository for Rust, a bundled copy for Go]
     #[arg(long, value_name = "DIR")]
     pub(crate) checkout: Option<PathBuf>,
 }
@@ -96,7 +149,7 @@ pub(crate) struct PluginTest {
     /// The directory of the plugin's source or of an installed version, or its program there
     #[arg(value_name = "PATH")]
     pub(crate) path: PathBuf,
-    /// The program, if it isn't where Cargo puts it
+    /// The built program [default: NAME or bin/NAME beside the manifest, or Cargo's latest build]
     #[arg(long, value_name = "FILE")]
     pub(crate) program: Option<PathBuf>,
     /// The directory of the scenarios; `scenarios` in the plugin's, if nothing is said

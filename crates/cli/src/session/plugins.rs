@@ -59,9 +59,26 @@ fn host_options(settings: PluginSettings, cache: Option<PathBuf>) -> HostOptions
 }
 
 fn options(entry: PluginEntry) -> PluginOptions {
-    let PluginEntry { disabled, environment, rate_limit, discovery_filters, types_to_discover, label_config } =
-        entry;
-    PluginOptions { disabled, environment, rate_limit, discovery_filters, types_to_discover, label_config }
+    let PluginEntry {
+        disabled,
+        environment,
+        rate_limit,
+        discovery_filters,
+        types_to_discover,
+        label_config,
+        settings,
+        stop_timeout,
+    } = entry;
+    PluginOptions {
+        disabled,
+        environment,
+        rate_limit,
+        discovery_filters,
+        types_to_discover,
+        label_config,
+        settings,
+        stop_timeout,
+    }
 }
 
 /// Their types, as the use cases take them.

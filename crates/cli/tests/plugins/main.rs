@@ -12,6 +12,8 @@ mod drift;
 mod extract;
 mod formae;
 mod formae_scripts;
+mod go;
+mod install;
 mod library;
 mod matrix;
 mod mixed;

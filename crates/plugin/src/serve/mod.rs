@@ -31,7 +31,10 @@
 //! ```
 
 mod service;
+mod settings;
 mod stop;
+
+pub use settings::{SettingsError, settings};
 
 use crate::ResourcePlugin;
 use crate::wire::pb::plugin_server::PluginServer;

@@ -46,4 +46,6 @@ pub mod variable {
     pub const SOCKET: &str = "FORMWORK_PLUGIN_SOCKET";
     /// What the process gives back once.
     pub const TOKEN: &str = "FORMWORK_PLUGIN_TOKEN";
+    /// The plugin's settings, as a JSON object; unset if there are none.
+    pub const SETTINGS: &str = "FORMWORK_PLUGIN_SETTINGS";
 }

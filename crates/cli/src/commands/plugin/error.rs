@@ -1,7 +1,7 @@
 //! How a `plugin` command fails.
 
 use formwork_formation::clean;
-use formwork_plugin_host::{Fault, SchemaDiffError, StageError, VerifyError};
+use formwork_plugin_host::{Fault, SchemaDiffError, SetupError, StageError, VerifyError};
 use formwork_plugin_scaffold::NameError;
 use formwork_plugin_test::{BenchError, ScenarioError};
 use std::path::PathBuf;
@@ -12,6 +12,21 @@ pub(crate) enum PluginError {
     /// No such plugin.
     #[error("no plugin `{}` is installed", clean(name))]
     Unknown { name: String, near: Option<String> },
+    /// The plugin is installed, but not in this version.
+    #[error("version `{}` of the plugin `{name}` is not installed", clean(version))]
+    UnknownVersion { name: String, version: String, installed: Vec<String> },
+    /// The plugin is installed only for the whole system.
+    #[error("the plugin `{name}` is installed for the whole system, in `{}`", directory.display())]
+    SystemPlugin { name: String, directory: PathBuf },
+    /// Copying or removing a plugin failed.
+    #[error(transparent)]
+    Setup(SetupError),
+    /// A plugin failed the check before its installation.
+    #[error("the plugin `{name}` was not installed: {}", told(faults))]
+    NotInstalled { name: String, faults: Vec<Fault> },
+    /// The directory for the Go SDK holds other files.
+    #[error("`{}` exists and does not hold this version of the Go SDK", .0.display())]
+    SdkOccupied(PathBuf),
     /// A plugin whose schema no project can depend on.
     #[error("the schema of the plugin `{name}` is no package: it has no `PklProject`")]
     NoPackage { name: String },
@@ -62,6 +77,15 @@ pub(crate) enum PluginError {
     Bench(#[from] BenchError),
 }
 
+impl From<SetupError> for PluginError {
+    fn from(error: SetupError) -> Self {
+        match error {
+            SetupError::Source(error) => Self::Stage(error),
+            error => Self::Setup(error),
+        }
+    }
+}
+
 impl PluginError {
     /// What would help.
     pub(crate) fn hint(&self) -> Option<String> {
@@ -70,12 +94,22 @@ impl PluginError {
             Self::SchemaDiff(SchemaDiffError::Unknown { versions, .. }) => {
                 return Some(format!("there are {}", versions.join(", ")));
             }
+            Self::UnknownVersion { installed, .. } => {
+                return Some(format!("installed: {}", installed.join(", ")));
+            }
+            Self::SystemPlugin { .. } => {
+                "set `FORMWORK_PLUGIN_DIR` to that directory to remove it, or `\"enabled\": false` in `plugins.json`"
+            }
+            Self::NotInstalled { .. } => {
+                "`formwork plugin verify-schema` checks its files; `--no-verify` installs it as it is"
+            }
+            Self::SdkOccupied(_) => "name a new directory, or remove this one first",
             Self::NoVersions => "`--path` names the directory of a plugin's source",
             Self::SeveralVersioned(_) => "name one with `--plugin`",
             Self::Unknown { near: None, .. } => "`formwork plugin list` lists those that are",
             Self::Occupied(_) => "`--output-dir` names another directory",
             Self::Stage(StageError::NoProgram { .. }) => {
-                "`cargo build` makes it; `--program` names it if it is elsewhere"
+                "build it with `cargo build` or `go build -o bin/NAME`, or name it with `--program`"
             }
             Self::Stage(StageError::NoManifest { above: true, .. }) => {
                 "name the directory of the plugin, and its program with `--program`"

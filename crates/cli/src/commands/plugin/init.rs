@@ -1,12 +1,12 @@
-//! `plugin init`: the source of a new plugin, whole or not at all.
+//! `plugin init` and `plugin go-sdk`: source trees, written whole or not at all.
 
 use super::PluginError;
-use crate::args::PluginInit;
+use crate::args::{PluginGoSdk, PluginInit, PluginLanguage};
 use crate::commands::{CommandError, nearby};
 use crate::exit::Exit;
 use crate::ui::{json, text};
 use formwork_formation::clean;
-use formwork_plugin_scaffold::{Name, Source, files};
+use formwork_plugin_scaffold::{File, Name, Source, files, go_files, go_sdk, go_sdk_modules};
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,17 +22,45 @@ pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
         Some(root) => Source::Checkout(checkout(root, &directory)?),
         None => Source::Repository,
     };
-    write(&name, &source, &directory)?;
+    let (files, build) = match arguments.language {
+        PluginLanguage::Rust => (files(&name, &source), "cargo build".to_owned()),
+        PluginLanguage::Go => (go_files(&name, &source), format!("go build -o bin/{}", name.as_str())),
+    };
+    write(&files, &directory, PluginError::Occupied)?;
     let shown = directory.display().to_string();
-    let quoted = shlex::try_quote(&shown).map_or_else(|_| shown.clone(), std::borrow::Cow::into_owned);
+    let quoted = shell_word(&shown);
     json::print_text(&text::lines(&format!(
         "made the plugin `{}` with the types of `{}` in {}\n\n  cd {quoted}\n  formwork plugin verify-schema .\n  \
-         cargo build\n  formwork plugin test .\n",
+         {build}\n  formwork plugin test .\n",
         name.as_str(),
         name.namespace(),
         clean(&shown),
     )))?;
     Ok(Exit::Done)
+}
+
+/// Writes the Go SDK, and prints the command that makes a plugin use it.
+pub(super) fn write_go_sdk(arguments: &PluginGoSdk) -> Result<Exit, CommandError> {
+    let (files, directory) = (go_sdk(), &arguments.directory);
+    let is_written =
+        |file: &File| fs::read_to_string(directory.join(&file.path)).is_ok_and(|text| text == file.text);
+    if !files.iter().all(is_written) {
+        write(&files, directory, PluginError::SdkOccupied)?;
+    }
+    let absolute = fs::canonicalize(directory)
+        .map_err(|source| CommandError::Read { path: directory.clone(), source })?;
+    let [model, plugin] = go_sdk_modules(&absolute)
+        .map(|(module, directory)| format!("{module}={}", shell_word(&directory.display().to_string())));
+    json::print_text(&text::lines(&format!(
+        "wrote the Go SDK to {}; in the plugin's directory, run\n\n  go mod edit \\\n    -replace {model} \\\n    \
+         -replace {plugin}\n  go build -o bin/plugin\n  formwork plugin install . --program bin/plugin\n",
+        clean(&directory.display().to_string()),
+    )))?;
+    Ok(Exit::Done)
+}
+
+fn shell_word(text: &str) -> String {
+    shlex::try_quote(text).map_or_else(|_| text.to_owned(), std::borrow::Cow::into_owned)
 }
 
 /// A checkout, as a plugin in a directory that is yet to be made names it.
@@ -56,12 +84,12 @@ fn parent_of(directory: &Path) -> &Path {
 
 /// Writes the files beside where they go, and moves them there at once: an empty directory gives way to them, and
 /// nothing else does.
-fn write(name: &Name, source: &Source, directory: &Path) -> Result<(), CommandError> {
+fn write(files: &[File], directory: &Path, occupied: fn(PathBuf) -> PluginError) -> Result<(), CommandError> {
     let failed = |source| CommandError::Write { path: directory.to_owned(), source };
     let parent = parent_of(directory);
     fs::create_dir_all(parent).map_err(failed)?;
     let made = tempfile::Builder::new().prefix(".formwork-plugin-").tempdir_in(parent).map_err(failed)?;
-    for file in files(name, source) {
+    for file in files {
         let path = made.path().join(&file.path);
         if let Some(above) = path.parent() {
             fs::create_dir_all(above).map_err(failed)?;
@@ -76,7 +104,7 @@ fn write(name: &Name, source: &Source, directory: &Path) -> Result<(), CommandEr
             let _ = made.keep();
             Ok(())
         }
-        Err(error) if is_taken(&error) => Err(PluginError::Occupied(directory.to_owned()).into()),
+        Err(error) if is_taken(&error) => Err(occupied(directory.to_owned()).into()),
         Err(error) => Err(failed(error)),
     }
 }

@@ -1,7 +1,7 @@
 //! `plugin list` and `plugin info`: what is installed on this machine, as the agent that runs here would use it.
 
 use super::PluginError;
-use crate::args::{PluginInfo, PluginList};
+use crate::args::{Consumer, Machine, PluginInfo, PluginList};
 use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::session::plugins;
@@ -35,12 +35,12 @@ pub(super) async fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
 }
 
 fn print_list(plugins: &[Plugin], arguments: &PluginList) -> Result<Exit, CommandError> {
-    if arguments.json {
-        let summaries: Vec<Json> = plugins.iter().map(summary).collect();
-        json::print(&Json::from(summaries))?;
+    let summaries: Vec<Json> = plugins.iter().map(summary).collect();
+    if arguments.json || arguments.output.output_consumer == Consumer::Machine {
+        let format = if arguments.json { Machine::Json } else { arguments.output.output_schema };
+        crate::commands::forma::print(&Json::from(summaries), format)?;
         return Ok(Exit::Done);
     }
-    let summaries: Vec<Json> = plugins.iter().map(summary).collect();
     let columns = ["name", "version", "namespace", "types", "state"];
     json::print_text(&table::of_items(&columns, &summaries, "no plugins are installed"))?;
     Ok(Exit::Done)

@@ -3,6 +3,7 @@
 mod diff;
 mod error;
 mod init;
+mod install;
 mod installed;
 mod test;
 mod verify;
@@ -17,6 +18,9 @@ pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
     match command {
         Command::List(arguments) => installed::list(&arguments).await,
         Command::Info(arguments) => installed::info(&arguments).await,
+        Command::Install(arguments) => install::install(&arguments).await,
+        Command::Uninstall(arguments) => install::uninstall(&arguments),
+        Command::GoSdk(arguments) => init::write_go_sdk(&arguments),
         Command::Init(arguments) => init::run(&arguments),
         Command::VerifySchema(arguments) => verify::run(arguments).await,
         Command::Test(arguments) => test::run(arguments).await,

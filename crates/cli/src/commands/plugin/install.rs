@@ -1,0 +1,108 @@
+//! `plugin install` and `plugin uninstall`.
+
+use super::PluginError;
+use crate::args::{PluginInstall, PluginUninstall};
+use crate::commands::CommandError;
+use crate::exit::Exit;
+use crate::session::{StopRequest, plugins};
+use crate::ui::{json, say};
+use formwork_config::{DataDir, Environment, PluginSettings};
+use formwork_formation::clean;
+use formwork_plugin_host::{Overhear, PreparedPlugin, installed_versions};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// The data directory, the user's plugin directory, and the system's plugin directories.
+fn directories() -> Result<(DataDir, PathBuf, Vec<PathBuf>), CommandError> {
+    let environment = Environment::from_process();
+    let data_dir = DataDir::locate(&environment)?;
+    let executable = std::env::current_exe().ok();
+    let mut all = PluginSettings::read(&environment, &data_dir, executable.as_deref())?.directories;
+    let user = all.remove(0);
+    Ok((data_dir, user, all))
+}
+
+pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandError> {
+    // An interruption must not leave the copy behind.
+    let mut stop = StopRequest::listen();
+    let (data_dir, directory, _) = directories()?;
+    if directory.starts_with(data_dir.path()) {
+        data_dir.prepare()?;
+    }
+    let prepared = PreparedPlugin::copy(&arguments.path, arguments.program.as_deref(), &directory)
+        .map_err(PluginError::from)?;
+    if !arguments.no_verify {
+        tokio::select! {
+            verified = verify(&data_dir, &prepared) => verified?,
+            () = stop.wait() => return Ok(Exit::Interrupted),
+        }
+    }
+    let (name, version) = (prepared.name.clone(), prepared.version.clone());
+    let installed = prepared.install().map_err(PluginError::from)?.display().to_string();
+    if arguments.json {
+        json::print(&json!({ "name": name, "version": version, "directory": installed }))?;
+    } else {
+        json::print_text(&format!("installed {name} {version} in {}\n", clean(&installed)))?;
+    }
+    if let Some(used) = installed_versions(&directory, &name).pop().filter(|highest| *highest != version) {
+        say(format_args!(
+            "warning: the higher version {used} is still the one in use; \
+             `formwork plugin uninstall {name}@{used}` removes it"
+        ));
+    }
+    mention_agent(&data_dir);
+    Ok(Exit::Done)
+}
+
+/// Loads the copy as a command would: evaluates its schema and starts its program.
+async fn verify(data_dir: &DataDir, prepared: &PreparedPlugin) -> Result<(), CommandError> {
+    let unheard = Overhear::new(|| Box::new(|_| {}));
+    let name = prepared.name.clone();
+    let loaded = plugins::load_from(data_dir, &prepared.directory(), &name, BTreeMap::new(), unheard).await?;
+    loaded.stop().await;
+    match loaded.all() {
+        [plugin] if plugin.faults.is_empty() => Ok(()),
+        [plugin] => Err(PluginError::NotInstalled { name, faults: plugin.faults.clone() }.into()),
+        _ => Err(PluginError::Idle { name }.into()),
+    }
+}
+
+pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandError> {
+    let (name, version) = match arguments.plugin.split_once('@') {
+        Some((name, version)) => (name, Some(version.trim_start_matches('v'))),
+        None => (arguments.plugin.as_str(), None),
+    };
+    let (data_dir, directory, system) = directories()?;
+    let removed = formwork_plugin_host::uninstall(&directory, name, version).map_err(PluginError::from)?;
+    let remaining = installed_versions(&directory, name);
+    if removed.is_empty() {
+        let of_system = system.into_iter().find(|system| !installed_versions(system, name).is_empty());
+        let name = name.to_owned();
+        let error = match (version, of_system) {
+            (Some(version), _) if !remaining.is_empty() => {
+                PluginError::UnknownVersion { name, version: version.to_owned(), installed: remaining }
+            }
+            (_, Some(directory)) => PluginError::SystemPlugin { name, directory },
+            _ => PluginError::Unknown { name, near: None },
+        };
+        return Err(error.into());
+    }
+    if arguments.json {
+        json::print(&json!({ "name": name, "removed": removed, "remaining": remaining }))?;
+    } else {
+        let consequence = remaining.last().map_or_else(
+            || "its resources, if any, are not deleted".to_owned(),
+            |version| format!("{version} is in use"),
+        );
+        json::print_text(&format!("uninstalled {name} {}; {consequence}\n", removed.join(", ")))?;
+    }
+    mention_agent(&data_dir);
+    Ok(Exit::Done)
+}
+
+fn mention_agent(data_dir: &DataDir) {
+    if data_dir.agent_socket().exists() {
+        say(format_args!("a running agent sees the change only after it is restarted"));
+    }
+}

@@ -1,0 +1,214 @@
+//! Installs and removes versions of plugins. A version is assembled in a hidden directory and then renamed into place,
+//! so that no command sees half of one.
+
+mod archive;
+
+use crate::installed::{MANIFEST, SCHEMA, is_name};
+use crate::staged::{Source, StageError};
+use crate::tree::{self, WalkError};
+use pkl_project::Version;
+use std::fs::{self, File, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use tempfile::TempDir;
+
+/// The files that are installed if the source has them, besides the program, the manifest and the schema.
+const OPTIONAL_FILES: [&str; 4] = ["LICENSE", "NOTICE", "VERSION", "schema/Config.pkl"];
+
+/// Why a plugin cannot be installed or removed.
+#[derive(Debug, thiserror::Error)]
+pub enum SetupError {
+    /// The source lacks a usable manifest or program.
+    #[error(transparent)]
+    Source(#[from] StageError),
+    /// A file operation failed.
+    #[error("cannot {action} `{}`", path.display())]
+    Io {
+        /// The operation.
+        action: &'static str,
+        /// The file.
+        path: PathBuf,
+        /// The cause.
+        #[source]
+        source: io::Error,
+    },
+    /// An archive is damaged, too large or not that of a plugin.
+    #[error("cannot install the archive `{}`: {reason}", path.display())]
+    Archive {
+        /// The archive.
+        path: PathBuf,
+        /// What is wrong with it.
+        reason: String,
+    },
+    /// The source has no schema.
+    #[error("the plugin has no schema: `{SCHEMA}` is missing beside its manifest")]
+    NoSchema,
+    /// The schema's directories are nested too deeply.
+    #[error("the plugin's schema has more than {}", tree::TOO_DEEP)]
+    SchemaTooDeep,
+}
+
+impl From<WalkError> for SetupError {
+    fn from(error: WalkError) -> Self {
+        match error {
+            WalkError::Read { path, source } => Self::Io { action: "read", path, source },
+            WalkError::TooDeep => Self::SchemaTooDeep,
+        }
+    }
+}
+
+fn cannot(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> SetupError + use<> {
+    let path = path.to_owned();
+    move |source| SetupError::Io { action, path, source }
+}
+
+/// A version of a plugin that is copied and not yet installed. Dropping it removes the copy.
+#[derive(Debug)]
+pub struct PreparedPlugin {
+    scratch: TempDir,
+    plugins: PathBuf,
+    /// The plugin's name.
+    pub name: String,
+    /// The plugin's version.
+    pub version: String,
+}
+
+impl PreparedPlugin {
+    /// Copies a plugin for installation into the directory `plugins`. `path` is a source directory, a program within
+    /// one, or a `.tar`, `.tar.gz` or `.zip` archive; `program` overrides the search for the program.
+    ///
+    /// # Errors
+    /// [`SetupError`]. Installed plugins are unchanged.
+    pub fn copy(path: &Path, program: Option<&Path>, plugins: &Path) -> Result<Self, SetupError> {
+        let format = archive::Format::of(path).map_err(cannot("read", path))?;
+        let plugins = std::path::absolute(plugins).map_err(cannot("create", plugins))?;
+        let scratch = scratch_in(&plugins)?;
+        let source = match format {
+            Some(format) => archive::unpack(path, format, &scratch.path().join("unpacked"), program)?,
+            None => Source::find(path, program)?,
+        };
+        let prepared = Self { scratch, plugins, name: source.name.clone(), version: source.version.clone() };
+        assemble(&source, &prepared.version_in(&prepared.directory()))?;
+        Ok(prepared)
+    }
+
+    /// A plugin directory that holds only this copy, from which it can be loaded for a check.
+    pub fn directory(&self) -> PathBuf {
+        self.scratch.path().join("plugins")
+    }
+
+    fn version_in(&self, plugins: &Path) -> PathBuf {
+        version_directory(plugins, &self.name, &self.version)
+    }
+
+    /// Moves the copy into place, replacing the same version if it is installed, and returns its directory.
+    ///
+    /// # Errors
+    /// [`SetupError::Io`]. A version that was to be replaced is put back.
+    pub fn install(self) -> Result<PathBuf, SetupError> {
+        let (parent, destination) = (self.plugins.join(&self.name), self.version_in(&self.plugins));
+        fs::create_dir_all(&parent).map_err(cannot("create", &parent))?;
+        let replaced = self.scratch.path().join("replaced");
+        match fs::rename(&destination, &replaced) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            moved => moved.map_err(cannot("replace", &destination))?,
+        }
+        if let Err(error) = fs::rename(self.version_in(&self.directory()), &destination) {
+            // This fails if nothing was replaced.
+            let _ = fs::rename(&replaced, &destination);
+            return Err(cannot("create", &destination)(error));
+        }
+        Ok(destination)
+    }
+}
+
+fn version_directory(plugins: &Path, name: &str, version: &str) -> PathBuf {
+    plugins.join(name).join(format!("v{version}"))
+}
+
+/// A hidden directory on the file system of `plugins`, which the search for plugins skips.
+fn scratch_in(plugins: &Path) -> Result<TempDir, SetupError> {
+    fs::create_dir_all(plugins).map_err(cannot("create", plugins))?;
+    tempfile::Builder::new().prefix(".install-").tempdir_in(plugins).map_err(cannot("write to", plugins))
+}
+
+/// Copies the files of a version into a new directory.
+fn assemble(source: &Source, destination: &Path) -> Result<(), SetupError> {
+    let schema = source.directory.join(SCHEMA);
+    if !schema.is_dir() {
+        return Err(SetupError::NoSchema);
+    }
+    let optional = OPTIONAL_FILES.into_iter().filter(|file| source.directory.join(file).is_file());
+    for file in std::iter::once(MANIFEST).chain(optional) {
+        copy_file(&source.directory.join(file), &destination.join(file))?;
+    }
+    let installed_schema = destination.join(SCHEMA);
+    fs::create_dir_all(&installed_schema).map_err(cannot("create", &installed_schema))?;
+    tree::walk(&schema, &mut |within, entry, _| copy_file(&entry.path(), &installed_schema.join(within)))?;
+    // Many schemas' `PklProject` reads this file, which their Makefile writes.
+    let version = installed_schema.join("VERSION");
+    if !version.exists() {
+        fs::write(&version, format!("{}\n", source.version)).map_err(cannot("write", &version))?;
+    }
+    let program = destination.join(&source.name);
+    copy_file(&source.program, &program)?;
+    fs::set_permissions(&program, Permissions::from_mode(0o755)).map_err(cannot("write", &program))
+}
+
+/// Copies the content of a regular file, or of the one that a link points to.
+fn copy_file(from: &Path, to: &Path) -> Result<(), SetupError> {
+    // Opening a pipe would block.
+    if !fs::metadata(from).map_err(cannot("read", from))?.is_file() {
+        return Err(cannot("copy", from)(io::Error::other("it is not a regular file")));
+    }
+    let mut content = File::open(from).map_err(cannot("read", from))?;
+    write_file(to, &mut content).map(drop).map_err(cannot("write", to))
+}
+
+/// Writes a file and its directories, and returns its size.
+fn write_file(path: &Path, content: &mut impl io::Read) -> io::Result<u64> {
+    fs::create_dir_all(path.parent().unwrap_or(path))?;
+    io::copy(content, &mut File::create(path)?)
+}
+
+/// The versions of a plugin in one plugin directory, lowest first.
+pub fn installed_versions(plugins: &Path, name: &str) -> Vec<String> {
+    if !is_name(name) {
+        return Vec::new();
+    }
+    let entries = fs::read_dir(plugins.join(name)).into_iter().flatten().flatten();
+    let version = |entry: fs::DirEntry| {
+        let text = entry.file_name().to_str()?.strip_prefix('v')?.to_owned();
+        Some((Version::parse(&text)?, text)).filter(|_| entry.path().is_dir())
+    };
+    let mut versions: Vec<_> = entries.filter_map(version).collect();
+    versions.sort_by(|(left, _), (right, _)| left.precedence(right));
+    versions.into_iter().map(|(_, text)| text).collect()
+}
+
+/// Removes one version of a plugin, or all, and returns the versions that were removed. Other files in the plugin's
+/// directory are kept.
+///
+/// # Errors
+/// [`SetupError::Io`].
+pub fn uninstall(plugins: &Path, name: &str, version: Option<&str>) -> Result<Vec<String>, SetupError> {
+    let mut versions = installed_versions(plugins, name);
+    versions.retain(|installed| version.is_none_or(|version| version == installed));
+    if versions.is_empty() {
+        return Ok(versions);
+    }
+    let scratch = scratch_in(plugins)?;
+    for version in &versions {
+        let directory = version_directory(plugins, name, version);
+        fs::rename(&directory, scratch.path().join(version)).map_err(cannot("remove", &directory))?;
+    }
+    // This fails while the directory holds anything else.
+    let _ = fs::remove_dir(plugins.join(name));
+    let removed = scratch.path().to_owned();
+    scratch.close().map_err(cannot("remove", &removed))?;
+    Ok(versions)
+}
+
+#[cfg(test)]
+mod tests;
