@@ -250,7 +250,7 @@ fn schemas() -> Map<String, Json> {
 }
 
 /// Gives a published schema the optional members of `T`, which are sent in the same object.
-fn extend<T: utoipa::ToSchema>(all: &mut Map<String, Json>, name: &str) {
+fn extend<T: ToSchema>(all: &mut Map<String, Json>, name: &str) {
     add::<T>(all);
     let more = all.shift_remove(&*T::name()).unwrap_or_default();
     if let Some(schema) = all.get_mut(name) {

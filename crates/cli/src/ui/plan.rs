@@ -323,8 +323,8 @@ mod tests {
         let change = |stack, label| json!({"stack": stack, "logical_id": label, "resource_type": "A::B::C", "action": "delete", "target": "eu"});
         let target = json!({"stack": "$targets", "logical_id": "eu", "resource_type": "target", "action": "create", "place": at(2)});
         let plan = |changes: Value| text(&json!({ "changes": changes }), Options::default());
-        insta::assert_snapshot!(plan(json!([target, change("site", "one")])), @"");
-        insta::assert_snapshot!(plan(json!([target, change("site", "one"), change("b", "two")])), @"");
+        insta::assert_snapshot!(plan(json!([target, change("site", "one")])));
+        insta::assert_snapshot!(plan(json!([target, change("site", "one"), change("b", "two")])));
     }
 
     #[test]
@@ -365,7 +365,7 @@ mod tests {
             ],
             "plan_hash": "abc",
         });
-        insta::assert_snapshot!(text(&planned, Options::default()), @"");
+        insta::assert_snapshot!(text(&planned, Options::default()));
     }
 
     #[test]

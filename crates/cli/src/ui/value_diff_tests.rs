@@ -68,7 +68,7 @@ fn values_that_look_alike_read_differently() {
     ];
     let mut text: String = pairs.iter().map(|(before, after)| diff(before, after)).collect();
     text += &shown(Some(&Value::Null), None, false);
-    insta::assert_snapshot!(text, @"");
+    insta::assert_snapshot!(text);
 }
 
 /// Pieces of strings that are easy to confuse with each other, or with the plan's own notation.
