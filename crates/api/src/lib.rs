@@ -24,6 +24,7 @@ mod project;
 mod purge;
 mod requests;
 mod revision;
+mod state;
 mod time;
 mod token;
 mod user;
@@ -63,6 +64,7 @@ pub use requests::{
     OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
 pub use revision::FormationRevision;
+pub use state::{StackOutputs, StateCommand, StateEntry};
 pub use time::Time;
 pub use token::{NewToken, Token};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};

@@ -51,7 +51,9 @@ pub use commands::{
 pub use control::{Control, ControlOptions};
 pub use drift::ProjectDrift;
 pub use error::ControlError;
+pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
+pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
     ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource,

@@ -53,7 +53,9 @@ pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
     let mut resources: Vec<&Resource> = forma.resources.iter().collect();
     resources.sort_by_key(|it| (&it.type_name, &it.label, &it.target));
     for resource in resources {
-        stacks.entry(&*resource.stack).or_default().push(resource_desired(resource, request.catalog));
+        let deletion_policy = forma.safeguards_of(resource).policy();
+        let desired = ResourceDesired { deletion_policy, ..resource_desired(resource, request.catalog) };
+        stacks.entry(&*resource.stack).or_default().push(desired);
     }
     let reconciles = request.mode == Mode::Reconcile;
     let stack = |(label, resources): (&str, Vec<ResourceDesired>)| StackDesired {
@@ -132,7 +134,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
         type_name: resource.type_name.clone(),
         target: Some(resource.target.clone()).filter(|target| !target.as_str().is_empty()),
         properties,
-        import: None,
+        import: resource.import_id.clone(),
         depends_on: Vec::new(),
         deletion_policy: DeletionPolicy::Delete,
         metadata: annotations.into_metadata(),

@@ -3,10 +3,12 @@
 //! This is between the language and [`Desired`](formwork_model::Desired): references name labels, stacks and targets
 //! by what their author wrote, and nothing of it was compared with what exists.
 
+use crate::Safeguards;
 use crate::conceal::blank;
 use crate::extract::{ConfigSchema, FieldHint, Schema};
 use formwork_model::{
-    Expr, ExprLeaf, Json, Label, Path, ReplaceOrder, SourceFile, SourceMap, Span, TargetName, TypeName,
+    Expr, ExprLeaf, Json, Label, NativeId, Path, ReplaceOrder, SourceFile, SourceMap, Span, TargetName,
+    TypeName,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -33,18 +35,46 @@ pub struct Forma {
     pub known_stacks: Vec<Named>,
     /// Targets that must exist already, by label.
     pub known_targets: Vec<Named>,
+    /// Named values to show after an apply; they belong to [`output_stack`](Self::output_stack).
+    pub outputs: IndexMap<Arc<str>, Expr>,
+    /// The resources that the user singles out for this apply.
+    pub selection: Selection,
     /// Where everything was declared.
     pub source_map: Arc<SourceMap>,
 }
 
+/// Resources that are singled out for one apply, each as `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(default, rename_all = "PascalCase", deny_unknown_fields)]
+pub struct Selection {
+    /// If not empty, only these and what they depend on are applied.
+    pub only: Vec<String>,
+    /// These are replaced even if nothing changed.
+    pub replace: Vec<String>,
+}
+
 impl Forma {
+    /// The flags of a resource, with those of its stack where it sets none.
+    pub fn safeguards_of(&self, resource: &Resource) -> Safeguards {
+        let stack = self.stacks.iter().find(|stack| stack.label == resource.stack);
+        resource.safeguards.or(stack.map(|stack| stack.safeguards).unwrap_or_default())
+    }
+
+    /// The stack that the outputs belong to: the first that has resources here, or else the first.
+    pub fn output_stack(&self) -> Option<&str> {
+        let named =
+            || self.stacks.iter().map(|it| &*it.label).chain(self.known_stacks.iter().map(|it| &*it.label));
+        named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
+    }
+
     /// The files as they may be drawn: what stands between quotes where a secret is written is blank.
     pub fn drawable(&self) -> SourceMap {
         let mut spans: Vec<Span> = Vec::new();
         let configs = self.targets.iter().map(|it| (&it.config, it.path.key("Config")));
         let properties =
             self.resources.iter().map(|it| (&it.properties, crate::desire::properties_path(&it.path)));
-        for (value, base) in configs.chain(properties) {
+        let outputs = self.outputs.iter().map(|(name, value)| (value, Path::of(["Outputs", name])));
+        for (value, base) in configs.chain(properties).chain(outputs) {
             value.for_each_leaf(&mut |path, leaf| {
                 if holds_secret(leaf) {
                     spans.extend(self.source_map.node(&base.join(path)).map(|node| node.span));
@@ -101,6 +131,8 @@ pub struct Stack {
     pub description: Option<String>,
     /// Its own policies, and `{"$ref": "policy://…"}` for those that it shares; `None` if nothing is said.
     pub policies: Option<Vec<Json>>,
+    /// The flags that its resources inherit.
+    pub safeguards: Safeguards,
     /// Where it stands in the source map.
     pub path: Path,
 }
@@ -152,6 +184,10 @@ pub struct Resource {
     pub alias: Option<Label>,
     /// What comes first when it is replaced; `None`: as its type says.
     pub replace_order: Option<ReplaceOrder>,
+    /// Its own `protect` and `retain`.
+    pub safeguards: Safeguards,
+    /// The existing object that it imports.
+    pub import_id: Option<NativeId>,
     /// Its properties by the keys that the provider knows.
     pub properties: Expr,
     /// What is known of its type; one for all resources of a class.

@@ -18,4 +18,5 @@ mod request;
 pub use change::{Comparison, Verdict, diff, drift, is_same, unabsorbed};
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
+pub use planning::request_replacement;
 pub use request::{Import, Imports, KnownStacks, PlanRequest, Planning, plan};

@@ -196,6 +196,9 @@ fn schemas() -> Map<String, Json> {
     add::<wire::FormaAnswer>(&mut all);
     add::<wire::FormaResource>(&mut all);
     add::<wire::FormaStack>(&mut all);
+    add::<wire::StackOutputs>(&mut all);
+    add::<wire::StateCommand>(&mut all);
+    add::<wire::StateEntry>(&mut all);
     add::<wire::FormaTarget>(&mut all);
     add::<wire::Discover>(&mut all);
     add::<wire::DiscoverAnswer>(&mut all);

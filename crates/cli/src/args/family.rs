@@ -41,9 +41,11 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "graph",
     "inventory",
     "list-formation-revisions",
+    "output",
     "pkl",
     "plugin",
     "project",
     "schema",
+    "state",
     "sync",
 ];

@@ -74,6 +74,12 @@ pub(crate) struct FormaApply {
     /// List the properties of new resources even if there are more than 50
     #[arg(long)]
     pub(crate) all_properties: bool,
+    /// Replace this resource even if nothing changed (repeatable; also STACK/LABEL or STACK/TYPE/LABEL)
+    #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
+    pub(crate) replace: Vec<String>,
+    /// Apply only this resource and what it depends on (repeatable)
+    #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
+    pub(crate) only: Vec<String>,
     /// Show what would be done and write the plan to a file, for `--plan`
     #[arg(long, value_name = "FILE", conflicts_with = "yes")]
     pub(crate) plan_out: Option<PathBuf>,

@@ -15,6 +15,7 @@ mod project;
 mod properties;
 mod resource;
 mod spelling;
+mod state;
 mod subjects;
 mod suggestions;
 mod user;
@@ -50,6 +51,7 @@ pub(crate) use project::{Project, ProjectInit};
 pub(crate) use properties::Parameter;
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use spelling::kebab;
+pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
@@ -147,6 +149,11 @@ pub(crate) enum Static {
     /// Show the stacks, targets, policies and resources that formae made
     #[command(subcommand)]
     Inventory(Inventory),
+    /// Show a stack's outputs
+    Output(ShowOutput),
+    /// List, show, move or forget managed resources
+    #[command(subcommand)]
+    State(State),
     /// Look at what there is, and show what was changed out of band
     Sync(FormaSync),
     /// Look for what nobody declares at targets; declared, it is adopted

@@ -25,6 +25,8 @@ const SUBJECTS: [Subject; 12] = [
             "apply",
             "destroy",
             "eval",
+            "output",
+            "state",
             "inventory",
             "sync",
             "discover",

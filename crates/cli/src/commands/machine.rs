@@ -31,6 +31,8 @@ fn output(command: &Command) -> Option<&FormaOutput> {
         Static::Cancel(arguments) => Some(&arguments.output),
         Static::Discover(arguments) => Some(&arguments.output),
         Static::Sync(arguments) => Some(&arguments.of.output),
+        Static::Output(arguments) => Some(&arguments.scope.output),
+        Static::State(command) => Some(&command.scope().output),
         Static::Inventory(
             Inventory::Resources(arguments)
             | Inventory::Stacks(arguments)

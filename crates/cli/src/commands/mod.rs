@@ -105,6 +105,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::Status(Status::Command(arguments))) if arguments.watch => Need::Follow,
         Command::Static(
             Static::Inventory(_)
+            | Static::Output(_)
             | Static::Extract(_)
             | Static::Command(_)
             | Static::Status(_)
@@ -133,6 +134,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() => Need::Write,
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,
+        Command::Static(Static::State(command)) if command.only_reads() => Need::Read,
         Command::Static(Static::WatchOperation(_)) => Need::Follow,
         Command::Resource(call)
             if matches!(
@@ -154,6 +156,8 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
     match command {
         Static::Apply(arguments) => forma::apply(session, &arguments).await,
         Static::Destroy(arguments) => forma::destroy(session, &arguments).await,
+        Static::Output(arguments) => forma::output(session, &arguments).await,
+        Static::State(command) => forma::state(session, &command).await,
         Static::Inventory(command) => forma::inventory(session, &command).await,
         Static::Sync(arguments) => forma::sync(session, &arguments).await,
         Static::Discover(arguments) => forma::discover(session, &arguments).await,

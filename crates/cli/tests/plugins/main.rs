@@ -25,6 +25,7 @@ mod processes;
 mod reach;
 mod real;
 mod round_trips;
+mod safeguards;
 mod secrets;
 mod storm;
 mod talkative;

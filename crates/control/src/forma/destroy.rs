@@ -218,7 +218,10 @@ impl Control {
     }
 
     /// The rows of all of a project's stacks, by label.
-    async fn stack_rows(&self, project: &ProjectId) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
+    pub(super) async fn stack_rows(
+        &self,
+        project: &ProjectId,
+    ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
         let mut all = Vec::new();
         // What depends on what goes may be anywhere.
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
@@ -229,7 +232,7 @@ impl Control {
     }
 
     /// The plan by which rows go.
-    async fn teardown(
+    pub(super) async fn teardown(
         &self,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
@@ -273,7 +276,7 @@ impl Control {
             incomplete: false,
         });
         let Planning { plan, secrets, warnings } =
-            planning.map_err(|found| ControlError::invalid_template(&found))?;
+            planning.map_err(|found| super::safeguards::unplannable(&found))?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
         Ok(Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings })

@@ -4,6 +4,7 @@
 //! belong to the project: they are rows of one stack, which every other may refer to.
 
 mod acting;
+mod address;
 mod apply;
 mod begin;
 mod cadence;
@@ -17,15 +18,19 @@ mod graph;
 mod health;
 mod inventory;
 mod judged;
+pub(crate) mod outputs;
 mod patch;
 mod policies;
 mod reach;
 mod ready;
 mod reap;
+mod safeguards;
 mod sealed;
+mod selection;
 pub(crate) mod settings;
 mod speaks;
 mod stacks;
+pub(crate) mod state;
 mod stats;
 mod sync;
 mod targets;

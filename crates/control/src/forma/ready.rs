@@ -5,6 +5,7 @@ use super::reap::Reaped;
 use super::settings::{self, SettingChange};
 use super::stacks::{Known, RecordChanges};
 use super::targets::mark;
+use super::{safeguards, selection};
 use crate::authorise::Question;
 use crate::formation::Ready;
 use crate::{
@@ -169,6 +170,10 @@ impl Control {
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<ReadyForma, ControlError> {
+        let named = Named::of(&request.forma, project);
+        let narrowed = selection::narrowed(&request.forma)?;
+        let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
+        let request = narrowed.as_ref().unwrap_or(request);
         let mut desired = desired(
             &request.forma,
             &DesireRequest {
@@ -178,6 +183,8 @@ impl Control {
                 catalog: &*self.catalog,
             },
         );
+        let mut kept = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
+        kept.extend(self.check_outputs(p, project, &request.forma).await?);
         let stacks = self.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
         let targets = self.reader.rows(&target_stack(project)).await?;
@@ -191,10 +198,13 @@ impl Control {
         }
         let mut making = Making::new(desired);
         self.load(p, &mut making).await?;
-        let mut kept = Vec::new();
+        kept.extend(safeguards::inherit(request, &stacks, &mut making)?);
         if request.mode == Mode::Patch {
-            kept = self.complete_patch(&mut making).await?;
+            kept.extend(self.complete_patch(&mut making).await?);
             self.load(p, &mut making).await?;
+        }
+        if self.read_imports(p, &mut making).await? {
+            self.complete_patch(&mut making).await?;
         }
         let mut planning = self.forma_plan(&making)?;
         self.demand_portable(&request.forma, &becoming, &planning.plan, &making.rows).await?;
@@ -218,7 +228,7 @@ impl Control {
         kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         let drift = self.drift_under(&plan, &rows, &observed);
-        let beyond = self.beyond(&plan, &Named::of(&request.forma, project)).await?;
+        let beyond = self.beyond(&plan, &named).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().chain(kept).chain(super::reach::warning(&beyond)).collect();
         let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
@@ -262,7 +272,7 @@ impl Control {
             key: &self.key,
             incomplete: false,
         })
-        .map_err(|found| ControlError::invalid_template(&found))
+        .map_err(|found| super::safeguards::unplannable(&found))
     }
 
     /// Loads the rows of the stacks that should exist and of those that they refer to, and looks at the objects of

@@ -1,4 +1,5 @@
-//! Changes to what is stored beside resources: the descriptions and policies of stacks, and shared policies.
+//! Changes to what is stored beside resources: the descriptions, policies, safeguards and outputs of stacks, and
+//! shared policies.
 //!
 //! They are written into the plan as the metadata of its stacks, which formae use for nothing else. So they count for
 //! the plan's hash and travel in a plan file, and a plan without any is unchanged.
@@ -14,11 +15,11 @@ use std::collections::BTreeMap;
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `description` or `policy`.
+    /// `description`, `policy`, `safeguard` or `output`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,
-    /// A policy's label, or its type if it has none; empty for a description.
+    /// Its name: a policy's label, or its type if it has none; empty for a description.
     pub name: String,
     /// The old value; `None` if it is added.
     pub before: Option<Json>,
@@ -64,16 +65,26 @@ impl SettingChange {
     ) -> Vec<Self> {
         let mut changes = Vec::new();
         let stack = Some(after.label.as_str());
+        let mut value = |kind: &str, name: &str, [old, new]: [Option<Json>; 2], place| {
+            let (kind, name, stack) = (kind.to_owned(), name.to_owned(), Some(after.label.clone()));
+            changes.push(Self { kind, stack, name, before: old, after: new, effect: None, place });
+        };
         if before.description != after.description {
-            changes.push(Self {
-                kind: "description".to_owned(),
-                stack: Some(after.label.clone()),
-                name: String::new(),
-                before: before.description.clone().map(Json::from),
-                after: after.description.clone().map(Json::from),
-                effect: None,
-                place: place("Description"),
-            });
+            let texts = [before, after].map(|doc| doc.description.clone().map(Json::from));
+            value("description", "", texts, place("Description"));
+        }
+        let (old, new) = (before.safeguards, after.safeguards);
+        for (name, flags) in [("protect", [old.protect, new.protect]), ("retain", [old.retain, new.retain])] {
+            if flags[0] != flags[1] {
+                value("safeguard", name, flags.map(|flag| flag.map(Json::from)), place(name));
+            }
+        }
+        let removed = before.outputs.keys().filter(|name| !after.outputs.contains_key(*name));
+        for name in after.outputs.keys().chain(removed) {
+            let values = [before, after].map(|doc| doc.outputs.get(name));
+            if !matches!(values, [Some(old), Some(new)] if same(old, new)) {
+                value("output", name, values.map(|it| it.map(super::outputs::readable)), None);
+            }
         }
         let mut removed: Vec<&Json> = before.policies.iter().collect();
         let mut take = |is_it: &dyn Fn(&Json) -> bool| {

@@ -4,7 +4,7 @@ use super::settings::SettingChange;
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_engine::Ending;
-use formwork_forma::{Forma, Stack, stack_id};
+use formwork_forma::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
     is_target_stack,
@@ -32,6 +32,11 @@ pub(super) struct StackDoc {
     /// Its own policies, and references to those that it shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) policies: Vec<Json>,
+    /// The flags that resources inherit which other formae add to it.
+    #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
+    pub(super) safeguards: Safeguards,
+    #[serde(default, skip_serializing_if = "super::outputs::Declared::is_empty")]
+    pub(super) outputs: super::outputs::Declared,
 }
 
 impl StackDoc {
@@ -48,6 +53,11 @@ impl StackDoc {
                 Mode::Reconcile => own,
                 Mode::Patch => attached(before.policies, own),
             },
+            safeguards: match mode {
+                Mode::Reconcile => stack.safeguards,
+                Mode::Patch => stack.safeguards.or(before.safeguards),
+            },
+            outputs: if mode == Mode::Patch { before.outputs } else { super::outputs::Declared::new() },
         }
     }
 
@@ -158,9 +168,11 @@ impl Control {
         for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             known.push(self.known_stack(&desired.project, &stack.key.name).await?);
         }
-        for stack in &forma.stacks {
-            if known.iter().all(|known| known.label != *stack.label) {
-                let without_resources = self.known_stack(&desired.project, &stack.label).await?;
+        let with_outputs = forma.output_stack().filter(|_| !forma.outputs.is_empty());
+        let labels: Vec<&str> = forma.stacks.iter().map(|stack| &*stack.label).chain(with_outputs).collect();
+        for label in labels {
+            if known.iter().all(|known| known.label != label) {
+                let without_resources = self.known_stack(&desired.project, label).await?;
                 known.extend(Some(without_resources).filter(|stack| stack.record.is_some()));
             }
         }
@@ -220,7 +232,10 @@ impl Control {
         for Known { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
-            let after = StackDoc::declared(label, declared, mode, before.as_ref());
+            let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
+            if !forma.outputs.is_empty() && forma.output_stack() == Some(label.as_str()) {
+                after.outputs.extend(super::outputs::declared(forma));
+            }
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             let changes = SettingChange::of_stack(&before.unwrap_or_default(), &after, shared, place);
             if record.is_some() && changes.is_empty() {
@@ -277,7 +292,13 @@ mod tests {
     use serde_json::json;
 
     fn stack(description: Option<&str>, policies: Option<Vec<Json>>) -> Stack {
-        Stack { label: "s".into(), description: description.map(str::to_owned), policies, path: Path::root() }
+        Stack {
+            label: "s".into(),
+            description: description.map(str::to_owned),
+            policies,
+            safeguards: Safeguards::default(),
+            path: Path::root(),
+        }
     }
 
     fn ttl(seconds: u32) -> Json {
@@ -289,6 +310,7 @@ mod tests {
             label: "s".to_owned(),
             description: Some("what it is for".to_owned()),
             policies: vec![ttl(60), json!({ "$ref": "policy://nightly" })],
+            ..StackDoc::default()
         }
     }
 

@@ -5,6 +5,7 @@
 
 mod check;
 mod classes;
+mod options;
 pub(crate) mod references;
 mod report;
 mod sources;
@@ -183,6 +184,7 @@ struct Nodes {
     policies: Vec<SourceNode>,
     resources: Vec<SourceNode>,
     resolvables: Vec<SourceNode>,
+    outputs: SourceNode,
 }
 
 impl Nodes {
@@ -197,6 +199,7 @@ impl Nodes {
             list("Policies", self.policies),
             list("Resources", self.resources),
             list("Resolvables", self.resolvables),
+            (Arc::from("Outputs"), self.outputs),
         ];
         SourceNode { children: Children::Object(Members::from(members)), ..SourceNode::default() }
     }
@@ -266,6 +269,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             let resource = self.resource(found, forma.resources.len())?;
             forma.resources.extend(resource);
         }
+        self.outputs(&mut forma)?;
+        self.unknown_members()?;
         self.check(&forma);
         Ok(forma)
     }
@@ -360,9 +365,13 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
                 _ => None,
             },
             policies,
+            safeguards: self.safeguards(value)?,
             path: Path::of(["Stacks"]).index(index),
         };
-        self.nodes.stacks.push(node(span));
+        let members = [("Description", "description"), ("Policies", "policies")];
+        let members = members.into_iter().filter_map(|(key, name)| Some((key, self.own_node(value, name)?)));
+        let children = children(members);
+        self.nodes.stacks.push(SourceNode { span, key: None, children });
         Ok(stack)
     }
 
@@ -476,11 +485,12 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let mut nodes = vec![("Properties", properties_node)];
         for (key, name) in [("Label", "label"), ("Stack", "stack"), ("Target", "target"), ("Alias", "alias")]
         {
-            let code = self.session.code_of_property(found.value, name);
-            if let Some(own) = code.and_then(|code| self.sources.own(self.session, code)) {
-                nodes.push((key, node(own)));
-            }
+            nodes.extend(self.own_node(found.value, name).map(|own| (key, own)));
         }
+        let options = self.resource_options(found.value);
+        let options = self.recovered(options, found.span)?.unwrap_or_default();
+        // Where the planner looks for the place of an import.
+        nodes.extend(options.import_node.map(|own| ("import", own)));
         let group = self.session.property(found.value, "group");
         let group = self.evaluated(group, found.span)?;
         let alias = self.session.property(found.value, "alias");
@@ -514,6 +524,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
                 "createFirst" => Some(ReplaceOrder::CreateFirst),
                 _ => None,
             }),
+            safeguards: options.safeguards,
+            import_id: options.import_id,
             properties,
             schema,
             path: Path::of(["Resources"]).index(index),

@@ -5,13 +5,14 @@ mod write;
 mod yaml;
 
 pub use places::{Malformed, Places};
-pub use write::{masked, write};
+pub use write::{masked, write, write_value};
 pub use yaml::yaml;
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 use crate::lower::references::{self, Envelope};
 use crate::lower::secret;
+use crate::{Safeguards, Selection};
 use formwork_model::{Expr, ExprLeaf, Json, Path, ProjectId, Ref, ReplaceOrder, TypeName};
 use indexmap::IndexMap;
 use serde::Deserialize;
@@ -64,6 +65,10 @@ struct Document {
     /// Ours: the labels of targets that must exist already.
     #[serde(default)]
     known_targets: Vec<Arc<str>>,
+    #[serde(default)]
+    outputs: IndexMap<Arc<str>, Json>,
+    #[serde(default)]
+    selection: Selection,
 }
 
 #[derive(Deserialize)]
@@ -81,6 +86,8 @@ struct Declared {
     label: Arc<str>,
     description: Option<String>,
     policies: Option<Vec<Json>>,
+    protect: Option<bool>,
+    retain: Option<bool>,
 }
 
 #[derive(Deserialize)]
@@ -107,6 +114,9 @@ struct DeclaredResource {
     target: String,
     alias: Option<String>,
     replace_order: Option<ReplaceOrder>,
+    protect: Option<bool>,
+    retain: Option<bool>,
+    import_id: Option<String>,
     schema: Option<Schema>,
     #[serde(default)]
     properties: Json,
@@ -132,6 +142,14 @@ pub fn from_json(json: Json, project: &ProjectId) -> Result<Forma, WireError> {
     from_document(serde_json::from_value(json)?, project)
 }
 
+/// One value, as [`write_value`] wrote it.
+///
+/// # Errors
+/// It has a reference that is incomplete.
+pub fn read_value(json: Json, project: &ProjectId) -> Result<Expr, WireError> {
+    Reader { project, shared: HashMap::new(), known: HashMap::new() }.value(json, &Path::root())
+}
+
 fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireError> {
     let known = |labels: Vec<Arc<str>>, before: usize| {
         let path = |at| Path::of(["Resolvables"]).index(before + at);
@@ -148,9 +166,17 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
         label: stack.label,
         description: stack.description,
         policies: stack.policies,
+        safeguards: Safeguards { protect: stack.protect, retain: stack.retain },
         path: Path::of(["Stacks"]).index(index),
     });
+    let outputs = document.outputs.into_iter().map(|(name, value)| {
+        let value = reader.value(value, &Path::of(["Outputs", &name]))?;
+        Ok((name, value))
+    });
+    let outputs = outputs.collect::<Result<_, WireError>>()?;
     Ok(Forma {
+        outputs,
+        selection: document.selection,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),
         stacks: stacks.collect(),
@@ -210,6 +236,8 @@ impl Reader<'_> {
             group: resource.group,
             alias: resource.alias.map(Into::into),
             replace_order: resource.replace_order,
+            safeguards: Safeguards { protect: resource.protect, retain: resource.retain },
+            import_id: resource.import_id.map(formwork_model::NativeId::new),
             properties,
             schema,
             path,

@@ -17,6 +17,11 @@ pub fn masked(forma: &Forma) -> Json {
     written(forma, Secrets::Masked)
 }
 
+/// One value in JSON, with its secrets in the clear.
+pub fn write_value(expr: &Expr) -> Json {
+    value(expr, Secrets::Clear)
+}
+
 /// How secrets are written.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Secrets {
@@ -33,6 +38,8 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             ("Label", json!(stack.label)),
             ("Description", json!(stack.description)),
             ("Policies", json!(stack.policies)),
+            ("Protect", json!(stack.safeguards.protect)),
+            ("Retain", json!(stack.safeguards.retain)),
         ])
     });
     let mut schemas = Map::new();
@@ -42,6 +49,8 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             schemas.insert(name.to_owned(), json!(resource.schema.schema));
         }
     }
+    let outputs: Map<String, Json> =
+        forma.outputs.iter().map(|(name, it)| (name.to_string(), value(it, secrets))).collect();
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
     present([
         (
@@ -56,6 +65,8 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         ("Resources", forma.resources.iter().map(|it| resource(it, secrets)).collect()),
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
+        ("Outputs", if outputs.is_empty() { Json::Null } else { Json::Object(outputs) }),
+        ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
     ])
 }
 
@@ -84,6 +95,9 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Target", json!(resource.target.as_str())),
         ("Alias", json!(resource.alias.as_ref().map(formwork_model::Label::as_str))),
         ("ReplaceOrder", json!(resource.replace_order)),
+        ("Protect", json!(resource.safeguards.protect)),
+        ("Retain", json!(resource.safeguards.retain)),
+        ("ImportId", json!(resource.import_id)),
         ("Managed", json!(true)),
         ("Properties", value(&resource.properties, secrets)),
     ])

@@ -109,6 +109,9 @@ impl<'a> Draft<'_, 'a> {
                 _ if moved(&case, object) || world.becomes_another(node.stack, &object.target.name) => {
                     self.move_object(&case, row, object);
                 }
+                _ if super::requested::is_requested(&case.resource().handling) => {
+                    self.replace_on_request(&case, row, object);
+                }
                 _ => self.compare(&case, row, object),
             },
             (Some(row), None) if is_tombstone(row) => self.create(&case, "is declared again", None),

@@ -18,7 +18,9 @@ mod previous;
 mod removal;
 mod renamed;
 mod replace;
+mod requested;
 mod resolve;
 mod world;
 
 pub(crate) use make::make;
+pub use requested::request_replacement;

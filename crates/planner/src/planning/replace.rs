@@ -311,7 +311,13 @@ impl<'a> Draft<'_, 'a> {
             return false;
         }
         let handling = &case.resource().handling;
-        if !handling.fixed.is_empty() || self.world.becomes_another(case.node.stack, &object.target.name) {
+        let is_forced = if super::requested::is_requested(handling) {
+            // The new object would have the id of the old one.
+            handling.order.is_none() && matches!(case.capabilities.lookup, LookupRule::ByNativeId(_))
+        } else {
+            !handling.fixed.is_empty()
+        };
+        if is_forced || self.world.becomes_another(case.node.stack, &object.target.name) {
             return true;
         }
         match (&case.capabilities.on_immutable, handling.order) {

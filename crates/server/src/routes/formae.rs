@@ -310,7 +310,7 @@ fn forma(json: Json, places: Option<Json>, project: &ProjectId) -> Result<Arc<Fo
     Ok(Arc::new(forma))
 }
 
-fn applied(applied: control::AppliedForma) -> Answer {
+pub(super) fn applied(applied: control::AppliedForma) -> Answer {
     answer(applied.operation.map(|id| id.to_string()), applied.planned, None)
 }
 

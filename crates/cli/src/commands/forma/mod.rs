@@ -3,11 +3,15 @@
 mod extract;
 mod inventory;
 mod json_file;
+mod output;
 mod plan_file;
+mod state;
 mod work;
 
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
+pub(crate) use output::output;
+pub(crate) use state::state;
 pub(super) use work::{answers_yes, ended, is_attended};
 
 use super::CommandError;
@@ -31,7 +35,7 @@ use pkl_core::reader::file_path;
 use serde_json::Value;
 use std::path::Path;
 use std::sync::Arc;
-use work::Work;
+use work::{Route, Work};
 
 /// A forma, evaluated, with its files as they may be drawn.
 pub(super) struct Evaluated {
@@ -215,7 +219,9 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         formwork_api::FormaMode::Reconcile => "reconcile",
         formwork_api::FormaMode::Patch => "patch",
     };
-    let Evaluated { forma, drawn } = evaluated(file, &arguments.forma.property, "apply", mode)?;
+    let Evaluated { mut forma, drawn } = evaluated(file, &arguments.forma.property, "apply", mode)?;
+    forma.selection =
+        formwork_forma::Selection { only: arguments.only.clone(), replace: arguments.replace.clone() };
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),
@@ -229,6 +235,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",
+        route: Route::Commands,
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.only_looks(),
         plan_out: arguments.plan_out.as_deref(),
@@ -244,6 +251,9 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
                 (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
             ];
             again.extend(flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)));
+            // Not `--replace`: what has been replaced already would be replaced once more.
+            again
+                .extend(arguments.only.iter().map(|it| format!(" --only {}", super::deploy::shell_word(it))));
             again + &in_project(arguments.project_id.as_ref())
         }),
     };
@@ -259,6 +269,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",
+        route: Route::Commands,
         shown: plan::Options { source: None, all_properties: arguments.all_properties },
         simulate: arguments.simulate,
         plan_out: None,
@@ -303,6 +314,7 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let work = Work {
         verb: "destroy",
         question: "Destroy all of this?",
+        route: Route::Commands,
         shown: plan::Options::default(),
         simulate: arguments.simulate,
         plan_out: None,

@@ -15,6 +15,14 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
+/// Where a request goes.
+pub(super) enum Route {
+    /// To `/commands`, as it is.
+    Commands,
+    /// To a path below `/state`, with this body. Of the request only `simulate` and `plan_hash` are used.
+    State(&'static str, formwork_api::StateCommand),
+}
+
 /// What is asked of the server, shown to the person, and done.
 pub(super) struct Work<'a> {
     pub(super) verb: &'static str,
@@ -23,6 +31,7 @@ pub(super) struct Work<'a> {
     /// Where the plan is written to.
     pub(super) plan_out: Option<&'a Path>,
     pub(super) yes: bool,
+    pub(super) route: Route,
     /// How the plan is shown.
     pub(super) shown: plan::Options<'a>,
     pub(super) output: &'a FormaOutput,
@@ -40,7 +49,8 @@ impl Work<'_> {
         drawn: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
         let machine = self.output.output_consumer == Consumer::Machine;
-        let mut planned = submit(session, &request, &drawn).await?;
+        let mut planned = self.submit(session, &request, &drawn).await?;
+        demand_only_was_read(&request, &planned)?;
         error::print_details_in(&planned["plan"]["warnings"], "warning", &drawn);
         let changed = if machine {
             planned["changes_required"] == true
@@ -81,7 +91,7 @@ impl Work<'_> {
         // The plan that was shown, or none.
         request.simulate = false;
         request.plan_hash = planned["plan"]["plan_hash"].as_str().map(str::to_owned);
-        let begun = submit(session, &request, &drawn).await?;
+        let begun = self.submit(session, &request, &drawn).await?;
         let Some(operation) = begun["command_id"].as_str() else {
             if machine {
                 print(&begun, self.output.output_schema)?;
@@ -100,6 +110,22 @@ impl Work<'_> {
         }
         let failure = operation.error.as_ref().map(|error| error.code.as_str());
         Ok(ended(session, operation.status == OperationStatus::Succeeded, failure))
+    }
+
+    async fn submit(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        if let Route::State(path, body) = &self.route {
+            let mut body = body.clone();
+            (body.simulate, body.plan_hash) = (request.simulate, request.plan_hash.clone());
+            let body = serde_json::to_value(body).unwrap_or_default();
+            return super::asked(session, formwork_api::HttpMethod::Post, path, &[], Some(&body), drawn)
+                .await;
+        }
+        submit(session, request, drawn).await
     }
 
     fn next(&self) -> Next<'_> {
@@ -122,6 +148,18 @@ impl Work<'_> {
         Ok((!confirms || answers_yes("Have you read the description above, and agree?")?)
             && answers_yes(self.question)?)
     }
+}
+
+/// An older agent ignores `--only` and would apply everything. A current one answers with a warning about it.
+fn demand_only_was_read(request: &FormaCommand, planned: &Value) -> Result<(), CommandError> {
+    let has_only = request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some());
+    let mut warnings = planned["plan"]["warnings"].as_array().into_iter().flatten();
+    if has_only && !warnings.any(|warning| warning["path"] == "Selection") {
+        return Err(CommandError::Agent(
+            "the agent is too old for `--only`; upgrade and restart it".to_owned(),
+        ));
+    }
+    Ok(())
 }
 
 /// Whether there is a person to ask.

@@ -86,6 +86,8 @@ pub fn document(
     for Resource { found, stack, label, alias } in &resources {
         report_secrets(found, reports);
         forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
+            safeguards: crate::Safeguards::default(),
+            import_id: None,
             label: label.as_str().into(),
             type_name: found.type_name.clone(),
             stack: Arc::clone(stack),
@@ -119,6 +121,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
     let mut stacks: BTreeMap<_, _> = resources.iter().map(|it| (&it.stack, None)).collect();
     stacks.extend(request.stacks.iter().map(|it| (&it.label, Some(it))));
     let stacks = stacks.into_iter().map(|(label, found)| Stack {
+        safeguards: crate::Safeguards::default(),
         label: Arc::clone(label),
         description: found.and_then(|it| it.description.clone()),
         policies: found.and_then(|it| it.policies.clone()),

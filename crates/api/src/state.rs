@@ -1,0 +1,68 @@
+//! The state and the outputs of stacks.
+
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+/// One resource in the state. Secrets read `{"no_echo": true}`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateEntry {
+    /// `STACK/TYPE/LABEL`.
+    pub address: String,
+    /// Its stack.
+    pub stack: String,
+    /// Its type.
+    #[serde(rename = "type")]
+    pub type_name: String,
+    /// Its label.
+    pub label: String,
+    /// Its target; empty for a type of the platform.
+    pub target: String,
+    /// The provider's id; absent until a create is known to have succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub id: Option<String>,
+    /// How its last step ended: `pending`, `created`, `updated` or `failed`.
+    pub status: String,
+    /// `delete`, `retain` or `protect`.
+    pub deletion_policy: String,
+    /// The properties that were last applied. Only if one address was asked for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub properties: Option<Json>,
+    /// The provider's answer to them. Only if one address was asked for, by a caller who may plan the stack.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub attributes: Option<Json>,
+}
+
+/// A request to change the state without calling a provider.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateCommand {
+    /// The project; the default one if not given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<String>,
+    /// The resources, each as `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub resources: Vec<String>,
+    /// Whether only to plan.
+    #[serde(default)]
+    pub simulate: bool,
+    /// The plan that was approved; another one is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_hash: Option<String>,
+}
+
+/// The outputs of one stack.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StackOutputs {
+    /// The stack's label.
+    pub stack: String,
+    /// The values, by name.
+    #[schema(value_type = Object)]
+    pub outputs: serde_json::Map<String, Json>,
+    /// The outputs that have no value: what they refer to does not exist, is secret, or may not be read by the caller.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unavailable: Vec<String>,
+}

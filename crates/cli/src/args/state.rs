@@ -1,0 +1,81 @@
+//! Arguments of `state` and `output`.
+
+use super::FormaOutput;
+use clap::{Args, Subcommand};
+
+/// The project, and the format of the answer.
+#[derive(Debug, Args)]
+pub(crate) struct StateScope {
+    /// The project
+    #[arg(long, value_name = "ID")]
+    pub(crate) project_id: Option<String>,
+    #[command(flatten)]
+    pub(crate) output: FormaOutput,
+}
+
+/// Whether to go ahead with a change to the state.
+#[derive(Debug, Args)]
+pub(crate) struct StateApproval {
+    /// Show the plan and change nothing
+    #[arg(long)]
+    pub(crate) simulate: bool,
+    /// Do not ask for confirmation
+    #[arg(long, short)]
+    pub(crate) yes: bool,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum State {
+    /// List managed resources
+    List {
+        /// Only the resources of this stack
+        #[arg(long, value_name = "STACK")]
+        stack: Option<String>,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+    /// Show a resource as the state has it
+    Show {
+        /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
+        resource: String,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+    /// Stop managing resources, without deleting them
+    Rm {
+        /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
+        #[arg(required = true, value_name = "RESOURCE")]
+        resources: Vec<String>,
+        #[command(flatten)]
+        approval: StateApproval,
+        #[command(flatten)]
+        scope: StateScope,
+    },
+}
+
+impl State {
+    pub(crate) fn scope(&self) -> &StateScope {
+        match self {
+            Self::List { scope, .. } | Self::Show { scope, .. } | Self::Rm { scope, .. } => scope,
+        }
+    }
+
+    /// Whether the command leaves the state as it is.
+    pub(crate) fn only_reads(&self) -> bool {
+        match self {
+            Self::List { .. } | Self::Show { .. } => true,
+            Self::Rm { approval, .. } => approval.simulate,
+        }
+    }
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct ShowOutput {
+    /// Print only this output's value: a string as it is, anything else as JSON
+    pub(crate) name: Option<String>,
+    /// The stack or formation; needed only if several have outputs
+    #[arg(long, value_name = "STACK")]
+    pub(crate) stack: Option<String>,
+    #[command(flatten)]
+    pub(crate) scope: StateScope,
+}

@@ -1,0 +1,122 @@
+//! `output`: the outputs of a stack or a formation.
+
+use super::{asked, told};
+use crate::args::ShowOutput;
+use crate::commands::CommandError;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::{json, literal, say, text, value_diff};
+use formwork_api::{HttpMethod, PropertyChange, StackOutputs};
+use formwork_formation::clean;
+use serde_json::Value;
+use std::io::IsTerminal as _;
+use std::sync::Arc;
+
+pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<Exit, CommandError> {
+    let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
+    let stacks = asked(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
+    let stacks: Vec<StackOutputs> = serde_json::from_value(stacks).unwrap_or_default();
+    // Formations are looked at only if no stack of a forma fits.
+    let chosen = match choose(stacks, arguments)? {
+        Some(chosen) => Some(chosen),
+        None => choose(formations(session, &project).await?, arguments)?,
+    };
+    let chosen = match (chosen, &arguments.stack) {
+        (None, Some(stack)) => {
+            return Err(CommandError::Nothing(format!("there is no stack `{}`", clean(stack))));
+        }
+        (chosen, _) => chosen.unwrap_or_default(),
+    };
+    let Some(name) = &arguments.name else { return all(&chosen, arguments) };
+    let Some(value) = chosen.outputs.get(name) else {
+        let why = if chosen.unavailable.contains(name) { unavailable(name) } else { unknown(name, &chosen) };
+        return Err(CommandError::Nothing(why));
+    };
+    told(&arguments.scope.output, value, || match value {
+        // A script gets the exact value; a terminal gets nothing that it would act on.
+        Value::String(value) if std::io::stdout().is_terminal() => {
+            json::print_text(&(text::lines(value) + "\n"))
+        }
+        Value::String(value) => json::print_text(&format!("{value}\n")),
+        other => json::print(other),
+    })?;
+    Ok(Exit::Done)
+}
+
+fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandError> {
+    for name in &stack.unavailable {
+        say(format_args!("warning: {}", unavailable(name)));
+    }
+    told(&arguments.scope.output, &Value::Object(stack.outputs.clone()), || {
+        if stack.outputs.is_empty() && stack.unavailable.is_empty() {
+            say(format_args!("no outputs; declare them in `outputs {{ }}` and apply"));
+        }
+        let names: Vec<String> = stack.outputs.keys().map(|name| literal::name(name)).collect();
+        let width = value_diff::name_width(names.iter().map(String::as_str));
+        let lines = names.iter().zip(stack.outputs.values()).flat_map(|(name, value)| {
+            let value = PropertyChange::plain(name, None, Some(value)).after.unwrap_or_default();
+            value_diff::created(name, &value, 0, width)
+        });
+        json::print_text(&lines.map(|line| line.text + "\n").collect::<String>())
+    })?;
+    Ok(Exit::Done)
+}
+
+fn unavailable(name: &str) -> String {
+    format!("the output `{}` has no value: what it refers to does not exist or cannot be shown", clean(name))
+}
+
+fn unknown(name: &str, stack: &StackOutputs) -> String {
+    let known: Vec<&str> = stack.outputs.keys().map(String::as_str).collect();
+    let known =
+        if known.is_empty() { String::new() } else { format!("; the outputs are `{}`", known.join("`, `")) };
+    clean(&format!("there is no output `{name}`{known}"))
+}
+
+/// The stack that was named, or else the only one that has the output, or any outputs.
+fn choose(
+    mut stacks: Vec<StackOutputs>,
+    arguments: &ShowOutput,
+) -> Result<Option<StackOutputs>, CommandError> {
+    if let Some(name) = &arguments.stack {
+        return Ok(stacks.into_iter().find(|it| it.stack == *name));
+    }
+    stacks.retain(|it| !it.outputs.is_empty() || !it.unavailable.is_empty());
+    if let Some(name) = &arguments.name {
+        let has_it = |it: &StackOutputs| it.outputs.contains_key(name) || it.unavailable.contains(name);
+        if stacks.iter().any(has_it) {
+            stacks.retain(has_it);
+        }
+    }
+    if stacks.len() > 1 {
+        let names: Vec<&str> = stacks.iter().map(|it| it.stack.as_str()).collect();
+        let message =
+            format!("several stacks have outputs: `{}`. Choose one with `--stack`", names.join("`, `"));
+        return Err(CommandError::Argument(clean(&message)));
+    }
+    Ok(stacks.pop())
+}
+
+/// The outputs of the project's formations.
+async fn formations(session: &Session, project: &[(&str, &str)]) -> Result<Vec<StackOutputs>, CommandError> {
+    let mut all = Vec::new();
+    loop {
+        let offset = all.len().to_string();
+        let query = [project, &[("limit", "100"), ("offset", offset.as_str())]].concat();
+        let page = match asked(session, HttpMethod::Get, "/formations", &query, None, &Arc::default()).await {
+            // The caller may list stacks only.
+            Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
+            page => page?,
+        };
+        let formations = page["data"].as_array().map(Vec::as_slice).unwrap_or_default();
+        for formation in formations {
+            let mut outputs = StackOutputs::default();
+            formation["name"].as_str().unwrap_or_default().clone_into(&mut outputs.stack);
+            outputs.outputs = formation["outputs"].as_object().cloned().unwrap_or_default();
+            all.push(outputs);
+        }
+        if formations.is_empty() || page["total"].as_u64().is_none_or(|total| all.len() as u64 >= total) {
+            return Ok(all);
+        }
+    }
+}

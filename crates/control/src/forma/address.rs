@@ -1,0 +1,82 @@
+//! How a user names one resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+
+use crate::ControlError;
+use formwork_model::Suggest;
+
+/// The most candidates that an error lists.
+const MOST_LISTED: usize = 10;
+
+/// What tells a resource from all others.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Address<'a> {
+    pub(super) stack: &'a str,
+    pub(super) type_name: &'a str,
+    pub(super) label: &'a str,
+}
+
+impl Address<'_> {
+    /// The longest form. Labels and stacks may contain slashes, so names are compared whole and never split.
+    pub(super) fn full(&self) -> String {
+        format!("{}/{}/{}", self.stack, self.type_name, self.label)
+    }
+
+    fn is(&self, name: &str) -> bool {
+        let Some(prefix) = name.strip_suffix(self.label) else { return false };
+        let rest = prefix.strip_prefix(self.stack).and_then(|rest| rest.strip_prefix('/'));
+        prefix.is_empty()
+            || rest.is_some_and(|rest| rest.is_empty() || rest.strip_suffix('/') == Some(self.type_name))
+    }
+}
+
+/// The index of the one resource that a name means. `among` says where it is looked for: "in the forma".
+///
+/// # Errors
+/// `VALIDATION_FAILED` if it means none, or several.
+pub(super) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, ControlError> {
+    let mut found: Vec<usize> = (0..all.len()).filter(|at| all[*at].is(name)).collect();
+    if found.iter().any(|at| all[*at].full() == name) {
+        found.retain(|at| all[*at].full() == name);
+    }
+    match found.as_slice() {
+        [one] => Ok(*one),
+        [] => {
+            let label = name.rsplit('/').next().unwrap_or(name);
+            let near = Suggest::default().nearest(label, all.iter().map(|it| it.label));
+            let near = all.iter().find(|it| it.label == label || Some(it.label) == near);
+            let hint = near.map(|it| format!(" Did you mean `{}`?", it.full())).unwrap_or_default();
+            Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
+        }
+        several => {
+            let names: Vec<String> = several.iter().take(MOST_LISTED).map(|at| all[*at].full()).collect();
+            let (count, names) = (several.len(), names.join("`, `"));
+            Err(ControlError::validation(format!(
+                "`{name}` matches {count} resources {among}. Use one of `{names}`."
+            )))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn found(name: &str) -> Result<usize, String> {
+        let at = |stack, type_name, label| Address { stack, type_name, label };
+        let all = [at("a", "T", "db"), at("b", "T", "db"), at("b", "U", "db"), at("b", "T", "etc/hosts")];
+        find(name, &all, "here").map_err(|error| error.message)
+    }
+
+    #[test]
+    fn a_name_needs_only_as_many_parts_as_make_it_unique() {
+        assert_eq!(["a/db", "b/U/db", "etc/hosts", "b/etc/hosts"].map(found), [0, 2, 3, 3].map(Ok));
+    }
+
+    #[test]
+    fn an_ambiguous_or_unknown_name_is_answered_with_the_candidates() {
+        assert_eq!(
+            found("b/db"),
+            Err("`b/db` matches 2 resources here. Use one of `b/T/db`, `b/U/db`.".to_owned())
+        );
+        assert_eq!(found("c/db"), Err("There is no resource `c/db` here. Did you mean `a/T/db`?".to_owned()));
+    }
+}

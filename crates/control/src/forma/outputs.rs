@@ -1,0 +1,188 @@
+//! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
+//! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
+
+use super::ready::{each_ref, stack_question};
+use crate::query::Query;
+use crate::{Control, ControlError, Principal};
+use formwork_engine_core::shown_by;
+use formwork_forma::{Forma, stack_id, wire};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefTarget,
+    Row, Tree, Visibility, as_text,
+};
+use indexmap::IndexMap;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+
+/// The permission that reading a stack's outputs needs, on it and on each stack that they refer to.
+const LIST: &str = "stacks:ListStacks";
+
+/// Outputs by name, in the form that a forma has on the wire.
+pub(super) type Declared = IndexMap<String, Json>;
+
+/// The outputs of one stack.
+#[derive(Clone, Debug)]
+pub struct StackOutputs {
+    /// The stack's label.
+    pub stack: String,
+    /// The values, by name.
+    pub values: IndexMap<String, Json>,
+    /// The outputs that have no value: what they refer to does not exist, is secret, or may not be read by the caller.
+    pub unavailable: Vec<String>,
+}
+
+/// The outputs of a forma that may be stored.
+pub(super) fn declared(forma: &Forma) -> Declared {
+    let public = forma.outputs.iter().filter(|(_, value)| !is_secret(value));
+    public.map(|(name, value)| (name.to_string(), wire::write_value(value))).collect()
+}
+
+fn is_secret(value: &Expr) -> bool {
+    let mut found = false;
+    value.for_each_leaf(&mut |_, leaf| {
+        each_ref(leaf, &mut |reference| found |= reference.visibility == Visibility::Opaque);
+        found |= match leaf {
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => true,
+            ExprLeaf::Template(parts) => parts.iter().any(|part| matches!(part, Part::Secret(_))),
+            ExprLeaf::Once(inner) => is_secret(inner),
+            ExprLeaf::Ref(_) => false,
+        };
+    });
+    found
+}
+
+/// A value with each reference replaced by what `resolve` gives for it; `None` if it gives nothing for one.
+fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Option<Json>) -> Option<Json> {
+    let text = |part: &Part| match part {
+        Part::Text(text) => Some(text.to_string()),
+        Part::Ref(reference) => resolve(reference).map(|value| as_text(&value)),
+        Part::Secret(_) => None,
+    };
+    let plain = value.try_map::<Infallible, ()>(&mut |_, leaf| {
+        let value = match leaf {
+            ExprLeaf::Ref(reference) => resolve(reference),
+            ExprLeaf::Template(parts) => parts.iter().map(text).collect::<Option<String>>().map(Json::from),
+            ExprLeaf::Once(inner) => resolved(inner, resolve),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => None,
+        };
+        value.map(|value| Some(Tree::Plain(value))).ok_or(())
+    });
+    plain.ok()??.into_plain()
+}
+
+/// A stored output as a plan shows it, with references written `${stack/label.property}`.
+pub(super) fn readable(stored: &Json) -> Json {
+    let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
+    value
+        .and_then(|it| resolved(&it, &|reference| Some(format!("${{{reference}}}").into())))
+        .unwrap_or_default()
+}
+
+fn references(value: &Expr) -> Vec<Ref> {
+    let mut found = Vec::new();
+    value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |reference| found.push(reference.clone())));
+    found
+}
+
+/// The rows of stacks, by the stack's label.
+type StackRows = BTreeMap<String, Vec<Row>>;
+
+fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
+    let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else { return None };
+    let is_it = |row: &&Row| row.label == *label && type_name.as_ref().is_none_or(|it| *it == row.type_name);
+    rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_it)
+}
+
+impl Control {
+    /// Loads the rows of the stacks that a value refers to, as far as the caller may read them.
+    async fn load_referred(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        value: &Expr,
+        rows: &mut StackRows,
+    ) -> Result<(), ControlError> {
+        for reference in references(value) {
+            if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
+                && !rows.contains_key(&*stack.name)
+                && Self::may(p, &stack_question(LIST, project, &stack.name))
+            {
+                rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks the outputs of a forma. Returns a warning for each one that is left out because it is secret.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for a reference to a resource that is neither declared nor in the state.
+    pub(super) async fn check_outputs(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        forma: &Forma,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let is_declared = |reference: &Ref| {
+            let RefTarget::Resource { stack: Some(stack), type_name, label } = &reference.to else {
+                return false;
+            };
+            let mut of_label =
+                forma.resources.iter().filter(|it| it.label == *label && it.stack == stack.name);
+            of_label.any(|it| type_name.as_ref().is_none_or(|name| *name == it.type_name))
+        };
+        let (mut found, mut rows) = (Diagnostics::default(), StackRows::new());
+        for (name, value) in &forma.outputs {
+            let path = Path::of(["Outputs", name]);
+            let place = forma.source_map.place(&path);
+            if is_secret(value) {
+                let message = format!("The output `{name}` is left out, because it holds a secret");
+                found.push(Diagnostic::warning(DiagnosticCode::ExposedCredential, path, message).at(place));
+                continue;
+            }
+            let elsewhere: Vec<Ref> = references(value).into_iter().filter(|it| !is_declared(it)).collect();
+            if !elsewhere.is_empty() {
+                self.load_referred(p, project, value, &mut rows).await?;
+            }
+            if let Some(missing) = elsewhere.iter().find(|it| row_of(&rows, it).is_none()) {
+                let message = format!("The output `{name}` refers to `{missing}`, which does not exist");
+                found.push(Diagnostic::error(DiagnosticCode::UnknownReference, path, message).at(place));
+            }
+        }
+        if found.has_errors() {
+            Err(ControlError::invalid_template(&found))
+        } else {
+            Ok(found.iter().cloned().collect())
+        }
+    }
+
+    /// The outputs of each stack of a project that the caller may list, by the stack's label.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`.
+    pub async fn stack_outputs(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<Vec<StackOutputs>, ControlError> {
+        let project = Self::project_of(p, project)?;
+        let (mut all, mut rows) = (Vec::new(), StackRows::new());
+        for record in self.visible_stacks(p, &project, &Query::default(), "stack").await? {
+            let mut outputs =
+                StackOutputs { stack: record.doc.label, values: IndexMap::new(), unavailable: Vec::new() };
+            for (name, stored) in record.doc.outputs {
+                let mut value = None;
+                if let Ok(declared) = wire::read_value(stored, &project) {
+                    self.load_referred(p, &project, &declared, &mut rows).await?;
+                    value = resolved(&declared, &|reference| shown_by(row_of(&rows, reference)?, reference));
+                }
+                match value {
+                    Some(value) => drop(outputs.values.insert(name, value)),
+                    None => outputs.unavailable.push(name),
+                }
+            }
+            all.push(outputs);
+        }
+        Ok(all)
+    }
+}

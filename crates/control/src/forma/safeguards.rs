@@ -1,0 +1,154 @@
+//! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
+
+use super::ready::Making;
+use super::stacks::{Known, StackDoc};
+use crate::{ApplyForma, Control, ControlError, Principal};
+use formwork_forma::Safeguards;
+use formwork_model::{
+    Certainty, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, NativeId,
+    Object, Path, Row, Stored, TargetRev, is_target_stack,
+};
+use formwork_planner::Import;
+use formwork_secret::Redactor;
+use std::collections::HashMap;
+
+/// Completes the deletion policies of declared resources from the state. A stack that the forma only refers to passes
+/// on the flags that it was last applied with, and a patch lifts no safeguard that it does not mention.
+///
+/// Returns a warning for each stack whose new flags a patch cannot give to all of its resources.
+pub(super) fn inherit(
+    request: &ApplyForma,
+    stacks: &[Known],
+    making: &mut Making,
+) -> Result<Vec<Diagnostic>, ControlError> {
+    let forma = &request.forma;
+    let is_patch = request.mode == Mode::Patch;
+    let declared: HashMap<&Path, _> = forma.resources.iter().map(|it| (&it.path, it)).collect();
+    let mut warnings = Vec::new();
+    for stack in &mut making.desired.stacks {
+        let Some(known) = stacks.iter().find(|known| known.id == stack.id) else { continue };
+        let own = forma.stacks.iter().find(|it| *it.label == *known.label);
+        if own.is_some() && !is_patch {
+            continue;
+        }
+        let stored = known.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default().safeguards;
+        let rows =
+            making.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
+        let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
+        for resource in &mut stack.resources {
+            let Some(declaration) = declared.get(&resource.path) else { continue };
+            let mut labels = std::iter::once(&declaration.label).chain(&declaration.alias);
+            let row = labels.find_map(|label| rows.remove(&(&declaration.type_name, label.clone())));
+            let before =
+                row.and_then(|row| row.current.as_ref()).map(|it| Safeguards::from(it.deletion_policy));
+            resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
+        }
+        if let Some(own) = own.filter(|it| it.safeguards.or(stored) != stored && !rows.is_empty()) {
+            let message = format!(
+                "A patch changes `protect` and `retain` only for the resources that it declares, not for the other {} of stack `{}`",
+                rows.len(),
+                own.label
+            );
+            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, own.path.clone(), message);
+            warnings.push(
+                warning.at(forma.source_map.place(&own.path)).hint("apply the stack with `--mode reconcile`"),
+            );
+        }
+    }
+    Ok(warnings)
+}
+
+/// The error for a plan that cannot be made, with hints in the words of a forma instead of a template's.
+pub(super) fn unplannable(found: &Diagnostics) -> ControlError {
+    let reworded = |diagnostic: &Diagnostic| {
+        let hint = match diagnostic.code {
+            DiagnosticCode::ProtectedResource => Some(
+                "apply it with `protect = false` first, or keep the object and run `formwork state rm`"
+                    .to_owned(),
+            ),
+            DiagnosticCode::ImportRefused => {
+                diagnostic.hint.as_ref().map(|hint| hint.replace("take `import` off", "remove `importId`"))
+            }
+            _ => diagnostic.hint.clone(),
+        };
+        Diagnostic { hint, ..diagnostic.clone() }
+    };
+    let mut error = ControlError::invalid_template(found);
+    error.diagnostics = error.diagnostics.iter().map(reworded).collect();
+    error
+}
+
+impl Control {
+    /// Reads the objects that `importId` names. Returns whether there are any.
+    pub(super) async fn read_imports(
+        &self,
+        p: &Principal,
+        making: &mut Making,
+    ) -> Result<bool, ControlError> {
+        if making.desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
+            return Ok(false);
+        }
+        let stored = making.rows.len();
+        let (new_targets, redactor) = self.new_targets(&making.desired, &making.rows);
+        making.rows.extend(new_targets);
+        let imports = self.imports(p, &making.desired, &making.rows).await;
+        making.rows.truncate(stored);
+        making.imports = imports?;
+        for import in making.imports.values_mut() {
+            if let Import::Refused(why) = import {
+                *why = redactor.redact(why).into_owned();
+            }
+        }
+        Ok(!making.imports.is_empty())
+    }
+
+    /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their
+    /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
+    /// a resource has none.
+    fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
+        let (mut stand_ins, mut redactor) = (Vec::new(), Redactor::new());
+        let Some(stack) = desired.stacks.iter().find(|it| is_target_stack(&it.id)) else {
+            return (stand_ins, redactor);
+        };
+        for target in &stack.resources {
+            if rows
+                .iter()
+                .any(|row| row.stack == stack.id && row.label == target.label && row.current.is_some())
+            {
+                continue;
+            }
+            let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
+            let there = resources.filter(|it| {
+                it.import.is_some()
+                    && it.target.as_ref().is_some_and(|at| at.as_str() == target.label.as_str())
+            });
+            let plugins: Vec<_> = there.filter_map(|it| self.registry.plugin(&it.type_name)).collect();
+            let sent = target.properties.try_map(&mut |_, leaf| match leaf {
+                ExprLeaf::Secret(secret) => {
+                    redactor.add_json(secret.expose());
+                    for plugin in &plugins {
+                        plugin.conceal(secret);
+                    }
+                    Ok(Some(Stored::Plain(secret.expose().clone())))
+                }
+                _ => Err(()),
+            });
+            let Ok(Some(sent)) = sent else { continue };
+            let object = Object {
+                native_id: NativeId::new(target.label.as_str()),
+                type_name: target.type_name.clone(),
+                target: TargetRev::default(),
+                deletion_policy: DeletionPolicy::Delete,
+                sent,
+                echo: Stored::empty_object(),
+                observed: None,
+                drifted_since: None,
+                certainty: Certainty::Certain,
+            };
+            let id = format!("new-target/{}", target.label).into();
+            let row = Row::new(id, stack.id.clone(), target.label.clone(), target.type_name.clone(), 0);
+            stand_ins.push(Row { current: Some(object), ..row });
+        }
+        (stand_ins, redactor)
+    }
+}

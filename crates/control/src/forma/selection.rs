@@ -1,0 +1,96 @@
+//! `--only` and `--replace`: the resources of a forma that the user singles out.
+
+use super::address::{Address, find};
+use super::ready::each_ref;
+use crate::ControlError;
+use formwork_forma::{Forma, Resource};
+use formwork_model::{Desired, Diagnostic, DiagnosticCode, Expr, Mode, Path, RefTarget};
+use std::collections::{BTreeSet, HashMap};
+
+/// The resources that some names mean, by index.
+fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>, ControlError> {
+    let address = |it| {
+        let Resource { stack, type_name, label, .. }: &Resource = it;
+        Address { stack, type_name: type_name.as_str(), label: label.as_str() }
+    };
+    let all: Vec<Address<'_>> = forma.resources.iter().map(address).collect();
+    names.iter().map(|name| find(name, &all, &format!("in the forma (`{flag}`)"))).collect()
+}
+
+/// The part of a forma that `--only` selects: the named resources, those of `--replace`, and the resources and targets
+/// that they depend on. It declares no stack, policy or output, so these stay as they are. `None` without `--only`.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a name that does not mean exactly one resource.
+pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
+    if forma.selection.only.is_empty() {
+        return Ok(None);
+    }
+    let mut resources = named(forma, &forma.selection.only, "--only")?;
+    resources.extend(named(forma, &forma.selection.replace, "--replace")?);
+    let index: HashMap<_, usize> = forma
+        .resources
+        .iter()
+        .enumerate()
+        .map(|(at, it)| ((&*it.stack, &it.type_name, &it.label), at))
+        .collect();
+    let referred = |value: &Expr, found: &mut Vec<usize>| {
+        value.for_each_leaf(&mut |_, leaf| {
+            each_ref(leaf, &mut |reference| {
+                if let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } =
+                    &reference.to
+                {
+                    found.extend(index.get(&(&*stack.name, type_name, label)));
+                }
+            });
+        });
+    };
+    let mut targets = BTreeSet::new();
+    let mut open: Vec<usize> = resources.iter().copied().collect();
+    while let Some(at) = open.pop() {
+        let resource = &forma.resources[at];
+        let mut found = Vec::new();
+        referred(&resource.properties, &mut found);
+        if targets.insert(&resource.target) {
+            let target = forma.targets.iter().filter(|it| it.label == resource.target);
+            target.for_each(|it| referred(&it.config, &mut found));
+        }
+        open.extend(found.into_iter().filter(|at| resources.insert(*at)));
+    }
+    let with_stack_safeguards = |at: usize| {
+        let resource = &forma.resources[at];
+        Resource { safeguards: forma.safeguards_of(resource), ..resource.clone() }
+    };
+    Ok(Some(Forma {
+        resources: resources.into_iter().map(with_stack_safeguards).collect(),
+        targets: forma.targets.iter().filter(|it| targets.contains(&it.label)).cloned().collect(),
+        known_stacks: forma.known_stacks.clone(),
+        known_targets: forma.known_targets.clone(),
+        selection: forma.selection.clone(),
+        source_map: std::sync::Arc::clone(&forma.source_map),
+        ..Forma::default()
+    }))
+}
+
+/// Marks the resources to replace. With `--only`, nothing is deleted for not being declared, and a warning says so.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for a name that does not mean exactly one resource.
+pub(super) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagnostic>, ControlError> {
+    let replaced = named(forma, &forma.selection.replace, "--replace")?;
+    let replaced: BTreeSet<&Path> = replaced.into_iter().map(|at| &forma.resources[at].path).collect();
+    for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+        if replaced.contains(&resource.path) {
+            formwork_planner::request_replacement(&mut resource.handling);
+        }
+    }
+    if forma.selection.only.is_empty() {
+        return Ok(None);
+    }
+    for stack in &mut desired.stacks {
+        stack.mode = Mode::Patch;
+    }
+    let message = "This plan covers only the selected resources and what they depend on";
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message);
+    Ok(Some(warning.hint("apply without `--only` to bring the rest up to date")))
+}

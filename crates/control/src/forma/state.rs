@@ -1,0 +1,215 @@
+//! Listing the state of formae, and removing resources from it without calling a provider.
+
+use super::address::{Address, find};
+use super::begin::CarryingOut;
+use super::destroy::DESTROY;
+use super::ready::{PLAN, stack_question};
+use crate::formation::Ready;
+use crate::query::Query;
+use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
+use formwork_model::{
+    Cause, Certainty, DeletionPolicy, Json, NativeId, Object, OperationKind, PlanHash, ProjectId, Row, RowId,
+    RowStatus, TypeName, WireCode,
+};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// One resource in the state, with its secrets masked.
+#[derive(Clone, Debug)]
+pub struct StateEntry {
+    /// `STACK/TYPE/LABEL`.
+    pub address: String,
+    /// Its stack.
+    pub stack: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its label.
+    pub label: String,
+    /// Its target; empty for a type of the platform.
+    pub target: String,
+    /// The provider's id; `None` until a create is known to have succeeded.
+    pub native_id: Option<NativeId>,
+    /// How its last step ended.
+    pub status: RowStatus,
+    /// Whether it is protected or retained.
+    pub deletion_policy: DeletionPolicy,
+    /// The properties that were last applied. Only for a single resource.
+    pub properties: Option<Json>,
+    /// The provider's answer to them. Only for a single resource, and a caller who may plan its stack.
+    pub attributes: Option<Json>,
+}
+
+/// Resources to remove from the state.
+#[derive(Clone, Debug)]
+pub struct ForgetResources {
+    /// In which project.
+    pub project_id: Option<ProjectId>,
+    /// Their addresses.
+    pub resources: Vec<String>,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The plan that was approved; another one is rejected.
+    pub plan_hash: Option<PlanHash>,
+}
+
+/// A live row with the label of its stack.
+pub(super) type Listed = (String, Row);
+
+pub(super) fn address((stack, row): &Listed) -> Address<'_> {
+    Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
+}
+
+/// The row that an address means.
+pub(super) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
+    Ok(&rows[find(name, &rows.iter().map(address).collect::<Vec<_>>(), "in the state")?])
+}
+
+fn entry(listed @ (stack, row): &Listed) -> StateEntry {
+    let object = row.current.as_ref();
+    StateEntry {
+        address: address(listed).full(),
+        stack: stack.clone(),
+        type_name: row.type_name.clone(),
+        label: row.label.to_string(),
+        target: row.target().map(ToString::to_string).unwrap_or_default(),
+        native_id: object.map(|object| object.native_id.clone()),
+        status: row.status,
+        deletion_policy: object.map(|object| object.deletion_policy).unwrap_or_default(),
+        properties: None,
+        attributes: None,
+    }
+}
+
+/// A row as the planner must see it to forget it: every object is retained, and no earlier call is left to settle.
+fn retained(mut row: Row) -> Row {
+    if let Some(intent) = row.intent.take() {
+        row.current.get_or_insert_with(|| Object {
+            native_id: intent.native_id.unwrap_or_else(|| NativeId::new("")),
+            type_name: intent.type_name,
+            target: intent.target,
+            deletion_policy: DeletionPolicy::Retain,
+            echo: intent.sent.clone(),
+            sent: intent.sent,
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Uncertain,
+        });
+    }
+    for object in row.current.iter_mut().chain(&mut row.deposed) {
+        object.deletion_policy = DeletionPolicy::Retain;
+    }
+    row
+}
+
+impl Control {
+    /// The live rows of the stacks that the caller may list, by stack, label and type.
+    pub(super) async fn listed_rows(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<Vec<Listed>, ControlError> {
+        let mut all = Vec::new();
+        for record in self.visible_stacks(p, project, &Query::default(), "stack").await? {
+            let mut rows = self.reader.rows(&record.id).await?;
+            rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
+            all.extend(rows.into_iter().filter(Row::is_live).map(|row| (record.doc.label.clone(), row)));
+        }
+        Ok(all)
+    }
+
+    /// The resources in the state; or the one at an address, with its properties.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not mean exactly one resource.
+    pub async fn state_entries(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        address: Option<&str>,
+    ) -> Result<Vec<StateEntry>, ControlError> {
+        let project = Self::project_of(p, project)?;
+        let rows = self.listed_rows(p, &project).await?;
+        let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
+        let listed @ (stack, row) = find_row(name, &rows)?;
+        let object = row.current.as_ref();
+        let may_plan = Self::may(p, &stack_question(PLAN, &project, stack));
+        Ok(vec![StateEntry {
+            properties: object.map(|object| object.sent.masked()),
+            attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
+            ..entry(listed)
+        }])
+    }
+
+    /// Removes resources from the state and leaves their objects as they are.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub async fn forget_resources(
+        &self,
+        p: &Principal,
+        request: &ForgetResources,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+        let listed = self.listed_rows(p, &project).await?;
+        let chosen =
+            request.resources.iter().map(|name| find_row(name, &listed)).collect::<Result<Vec<_>, _>>()?;
+        let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
+        let permits = self.permit_stacks(p, DESTROY, &project, &stacks).await?;
+        let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
+        let all = self.stack_rows(&project).await?;
+        demand_unreferenced(&all, &going)?;
+
+        let to_plan = |(stack, rows): &(String, Vec<Row>)| {
+            (
+                stack.clone(),
+                rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
+            )
+        };
+        let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
+        let mut ready = self.teardown(&project, &planned_from, &going).await?;
+        for step in &mut Arc::make_mut(&mut ready.plan).steps {
+            step.cause =
+                Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
+        }
+        // The engine gets the rows as they are.
+        ready.rows.retain(|row| !going.contains(&row.id));
+        ready.rows.extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+        let ready = Ready { hash: ready.plan.hash(), ..ready };
+
+        let decisions = Decisions::new();
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, &decisions).await?;
+        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        if request.simulate {
+            return Ok(AppliedForma { operation: None, planned });
+        }
+        self.demand_hash(&ready, request.plan_hash).await?;
+        let (kind, records) = (OperationKind::Delete, Vec::new());
+        let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };
+        self.carry_out(p, work).await
+    }
+}
+
+/// Rejects forgetting a resource that another one, which stays, refers to.
+fn demand_unreferenced(all: &[(String, Vec<Row>)], going: &BTreeSet<RowId>) -> Result<(), ControlError> {
+    let mut dependents = Vec::new();
+    for (stack, rows) in all {
+        let refers = |row: &&Row| {
+            row.is_live() && !going.contains(&row.id) && row.references.iter().any(|it| going.contains(it))
+        };
+        let named = |row: &Row| {
+            Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }.full()
+        };
+        dependents.extend(rows.iter().filter(refers).map(named));
+    }
+    if dependents.is_empty() {
+        return Ok(());
+    }
+    dependents.sort();
+    let more = if dependents.len() > 10 { ", and more" } else { "" };
+    dependents.truncate(10);
+    let message = format!(
+        "Nothing was removed, because other resources refer to it: `{}`{more}. Name them too, or apply them without the reference first.",
+        dependents.join("`, `")
+    );
+    Err(ControlError::new(WireCode::StillReferenced, message))
+}

@@ -1,0 +1,45 @@
+//! `protect` and `retain`, as a forma sets them on a resource or a stack.
+
+use formwork_model::DeletionPolicy;
+use serde::{Deserialize, Serialize};
+
+/// What keeps an object from being deleted. `None` is a flag that is not set, and is inherited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "PascalCase")]
+pub struct Safeguards {
+    /// Whether a plan that would delete or replace it is rejected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub protect: Option<bool>,
+    /// Whether it is left at its provider when it is removed from the state.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retain: Option<bool>,
+}
+
+impl Safeguards {
+    /// Whether neither flag is set.
+    pub fn is_unset(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// These flags, with those that are not set taken from `inherited`.
+    #[must_use]
+    pub fn or(self, inherited: Self) -> Self {
+        Self { protect: self.protect.or(inherited.protect), retain: self.retain.or(inherited.retain) }
+    }
+
+    /// The deletion policy that they amount to. Protection comes first.
+    pub fn policy(self) -> DeletionPolicy {
+        match (self.protect, self.retain) {
+            (Some(true), _) => DeletionPolicy::Protect,
+            (_, Some(true)) => DeletionPolicy::Retain,
+            _ => DeletionPolicy::Delete,
+        }
+    }
+}
+
+impl From<DeletionPolicy> for Safeguards {
+    fn from(policy: DeletionPolicy) -> Self {
+        let flag = |wanted| (policy == wanted).then_some(true);
+        Self { protect: flag(DeletionPolicy::Protect), retain: flag(DeletionPolicy::Retain) }
+    }
+}

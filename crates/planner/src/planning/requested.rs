@@ -1,0 +1,40 @@
+//! Replacing an object because the user asks for it, whether or not anything changed.
+
+use super::declare::{Case, Change};
+use super::draft::Draft;
+use super::resolve::Keeping;
+use crate::change::{Subject, Verdict, judge};
+use formwork_model::{Condition, Handling, Object, Path, Row};
+
+/// Has a resource replaced in the next plan: its whole object counts as something that cannot change in place.
+pub fn request_replacement(handling: &mut Handling) {
+    handling.fixed = vec![Path::root()];
+}
+
+/// Whether [`request_replacement`] was called for a resource.
+pub(crate) fn is_requested(handling: &Handling) -> bool {
+    handling.fixed.iter().any(Path::is_root)
+}
+
+impl<'a> Draft<'_, 'a> {
+    pub(crate) fn replace_on_request(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
+        self.refuse_lacking(case, Some(&object.sent));
+        let (bag, inputs) = self.resolved(case, Some(&object.sent), Keeping::Anew);
+        let subject = Subject {
+            schema: case.schema,
+            capabilities: case.capabilities,
+            ownership: self.world.stack(case.node.stack).ownership,
+            object,
+            observed: case.observed(),
+            certainty: case.certainty(),
+        };
+        let patch = match judge(&subject, &bag) {
+            Verdict::NoOp | Verdict::Record => Vec::new(),
+            Verdict::Update { patch }
+            | Verdict::Replace { patch, .. }
+            | Verdict::Undetermined { patch, .. } => patch,
+        };
+        let why = format!("`{}` is replaced on request", case.resource().label);
+        self.replace(case, Change { row, object, bag, inputs }, patch, Condition::Always, Some(why));
+    }
+}

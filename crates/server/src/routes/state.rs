@@ -1,0 +1,111 @@
+//! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
+
+use super::formae::{PROJECT, applied};
+use super::{Answer, Reading, detached, json};
+use crate::endpoint::{Endpoint, Parameter};
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
+use crate::openapi::{list_of, reference};
+use crate::query::Query;
+use crate::router::App;
+use crate::views;
+use axum::extract::{Request, State};
+use axum::http::{Method, StatusCode};
+use axum::routing::{get, post};
+use formwork_api as wire;
+use formwork_control as control;
+use formwork_control::Gate;
+use formwork_model::{ProjectId, as_text};
+
+/// The most resources that one request may name.
+const MOST_RESOURCES: usize = 1000;
+
+const ADDRESS: Parameter = Parameter {
+    name: "address",
+    kind: "string",
+    doc: "Only this resource, with its properties: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
+};
+
+pub(crate) fn endpoints() -> Vec<Endpoint> {
+    vec![
+        Endpoint::new(Method::GET, "/state", "listState", "List the resources in the state", get(list))
+            .tag("formae")
+            .permission("stacks:ListStacks")
+            .query([PROJECT, ADDRESS])
+            .answers(200, list_of("StateEntry"))
+            .refuses(&[400, 401, 403]),
+        Endpoint::new(
+            Method::POST,
+            "/state/remove",
+            "removeFromState",
+            "Forget resources and keep their objects",
+            post(remove),
+        )
+        .tag("formae")
+        .permission("stacks:DestroyStack")
+        .body(reference("StateCommand"))
+        .answers(200, reference("FormaAnswer"))
+        .answers(202, reference("FormaAnswer"))
+        .refuses(&[400, 401, 403, 404, 409])
+        .patient(),
+        Endpoint::new(
+            Method::GET,
+            "/outputs",
+            "listStackOutputs",
+            "List the outputs of stacks",
+            get(outputs),
+        )
+        .tag("formae")
+        .permission("stacks:ListStacks")
+        .query([PROJECT])
+        .answers(200, list_of("StackOutputs"))
+        .refuses(&[400, 401, 403]),
+    ]
+}
+
+async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let found = app.control.state_entries(&principal, project.as_ref(), query.text(ADDRESS.name)).await?;
+    let view = |entry: control::StateEntry| {
+        let mut view = wire::StateEntry::default();
+        (view.address, view.stack, view.label, view.target) =
+            (entry.address, entry.stack, entry.label, entry.target);
+        view.type_name = entry.type_name.to_string();
+        view.id = entry.native_id.map(|id| id.to_string());
+        view.status = as_text(&serde_json::json!(entry.status));
+        view.deletion_policy = as_text(&serde_json::json!(entry.deletion_policy));
+        (view.properties, view.attributes) = (entry.properties, entry.attributes);
+        view
+    };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
+
+async fn remove(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
+    let body: wire::StateCommand = reading.read(&app, &principal, request).await?;
+    if !(1..=MOST_RESOURCES).contains(&body.resources.len()) {
+        return Err(ApiFailure::validation(format!(
+            "`resources` must name from 1 to {MOST_RESOURCES} resources"
+        )));
+    }
+    let request = control::ForgetResources {
+        project_id: body.project_id.map(ProjectId::from),
+        resources: body.resources,
+        simulate: body.simulate,
+        plan_hash: views::plan_hash(body.plan_hash)?,
+    };
+    let control = app.control.clone();
+    applied(detached(async move { control.forget_resources(&principal, &request).await }).await?)
+}
+
+async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
+    let project = query.text(PROJECT.name).map(ProjectId::from);
+    let found = app.control.stack_outputs(&principal, project.as_ref()).await?;
+    let view = |found: control::StackOutputs| {
+        let mut view = wire::StackOutputs::default();
+        (view.stack, view.unavailable) = (found.stack, found.unavailable);
+        view.outputs = found.values.into_iter().collect();
+        view
+    };
+    json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
+}
