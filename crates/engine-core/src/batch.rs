@@ -183,6 +183,8 @@ pub struct SecretOutput {
     pub path: Path,
     /// Which part of it is wanted, where it is itself JSON.
     pub json: Option<Path>,
+    /// Where the row keeps the value that it sent, for a provider that never returns it.
+    pub sealed: Option<(RowId, SlotId)>,
 }
 
 /// A read of an object.

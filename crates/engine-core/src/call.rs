@@ -206,6 +206,23 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
     Stored::object(declared.collect())
 }
 
+/// What was sent last. After an update of unknown outcome nobody knows which write-only values the provider has: they are
+/// null here, so that the patch has them again.
+fn surely_sent(object: &Object, schema: &Schema) -> Stored {
+    let members = object.sent.members().filter(|_| object.certainty != formwork_model::Certainty::Certain);
+    let Some(members) = members else { return object.sent.clone() };
+    let unknown = Stored::Plain(formwork_model::Json::Null);
+    let known = members.into_iter().map(|(name, member)| {
+        let is_write_only = schema.property(&name).is_some_and(|it| it.hint.write_only);
+        let Ok(member) = member.try_map(&mut |_, leaf| {
+            let leaf = if leaf.digest().is_some() { unknown.clone() } else { Stored::Leaf(leaf.clone()) };
+            Ok::<_, std::convert::Infallible>(Some(leaf))
+        });
+        (name, member.filter(|_| !is_write_only).unwrap_or_else(|| unknown.clone()))
+    });
+    Stored::object(known.collect())
+}
+
 fn ask(
     kind: IntentKind,
     object: Option<&Object>,
@@ -218,7 +235,7 @@ fn ask(
             CallKind::Update {
                 native_id: object.native_id.clone(),
                 prior: prepared.observed.unwrap_or_else(|| object.echo.clone()),
-                sent: still_owned(&object.sent, &prepared.sent, ownership),
+                sent: still_owned(&surely_sent(object, schema), &prepared.sent, ownership),
                 schema: Arc::clone(schema),
                 desired: prepared.sent,
                 secrets: prepared.fills,

@@ -93,7 +93,16 @@ impl Resolver<'_, '_> {
         Ok(Prepared { sent: sent.unwrap_or_else(Stored::empty_object), fills, kept, observed: None })
     }
 
-    fn is_private(&self, path: &Path) -> bool {
+    /// Whether a reference or a template is secret because of its place. At a write-only key of a plugin's type the plan
+    /// has decided; of the values that it could not know, only strings are.
+    fn is_private(&self, path: &Path, is_string: bool) -> bool {
+        if formwork_planner::is_write_only(self.schema, path) {
+            return match self.after.and_then(|after| after.at(path)) {
+                Some(Planned::Leaf(PlannedLeaf::Unknown { secret, .. })) => secret && is_string,
+                Some(planned) => planned.as_plain().is_none(),
+                None => is_string,
+            };
+        }
         let Some(Segment::Key(name)) = path.segments().first() else { return false };
         self.schema.property(name).is_some_and(|property| property.hint.write_only || property.hint.opaque)
     }
@@ -118,7 +127,8 @@ impl Resolver<'_, '_> {
         if path.segments().len() + depth(&value) > INPUT_DEPTH {
             return Err(Unresolved::TooDeep(Ref::clone(&bound.reference), path.clone()));
         }
-        let secret = self.is_private(path) || bound.reference.visibility == Visibility::Opaque;
+        let secret =
+            self.is_private(path, value.is_string()) || bound.reference.visibility == Visibility::Opaque;
         if !secret || value.is_null() {
             return Ok(Stored::Leaf(StoredLeaf::Resolved {
                 reference: bound.reference.clone(),
@@ -146,7 +156,7 @@ impl Resolver<'_, '_> {
         fills: &mut Vec<SecretFill>,
     ) -> Result<Stored, Unresolved> {
         let mut pieces = Pieces::default();
-        let mut secret = self.is_private(path);
+        let mut secret = self.is_private(path, true);
         for part in parts {
             match part {
                 InputPart::Text(text) => pieces.text(text),
@@ -156,6 +166,7 @@ impl Resolver<'_, '_> {
                         Ok(value) => pieces.text(&as_text(&value)),
                         Err(unresolved) => {
                             let (output, digest) = self.secret_output(bound).ok_or(unresolved)?;
+                            secret = true;
                             pieces.list.push(SecretPiece::Output(Box::new(output)));
                             pieces.digests.push(digest);
                         }
@@ -214,9 +225,7 @@ impl Resolver<'_, '_> {
     /// A secret that the provider of another object holds, with what it compares as; `None` if the reference is to
     /// none.
     fn secret_output(&self, bound: &BoundRef) -> Option<(SecretOutput, Digest)> {
-        let Ref { path, json, visibility: Visibility::Opaque, .. } = &*bound.reference else {
-            return None;
-        };
+        let Ref { path, json, visibility, .. } = &*bound.reference;
         let row = (self.rows)(&bound.row)?;
         let object = row.current.as_ref().filter(|object| object.target != TargetRev::default())?;
         let path: Path = match path {
@@ -224,6 +233,16 @@ impl Resolver<'_, '_> {
             RefPath::Property(path) => path.clone(),
             RefPath::Output(name) => Path::root().key(name.clone()),
         };
+        let sealed = match part(&object.sent, path.segments()) {
+            Some(Found::Tree(Stored::Leaf(StoredLeaf::Sealed { slot, .. }))) => {
+                Some((row.id.clone(), slot.clone()))
+            }
+            _ => None,
+        };
+        // A reference to a declared secret, such as a write-only string, need not say that it is opaque.
+        if *visibility != Visibility::Opaque && sealed.is_none() {
+            return None;
+        }
         let whole = digest_part(&object.echo, &path).unwrap_or_else(|| object.secret_mark(self.key, &path));
         let digest = json.as_ref().map_or(whole, |part| digest_of_part(self.key, whole, part));
         let output = SecretOutput {
@@ -234,6 +253,7 @@ impl Resolver<'_, '_> {
             target: object.target.clone(),
             path,
             json: json.clone(),
+            sealed,
         };
         Some((output, digest))
     }
@@ -257,7 +277,8 @@ impl Resolver<'_, '_> {
 pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unresolved> {
     let missing = || Unresolved::Missing(Ref::clone(&bound.reference));
     let object = rows(&bound.row).and_then(|row| row.current.as_ref()).ok_or_else(missing)?;
-    match look_up(object, &bound.reference.path).ok_or_else(missing)? {
+    let found = look_up(object, &bound.reference.path).or_else(|| as_written(object, &bound.reference));
+    match found.ok_or_else(missing)? {
         Part::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
         Part::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
     }
@@ -324,6 +345,19 @@ fn look_up(object: &Object, path: &RefPath) -> Option<Part> {
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let found = part(&object.echo, segments).or_else(|| part(observed?, segments))?;
     Some(clear(&found))
+}
+
+/// A write-only property that is not secret: no answer has it, so it is what was sent.
+fn as_written(object: &Object, reference: &Ref) -> Option<Part> {
+    if reference.visibility == Visibility::Opaque || object.target == TargetRev::default() {
+        return None;
+    }
+    let found = match &reference.path {
+        RefPath::Property(path) => part(&object.sent, path.segments()),
+        RefPath::Output(name) => part(&object.sent, &[Segment::Key(name.clone())]),
+        RefPath::NativeId => None,
+    };
+    found.map(|found| clear(&found))
 }
 
 fn clear(found: &Found<'_>) -> Part {

@@ -5,15 +5,15 @@
 
 use crate::ask::{Asking, Listing, PAGE, PARALLEL};
 use crate::calls::missing_plugin;
-use crate::conceal::{Secrecy, SecretPlaces, conceal};
+use crate::conceal::{Secrecy, conceal};
 use crate::discovered::{Labels, Queries, passes_over_all};
 use crate::fill::without_secrets;
 use crate::observe::Observer;
 use crate::rate::Share;
 use crate::targets::Config;
 use formwork_model::{
-    ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Schema, Stored,
-    Timestamp, TypeName, TypeRules, WireCode,
+    ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Stored, Timestamp,
+    TypeName, TypeRules, WireCode,
 };
 use formwork_plugin::{CallContext, ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
@@ -246,12 +246,13 @@ impl Search<'_> {
             return;
         }
         let parent_type = rules.discovery().and_then(|discovery| Some(&discovery.parent.as_ref()?.type_name));
-        let places = secret_properties(rules.schema());
         for one in seen {
             let object = (type_name.clone(), one.native_id.clone());
             if self.request.managed.contains(&object) || queries.passes_over(type_name, &one.properties) {
                 continue;
             }
+            let places =
+                formwork_planner::secret_paths(rules, &Path::root(), &one.properties).into_iter().collect();
             let secrecy = Secrecy { places: &places, censor: &self.config.censor, key: &self.observer.key };
             let properties = conceal(one.properties.clone(), &[], secrecy);
             // A label is shown to everybody, whatever its query points at.
@@ -267,13 +268,6 @@ impl Search<'_> {
             });
         }
     }
-}
-
-/// The properties that hold secrets whatever their value.
-fn secret_properties(schema: &Schema) -> SecretPlaces {
-    let secret =
-        schema.properties.iter().filter(|(_, property)| property.hint.opaque || property.hint.write_only);
-    secret.map(|(name, _)| Path::of([&**name])).collect()
 }
 
 /// The questions about one type.

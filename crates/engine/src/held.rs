@@ -4,6 +4,7 @@
 use crate::answer::{Raw, Unmade};
 use crate::calls::Calls;
 use crate::rate::Share;
+use crate::slots::open_row_slots;
 use crate::targets::Place;
 use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
 use formwork_model::{
@@ -101,8 +102,17 @@ impl Calls {
             Some(code) => return Err(refused(output, &format!("its provider says `{code}`"))),
         }
         let properties = answer.resource_properties.unwrap_or_default();
-        match output.path.get(&properties) {
-            Some(value) if !value.is_null() => {
+        let told = output.path.get(&properties).filter(|value| !value.is_null());
+        // A provider never tells a write-only value; the row that was given it has it sealed.
+        let sealed = match &output.sealed {
+            Some((row, slot)) if told.is_none() => {
+                let opened = open_row_slots(&*self.store, &self.key, row, |it| it == slot).await;
+                opened.map_err(|error| Unmade::Unsent(error.failure()))?.remove(slot)
+            }
+            _ => None,
+        };
+        match told.or(sealed.as_ref().map(Secret::expose)) {
+            Some(value) => {
                 // What it told it knows: from now on it may not be in its log either.
                 plugin.conceal(&Secret::new(value.clone()));
                 let part = select(value.clone(), output.json.as_ref());
@@ -110,7 +120,7 @@ impl Calls {
                 plugin.conceal(&secret);
                 Ok(secret)
             }
-            _ => Err(refused(output, "its provider does not tell it")),
+            None => Err(refused(output, "its provider does not tell it")),
         }
     }
 }

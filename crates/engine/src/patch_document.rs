@@ -1,7 +1,7 @@
 //! The change of an update as RFC 6902, for providers that take patches.
 
 use formwork_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, same};
-use formwork_planner::is_same;
+use formwork_planner::{is_same, is_seen_as};
 use serde_json::json;
 
 /// What a patch is made from, besides what is there and what should be.
@@ -23,7 +23,7 @@ impl<'a> Patcher<'a> {
     /// The operations that turn what is there into what is sent now, in the order of the declaration, after those that
     /// take something away. Objects are compared member by member, anything else as a whole and as the hints say;
     /// unchanged secrets compare by digest. What cannot change in place is not mentioned, what must come with every
-    /// update always is.
+    /// update always is. A write-only value is compared with what was sent last, since no provider returns it.
     pub(crate) fn document(&self, prior: &Stored, desired: &Stored) -> Json {
         let mut operations = Vec::new();
         let said = |name: &str| -> Said<'a> {
@@ -75,12 +75,15 @@ impl<'a> Patcher<'a> {
             return;
         }
         let always = hint.is_some_and(|hint| hint.required_on_update);
+        let always_within = within.is_some_and(|within| within.has(&|hint| hint.required_on_update));
+        if !always && !always_within && self.is_written(path, (hint, within), prior, desired) {
+            return;
+        }
         let Some(prior) = prior else { return operations.extend(self.operation("add", path)) };
         let unchanged = match hint.zip(within) {
             Some((hint, within)) => is_same(hint, within, desired, prior),
             None => same(&prior.comparable(), &desired.comparable()),
         };
-        let always_within = within.is_some_and(|within| within.has(&|hint| hint.required_on_update));
         if unchanged && !always_within {
             return operations.extend(always.then(|| self.operation("add", path)).flatten());
         }
@@ -92,6 +95,24 @@ impl<'a> Patcher<'a> {
         if !(goes_within && self.members(path, &said, prior, desired, operations)) && (always || !unchanged) {
             operations.extend(self.operation(if unchanged { "add" } else { "replace" }, path));
         }
+    }
+
+    /// Whether a value that is write-only, or has such keys, is as it was last sent and the rest of it is there.
+    fn is_written(&self, path: &Path, said: Said<'a>, prior: Option<&Stored>, desired: &Stored) -> bool {
+        let (Some(hint), Some(within)) = said else { return false };
+        if !hint.write_only && !within.has(&|hint| hint.write_only) {
+            return false;
+        }
+        // A provider leaves out an object that has nothing but write-only keys.
+        let is_there = || match prior {
+            Some(prior) => is_seen_as(hint, within, desired, prior),
+            None => {
+                desired.members().is_some_and(|members| !members.is_empty())
+                    && is_seen_as(hint, within, desired, &Stored::empty_object())
+            }
+        };
+        self.sent.at(path).is_some_and(|sent| is_same(hint, within, desired, &sent))
+            && (hint.write_only || is_there())
     }
 
     fn operation(&self, op: &str, path: &Path) -> Option<Json> {
@@ -124,6 +145,9 @@ mod tests {
         within.insert(["mode"], hint(|hint| hint.has_provider_default = true));
         within.insert(["always"], hint(|hint| hint.required_on_update = true));
         within.insert(["whole"], hint(|hint| hint.update_method = UpdateMethod::Atomic));
+        let write_only = hint(|hint| hint.write_only = true);
+        let mut users = NestedHints::default();
+        users.insert(["token"], write_only.clone());
         let plain = || PropertySchema::new(Kind::Any, "A value.");
         let by_id = UpdateMethod::EntitySet(IndexBy(Path::of(["id"])));
         let properties = [
@@ -136,6 +160,8 @@ mod tests {
                     ..plain()
                 },
             ),
+            ("once", PropertySchema { hint: write_only, within: Some(Box::default()), ..plain() }),
+            ("users", PropertySchema { within: Some(Box::new(users)), ..plain() }),
             ("fixed", plain().create_only()),
             ("mode", plain().default("auto")),
             ("always", PropertySchema { hint: hint(|hint| hint.required_on_update = true), ..plain() }),
@@ -200,6 +226,21 @@ mod tests {
             patch(&prior, &prior, &desired, &filled, &[Path::of(["kept"])]),
             json!([{"op": "replace", "path": "/changed", "value": "d"}])
         );
+    }
+
+    #[test]
+    fn a_write_only_value_is_sent_only_if_it_changed() {
+        let declared =
+            |once: bool, token: &str| json!({"once": once, "users": [{"id": 1, "token": token}], "x": 2});
+        let (prior, sent) =
+            (Stored::Plain(json!({"users": [{"id": 1}], "x": 1})), Stored::Plain(declared(true, "a")));
+        let paths = |desired: Json| {
+            let patch = patch(&prior, &sent, &Stored::Plain(desired.clone()), &desired, &[]);
+            patch.as_array().into_iter().flatten().map(|it| it["path"].clone()).collect::<Vec<_>>()
+        };
+        assert_eq!(paths(declared(true, "a")), ["/x"]);
+        assert_eq!(paths(declared(false, "a")), ["/once", "/x"]);
+        assert_eq!(paths(declared(true, "b")), ["/users", "/x"]);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use crate::rate::{Rates, Share};
 use crate::targets::{Place, target_row};
 use formwork_model::{
     ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
-    TargetRev, WireCode, target_stack,
+    StoredLeaf, TargetRev, WireCode, target_stack,
 };
 use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest};
 use formwork_store::{Store, StoreError};
@@ -50,8 +50,25 @@ impl Providers<'_> {
         let told = self.told(object, &place, reference).await?;
         match path.get(&told) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
-            _ => Err(unavailable(reference, "its provider does not tell it")),
+            _ => match self.written(row, object, &path).await? {
+                Some(value) => part_of(value.expose().clone(), reference),
+                None => Err(unavailable(reference, "its provider does not tell it")),
+            },
         }
+    }
+
+    /// A write-only secret, as the row has it sealed.
+    async fn written(
+        &self,
+        row: &Row,
+        object: &Object,
+        path: &Path,
+    ) -> Result<Option<Secret<Json>>, Failure> {
+        let Some(Stored::Leaf(StoredLeaf::Sealed { slot, .. })) = object.sent.at(path) else {
+            return Ok(None);
+        };
+        let opened = crate::slots::open_row_slots(self.store, self.key, &row.id, |it| *it == slot).await;
+        Ok(opened.map_err(|error| error.failure())?.remove(&slot))
     }
 
     /// Where an object lives.

@@ -94,8 +94,19 @@ impl Annotations {
 }
 
 fn is_private(schema: &Schema, path: &Path) -> bool {
-    let Some(Segment::Key(name)) = path.segments().first() else { return true };
-    schema.property(name).is_some_and(|property| property.hint.opaque || property.hint.write_only)
+    let mut names = path.segments().iter().filter_map(|segment| match segment {
+        Segment::Key(name) => Some(&**name),
+        Segment::Index(_) => None,
+    });
+    let Some(name) = names.next() else { return true };
+    let Some(property) = schema.property(name) else { return false };
+    let mut within = property.within.as_deref();
+    let is_write_only = |name| {
+        let key = within.map(|hints| hints.key(name));
+        within = key.map(|key| &key.within);
+        key.is_some_and(|key| key.hint.write_only)
+    };
+    property.hint.opaque || property.hint.write_only || names.any(is_write_only)
 }
 
 fn is_clear(part: &Part) -> bool {

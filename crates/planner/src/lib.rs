@@ -14,9 +14,11 @@ mod check;
 mod graph;
 mod planning;
 mod request;
+mod secrecy;
 
-pub use change::{Comparison, Verdict, diff, drift, is_same, unabsorbed};
+pub use change::{Comparison, Verdict, diff, drift, is_same, is_seen_as, unabsorbed};
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use planning::request_replacement;
 pub use request::{Import, Imports, KnownStacks, PlanRequest, Planning, plan};
+pub use secrecy::{is_write_only, secret_paths};

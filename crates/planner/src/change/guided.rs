@@ -197,6 +197,12 @@ pub fn is_same(hint: &FieldHint, within: &NestedHints, desired: &Stored, there: 
     compare_guided(guide, View::of(desired), View::of(there), Lens::new(Look::Sent)) == Sameness::Same
 }
 
+/// The same, ignoring the keys that a provider never returns.
+pub fn is_seen_as(hint: &FieldHint, within: &NestedHints, desired: &Stored, seen: &Stored) -> bool {
+    let guide = Guide { hint, within };
+    compare_guided(guide, View::of(desired), View::of(seen), Lens::new(Look::Seen)) == Sameness::Same
+}
+
 /// Above so many elements that are not exactly equal, they are compared in order.
 pub(crate) const MOST_PAIRED: usize = 200;
 

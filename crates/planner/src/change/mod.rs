@@ -13,7 +13,7 @@ mod view;
 
 pub use absorb::unabsorbed;
 pub use drift::drift;
-pub use guided::is_same;
+pub use guided::{is_same, is_seen_as};
 
 pub(crate) use bag::{Bag, Member};
 pub(crate) use grow::{Growth, Lifted, grow, lift};
@@ -31,8 +31,8 @@ pub struct Comparison<'a> {
     pub capabilities: &'a TypeCapabilities,
     /// Which fields the declaration owns.
     pub ownership: Ownership,
-    /// What should be there. A write-only or opaque property must come as a secret, not as data:
-    /// what was sent is known by its digest only.
+    /// What should be there. Whatever is secret must come as a secret, not as data: what was sent
+    /// is known by its digest only.
     pub desired: &'a Planned,
     /// What was sent and answered last, and how sure that is; `None` if there is no object.
     pub object: Option<&'a Object>,

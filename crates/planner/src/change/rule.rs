@@ -145,8 +145,9 @@ impl Findings {
         let seen = subject.observed.filter(|_| !is_private(hint));
         let drifted = seen.is_some_and(|seen| has_drifted(way, subject.object, seen, place, name));
         if changed == Sameness::Same && !drifted {
-            // Which of two secrets an uncertain update left there cannot be seen: send it again.
-            let unsure = subject.certainty == Certainty::Uncertain && view.has_secret() && !member.is_kept();
+            // Which secret or write-only value an uncertain update left there cannot be seen: send it again.
+            let is_unseen = || hint.write_only || view.has_secret();
+            let unsure = subject.certainty == Certainty::Uncertain && is_unseen() && !member.is_kept();
             if unsure && !hint.create_only {
                 self.change(subject, name, member, true);
             }

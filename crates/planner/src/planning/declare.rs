@@ -437,7 +437,7 @@ impl<'a> Draft<'_, 'a> {
             fates: &self.fates,
             stack: case.node.stack,
             resource: case.resource(),
-            schema: case.schema,
+            secrecy: self.world.secrecy(case, previous),
             has_private: self.world.kind(case.node.kind).has_private,
             previous,
             keeping,
@@ -455,7 +455,7 @@ impl<'a> Draft<'_, 'a> {
             slots: &mut self.slots,
             previous,
             keeping,
-            schema: Some(case.schema),
+            secrecy: Some(self.world.secrecy(case, previous)),
         };
         binder.bind(&case.resource().properties)
     }

@@ -2,9 +2,18 @@
 
 use super::declare::Case;
 use super::draft::Draft;
-use super::world::Found;
-use crate::change::{Bag, Member, hint, is_private};
-use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref, RefPath, Segment};
+use super::world::{Found, World};
+use crate::change::{Bag, Member};
+use crate::secrecy::Secrecy;
+use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored};
+
+impl World<'_> {
+    /// The rules for which values of a resource are secret, given what was sent last.
+    pub(crate) fn secrecy<'s>(&'s self, case: &Case<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
+        let identity = self.kind(case.node.kind).rules.as_ref().map_or(&[][..], |rules| rules.identity());
+        Secrecy { schema: case.schema, identity, stored: previous.map(|sent| (sent, self.request.key)) }
+    }
+}
 
 impl<'a> Draft<'_, 'a> {
     /// Refuses a secret in a property that the provider makes the id of.
@@ -47,14 +56,12 @@ impl<'a> Draft<'_, 'a> {
 
     /// Whether a reference is to what its type says is secret.
     fn is_to_secret(&self, case: &Case<'_, 'a>, reference: &Ref) -> bool {
-        let name = match &reference.path {
-            RefPath::Property(path) => match path.segments().first() {
-                Some(Segment::Key(name)) => name,
-                _ => return false,
-            },
-            RefPath::Output(name) => name,
+        let path = match &reference.path {
+            RefPath::Property(path) => path.clone(),
+            RefPath::Output(name) => Path::root().key(name.clone()),
             RefPath::NativeId => return false,
         };
+        let Some(Segment::Key(name)) = path.segments().first() else { return false };
         let rules = match self.world.find(case.node.stack, &reference.to) {
             Found::Node(node) => self.world.kind(self.world.node(node).kind).rules.clone(),
             Found::Row(row) => {
@@ -64,7 +71,8 @@ impl<'a> Draft<'_, 'a> {
             Found::Nothing | Found::Several => None,
         };
         rules.is_some_and(|rules| {
-            is_private(hint(rules.schema(), name)) || rules.capabilities().credential_outputs.contains(name)
+            let secrecy = Secrecy { schema: rules.schema(), identity: rules.identity(), stored: None };
+            secrecy.hides_strings(&path) || rules.capabilities().credential_outputs.contains(name)
         })
     }
 }

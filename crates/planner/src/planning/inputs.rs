@@ -3,10 +3,11 @@
 use super::draft::Slots;
 use super::resolve::{Keeping, subtree};
 use super::world::{Found, World};
-use crate::change::{Lifted, hint, is_private};
+use crate::change::Lifted;
+use crate::secrecy::Secrecy;
 use formwork_model::{
-    BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Json, Part, Path, Ref, RowRef, Schema, Secret,
-    Segment, Stored, StoredLeaf, digest_of,
+    BoundRef, Expr, ExprLeaf, InputLeaf, InputPart, Inputs, Json, Part, Path, Ref, RowRef, Secret, Segment,
+    Stored, StoredLeaf, digest_of,
 };
 use indexmap::IndexMap;
 
@@ -31,28 +32,27 @@ pub(crate) struct Binder<'r, 'a> {
     pub(crate) previous: Option<&'a Stored>,
     /// Who can still give those that are secret.
     pub(crate) keeping: Keeping,
-    /// The properties' schema; none for outputs and metadata.
-    pub(crate) schema: Option<&'r Schema>,
+    /// Which properties are secret by their place; none for outputs and metadata.
+    pub(crate) secrecy: Option<Secrecy<'r>>,
 }
 
 impl Binder<'_, '_> {
     /// The inputs of a whole declaration; an empty object where everything is dropped.
     pub(crate) fn bind(&mut self, expr: &Expr) -> Inputs {
-        self.value(expr, &mut Path::root(), false).unwrap_or_else(Inputs::empty_object)
+        self.value(expr, &mut Path::root()).unwrap_or_else(Inputs::empty_object)
     }
 
-    fn value(&mut self, expr: &Expr, path: &mut Path, private: bool) -> Option<Inputs> {
+    fn value(&mut self, expr: &Expr, path: &mut Path) -> Option<Inputs> {
         match expr {
-            Expr::Plain(Json::Object(members)) if path.is_root() && self.schema.is_some() => {
-                Some(self.literals(members))
+            Expr::Plain(value) => {
+                let split = self.secrecy.and_then(|it| it.split(value, path, |secret| self.secret(secret)));
+                split.or_else(|| Some(Inputs::Plain(value.clone())))
             }
-            Expr::Plain(value) if private && !value.is_null() => Some(Inputs::Leaf(self.secret(value))),
-            Expr::Plain(value) => Some(Inputs::Plain(value.clone())),
             Expr::Array(items) => {
                 let mut bound = Vec::with_capacity(items.len());
                 for (index, item) in items.iter().enumerate() {
                     path.push(Segment::Index(index));
-                    bound.extend(self.value(item, path, private));
+                    bound.extend(self.value(item, path));
                     path.pop();
                 }
                 Some(Inputs::array(bound))
@@ -60,34 +60,18 @@ impl Binder<'_, '_> {
             Expr::Object(members) => {
                 let mut bound = IndexMap::with_capacity(members.len());
                 for (name, member) in members {
-                    let private = private || (path.is_root() && self.is_private(name));
                     path.push(Segment::Key(name.clone()));
-                    let member = self.value(member, path, private);
+                    let member = self.value(member, path);
                     path.pop();
                     bound.extend(member.map(|member| (name.clone(), member)));
                 }
                 Some(Inputs::object(bound))
             }
-            Expr::Leaf(leaf) => self.leaf(leaf, path, private),
+            Expr::Leaf(leaf) => self.leaf(leaf, path),
         }
     }
 
-    /// Properties that are all literal: those that must not be seen become secrets.
-    fn literals(&mut self, members: &serde_json::Map<String, Json>) -> Inputs {
-        let bound = members.iter().map(|(name, value)| {
-            let private = self.is_private(name) && !value.is_null();
-            let value = if private { Inputs::Leaf(self.secret(value)) } else { Inputs::Plain(value.clone()) };
-            (name.as_str().into(), value)
-        });
-        let bound = bound.collect();
-        Inputs::object(bound)
-    }
-
-    fn is_private(&self, name: &str) -> bool {
-        self.schema.is_some_and(|schema| is_private(hint(schema, name)))
-    }
-
-    fn leaf(&mut self, leaf: &ExprLeaf, path: &mut Path, private: bool) -> Option<Inputs> {
+    fn leaf(&mut self, leaf: &ExprLeaf, path: &mut Path) -> Option<Inputs> {
         match leaf {
             ExprLeaf::Secret(value) => Some(Inputs::Leaf(self.secret(value.expose()))),
             ExprLeaf::Ref(reference) => {
@@ -100,7 +84,7 @@ impl Binder<'_, '_> {
             ExprLeaf::KeepPrevious => self.previous_at(path).map(|previous| crate::change::lift(&previous)),
             ExprLeaf::Once(value) => match self.previous_at(path) {
                 Some(previous) if !self.keeping.is_lost(&previous) => Some(crate::change::lift(&previous)),
-                _ => self.value(value, path, private),
+                _ => self.value(value, path),
             },
         }
     }

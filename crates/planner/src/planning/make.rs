@@ -51,7 +51,7 @@ fn planned_stacks(world: &World<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
         let mut bind = |expr: &Expr| -> Inputs {
             let mut binder =
-                Binder { world, stack: at, slots, previous: None, keeping: Keeping::Nobody, schema: None };
+                Binder { world, stack: at, slots, previous: None, keeping: Keeping::Nobody, secrecy: None };
             binder.bind(expr)
         };
         let outputs: IndexMap<_, _> =

@@ -62,10 +62,11 @@ fn lacking(properties: &Expr, schema: &Schema, previous: Option<&Stored>) -> Vec
     properties.for_each_leaf(&mut |path, leaf| {
         let Some((Segment::Key(name), below)) = path.segments().split_first() else { return };
         let hint = hint(schema, name);
-        let needed = is_private(hint) || below.is_empty() && (hint.required || hint.required_on_create);
+        let is_secret = is_private(hint) || crate::is_write_only(schema, path);
+        let needed = is_secret || below.is_empty() && (hint.required || hint.required_on_create);
         let held = || previous.is_some_and(|previous| subtree(previous, path.segments()).is_some());
         if matches!(leaf, ExprLeaf::KeepPrevious) && needed && !held() {
-            lacking.push((path.clone(), is_private(hint)));
+            lacking.push((path.clone(), is_secret));
         }
     });
     lacking

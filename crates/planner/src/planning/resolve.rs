@@ -2,11 +2,12 @@
 
 use super::draft::{Fate, Identity};
 use super::world::{Found, World};
-use crate::change::{Bag, Member, View, hint, is_private};
+use crate::change::{Bag, Member, View, hint};
+use crate::secrecy::Secrecy;
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Digest, Expr, ExprLeaf, INPUT_DEPTH, Json, Object, Part, Path,
-    Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Schema, Segment, Stored, StoredLeaf, TargetRev,
-    TextPiece, Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
+    Planned, PlannedLeaf, Ref, RefPath, ResourceDesired, Segment, Stored, StoredLeaf, TargetRev, TextPiece,
+    Visibility, as_text, depth, digest_of, digest_of_part, digest_of_text,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -54,7 +55,7 @@ pub(crate) struct Resolver<'r, 'a> {
     pub(crate) fates: &'r [Option<Fate>],
     pub(crate) stack: usize,
     pub(crate) resource: &'a ResourceDesired,
-    pub(crate) schema: &'r Schema,
+    pub(crate) secrecy: Secrecy<'r>,
     /// Whether the schema has any property that must not be seen.
     pub(crate) has_private: bool,
     /// What was sent last, for values that are kept.
@@ -75,10 +76,8 @@ impl<'a> Resolver<'_, 'a> {
                     let member = match value {
                         Expr::Plain(value) => Some(self.literal(name, value)),
                         value => {
-                            let private = is_private(hint(self.schema, name));
                             let mut path = Path::root().key(name.clone());
-                            self.value(value, &mut path, private)
-                                .map(|value| Member::Planned(Cow::Owned(value)))
+                            self.value(value, &mut path).map(|value| Member::Planned(Cow::Owned(value)))
                         }
                     };
                     Some((Cow::Borrowed(&**name), member?))
@@ -87,7 +86,7 @@ impl<'a> Resolver<'_, 'a> {
             }
             // The whole bag is one expression: what a front end does not write, but may.
             whole => {
-                let resolved = self.value(whole, &mut Path::root(), false);
+                let resolved = self.value(whole, &mut Path::root());
                 let members = resolved.and_then(|value| value.members()).unwrap_or_default();
                 Bag(members
                     .into_iter()
@@ -99,26 +98,29 @@ impl<'a> Resolver<'_, 'a> {
 
     /// A literal property: borrowed, unless it must not be seen.
     fn literal(&self, name: &str, value: &'a Json) -> Member<'a> {
-        if self.has_private && is_private(hint(self.schema, name)) && !value.is_null() {
-            return Member::Planned(Cow::Owned(self.secret(value)));
-        }
-        Member::Json(value)
+        let split = self.has_private.then(|| self.split(value, &Path::of([name]))).flatten();
+        split.map_or(Member::Json(value), |split| Member::Planned(Cow::Owned(split)))
+    }
+
+    /// A literal with the secrets that its place implies; `None` if it has none.
+    fn split(&self, value: &Json, path: &Path) -> Option<Planned> {
+        self.secrecy
+            .split(value, path, |secret| PlannedLeaf::Secret(digest_of(self.world.request.key, secret)))
     }
 
     fn secret(&self, value: &Json) -> Planned {
         Planned::Leaf(PlannedLeaf::Secret(digest_of(self.world.request.key, value)))
     }
 
-    /// One value; `None` if its member is dropped. `private`: whatever it is, it is secret.
-    fn value(&mut self, expr: &'a Expr, path: &mut Path, private: bool) -> Option<Planned> {
+    /// One value; `None` if its member is dropped.
+    fn value(&mut self, expr: &'a Expr, path: &mut Path) -> Option<Planned> {
         match expr {
-            Expr::Plain(value) if private && !value.is_null() => Some(self.secret(value)),
-            Expr::Plain(value) => Some(Planned::Plain(value.clone())),
+            Expr::Plain(value) => self.split(value, path).or_else(|| Some(Planned::Plain(value.clone()))),
             Expr::Array(items) => {
                 let mut resolved = Vec::with_capacity(items.len());
                 for (index, item) in items.iter().enumerate() {
                     path.push(Segment::Index(index));
-                    resolved.extend(self.value(item, path, private));
+                    resolved.extend(self.value(item, path));
                     path.pop();
                 }
                 Some(Planned::array(resolved))
@@ -127,21 +129,21 @@ impl<'a> Resolver<'_, 'a> {
                 let mut resolved = IndexMap::with_capacity(members.len());
                 for (name, member) in members {
                     path.push(Segment::Key(name.clone()));
-                    let member = self.value(member, path, private);
+                    let member = self.value(member, path);
                     path.pop();
                     resolved.extend(member.map(|member| (name.clone(), member)));
                 }
                 Some(Planned::object(resolved))
             }
-            Expr::Leaf(leaf) => self.leaf(leaf, path, private),
+            Expr::Leaf(leaf) => self.leaf(leaf, path),
         }
     }
 
-    fn leaf(&mut self, leaf: &'a ExprLeaf, path: &mut Path, private: bool) -> Option<Planned> {
+    fn leaf(&mut self, leaf: &'a ExprLeaf, path: &mut Path) -> Option<Planned> {
         match leaf {
             ExprLeaf::Secret(value) => Some(self.secret(value.expose())),
-            ExprLeaf::Ref(reference) => Some(self.reference(reference, path, private)),
-            ExprLeaf::Template(parts) => Some(self.template(parts, private)),
+            ExprLeaf::Ref(reference) => Some(self.reference(reference, path)),
+            ExprLeaf::Template(parts) => Some(self.template(parts, path)),
             ExprLeaf::KeepPrevious => {
                 let previous = self.previous_at(path)?;
                 if self.keeping.is_lost(&previous) {
@@ -153,22 +155,27 @@ impl<'a> Resolver<'_, 'a> {
                 Some(previous) if self.keeping != Keeping::Anew || !self.keeping.is_lost(&previous) => {
                     Some(kept(&previous))
                 }
-                _ => self.value(value, path, private),
+                _ => self.value(value, path),
             },
         }
     }
 
-    fn reference(&mut self, reference: &Ref, path: &Path, private: bool) -> Planned {
-        let secret = private || reference.visibility == Visibility::Opaque;
+    fn reference(&mut self, reference: &Ref, path: &Path) -> Planned {
+        let secrecy = self.secrecy;
+        let is_secret = |value: Option<&Json>| {
+            reference.visibility == Visibility::Opaque || secrecy.hides_reference(path, value)
+        };
         match self.known(reference).or_else(|| self.as_sent(reference, path)) {
             Known::Value(value) if path.segments().len() + depth(&value) > INPUT_DEPTH => {
                 self.found.push(self.too_deep(reference, path));
                 Planned::default()
             }
-            Known::Value(value) if secret => self.secret(&value),
+            Known::Value(value) if is_secret(Some(&value)) => self.secret(&value),
             Known::Value(value) => Planned::Plain(value),
             Known::Secret(digest) => Planned::Leaf(PlannedLeaf::Secret(digest)),
-            Known::Not => Planned::Leaf(PlannedLeaf::Unknown { from: vec![reference.clone()], secret }),
+            Known::Not => {
+                Planned::Leaf(PlannedLeaf::Unknown { from: vec![reference.clone()], secret: is_secret(None) })
+            }
         }
     }
 
@@ -183,10 +190,10 @@ impl<'a> Resolver<'_, 'a> {
         Diagnostic::error(DiagnosticCode::InputTooLarge, full, message).at(place)
     }
 
-    fn template(&mut self, parts: &'a [Part], private: bool) -> Planned {
+    fn template(&mut self, parts: &'a [Part], path: &Path) -> Planned {
         let key = self.world.request.key;
         let (mut text, mut pieces) = (String::new(), Vec::new());
-        let (mut secret, mut hidden) = (private, false);
+        let (mut secret, mut hidden) = (false, false);
         let mut from: Vec<Ref> = Vec::new();
         for part in parts {
             match part {
@@ -217,12 +224,14 @@ impl<'a> Resolver<'_, 'a> {
             }
         }
         if !from.is_empty() {
-            return Planned::Leaf(PlannedLeaf::Unknown { from, secret: secret || hidden });
+            let secret = secret || hidden || self.secrecy.hides_template(path, None);
+            return Planned::Leaf(PlannedLeaf::Unknown { from, secret });
         }
         if hidden {
             return Planned::Leaf(PlannedLeaf::Secret(digest_of_text(key, pieces)));
         }
         let value = Json::String(text);
+        secret |= self.secrecy.hides_template(path, Some(&value));
         if secret { self.secret(&value) } else { Planned::Plain(value) }
     }
 
@@ -297,9 +306,9 @@ impl<'a> Resolver<'_, 'a> {
         self.world.kind(kind).schema().is_some_and(|schema| hint(schema, name).create_only)
     }
 
-    /// A secret that only the object's provider knows.
+    /// A property that the object's answer lacks: a write-only one as it was sent, or a secret that its provider holds.
     fn held_by_provider(&self, reference: &Ref, object: &Object) -> Known {
-        if reference.visibility != Visibility::Opaque || object.target == TargetRev::default() {
+        if object.target == TargetRev::default() {
             return Known::Not;
         }
         let path = match &reference.path {
@@ -307,6 +316,15 @@ impl<'a> Resolver<'_, 'a> {
             RefPath::Property(path) => path.clone(),
             RefPath::Output(name) => Path::root().key(name.clone()),
         };
+        if reference.visibility != Visibility::Opaque {
+            match subtree(&object.sent, path.segments()) {
+                Some(Stored::Leaf(StoredLeaf::Sealed { .. })) => {}
+                Some(Stored::Plain(sent) | Stored::Leaf(StoredLeaf::Resolved { sent, .. })) => {
+                    return select(sent, reference.json.as_ref());
+                }
+                _ => return Known::Not,
+            }
+        }
         Known::Secret(self.part(object.secret_mark(self.world.request.key, &path), reference))
     }
 

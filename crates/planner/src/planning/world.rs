@@ -276,9 +276,12 @@ impl<'a> World<'a> {
         }
         let at = self.types.len();
         let rules = self.request.catalog.get(name);
-        let has_private = rules.as_ref().is_some_and(|rules| {
-            rules.schema().properties.values().any(|property| is_private(&property.hint))
-        });
+        let has_private =
+            rules.as_ref().is_some_and(|rules| {
+                rules.schema().properties.values().any(|it| {
+                    is_private(&it.hint) || it.within.as_ref().is_some_and(|it| it.has(&is_private))
+                })
+            });
         let has_edges = |kind| rules.as_ref().is_some_and(|rules| rules.schema().has_edges(kind));
         let (runs_with, attaches) = (has_edges(EdgeKind::RuntimeDependency), has_edges(EdgeKind::AttachesTo));
         self.types.push(TypeEntry { name: name.clone(), rules, has_private, runs_with, attaches });

@@ -1,0 +1,287 @@
+//! Which parts of a declaration are secret because of their place in the schema.
+//!
+//! An opaque property is secret as a whole, and so is a write-only property of a platform or custom type. For the types of
+//! plugins `writeOnly` only means "never read back", but many schemas mark passwords no other way. So at a write-only key,
+//! at any depth, strings are secret, while booleans, numbers and the properties that identify the object are not.
+//!
+//! Earlier releases stored a write-only property as one secret, and a nested write-only string in the clear. A value that is
+//! unchanged keeps the form it was stored in, because the change rule would take another form for another value.
+
+use formwork_model::{
+    Digest, InstanceKey, Json, NestedHints, Path, Schema, Segment, Stored, Tree, TypeRules, digest_of,
+};
+use std::cell::OnceCell;
+
+/// What the schema says about the secrecy of one place.
+#[derive(Clone, Copy)]
+enum Rule<'s> {
+    /// The object of all properties.
+    Root(&'s Schema),
+    /// Not secret, but keys below it may be.
+    Within(&'s NestedHints),
+    /// Nothing here or below is secret.
+    Shown,
+    /// Strings here and below are secret.
+    Strings,
+    /// The whole value is secret.
+    Whole,
+}
+
+impl<'s> Rule<'s> {
+    fn at(schema: &'s Schema, path: &Path) -> Self {
+        path.segments().iter().fold(Self::Root(schema), |rule, segment| match segment {
+            Segment::Key(name) => rule.key(name),
+            Segment::Index(_) => rule,
+        })
+    }
+
+    fn key(self, name: &str) -> Self {
+        match self {
+            Self::Root(schema) => match schema.property(name).map(|it| (&it.hint, it.within.as_deref())) {
+                Some((hint, within)) if hint.opaque || hint.write_only && within.is_none() => Self::Whole,
+                Some((hint, Some(within))) => Self::of(hint.write_only, within),
+                _ => Self::Shown,
+            },
+            Self::Within(hints) => {
+                let key = hints.key(name);
+                Self::of(key.hint.write_only, &key.within)
+            }
+            Self::Shown | Self::Strings | Self::Whole => self,
+        }
+    }
+
+    fn of(write_only: bool, within: &'s NestedHints) -> Self {
+        match (write_only, within.named.is_empty() && within.any.is_none()) {
+            (true, _) => Self::Strings,
+            (false, true) => Self::Shown,
+            (false, false) => Self::Within(within),
+        }
+    }
+}
+
+/// Whether a place is a write-only key of a plugin's type, or lies below one.
+pub fn is_write_only(schema: &Schema, path: &Path) -> bool {
+    matches!(Rule::at(schema, path), Rule::Strings)
+}
+
+/// The secrets that the schema implies in a value at `at`, by their paths from that value.
+pub fn secret_paths(rules: &dyn TypeRules, at: &Path, value: &Json) -> Vec<Path> {
+    Secrecy { schema: rules.schema(), identity: rules.identity(), stored: None }.secrets_in(value, at)
+}
+
+/// Decides which values of one resource are secret.
+#[derive(Clone, Copy)]
+pub(crate) struct Secrecy<'s> {
+    pub(crate) schema: &'s Schema,
+    /// The properties that identify the object.
+    pub(crate) identity: &'s [Path],
+    /// What was sent last, and the key of its digests.
+    pub(crate) stored: Option<(&'s Stored, &'s InstanceKey)>,
+}
+
+/// The forms in which the parts of one property were stored.
+#[derive(Default)]
+struct StoredForms {
+    digests: Vec<Digest>,
+    /// Nested write-only strings that are in the clear.
+    clear: Vec<Json>,
+}
+
+impl Secrecy<'_> {
+    fn rule(&self, path: &Path) -> Rule<'_> {
+        match Rule::at(self.schema, path) {
+            Rule::Strings if self.identity.iter().any(|it| it.contains(path)) => Rule::Shown,
+            rule => rule,
+        }
+    }
+
+    /// Whether a string at a place is secret.
+    pub(crate) fn hides_strings(&self, path: &Path) -> bool {
+        matches!(self.rule(path), Rule::Strings | Rule::Whole)
+    }
+
+    /// A literal at `at` with a leaf for each secret in it; `None` if it has none.
+    pub(crate) fn split<L>(
+        &self,
+        value: &Json,
+        at: &Path,
+        mut leaf: impl FnMut(&Json) -> L,
+    ) -> Option<Tree<L>> {
+        let secrets = self.secrets_in(value, at);
+        (!secrets.is_empty()).then(|| {
+            let mut tree = Tree::Plain(value.clone());
+            for path in &secrets {
+                tree.replace_plain(path, |secret| leaf(&secret));
+            }
+            tree
+        })
+    }
+
+    /// Whether the value of a reference that is not opaque is secret at a place. `value` is `None` if it is not known yet.
+    ///
+    /// Such a value is in the clear where it comes from, so a nested key is not worth hiding it for.
+    pub(crate) fn hides_reference(&self, path: &Path, value: Option<&Json>) -> bool {
+        match self.rule(path) {
+            Rule::Whole => true,
+            Rule::Strings if !self.is_nested(path) => {
+                value.is_none_or(|value| value.is_string() || self.was_secret(&self.forms(path), value))
+            }
+            _ => false,
+        }
+    }
+
+    /// Whether a string with references in it is secret at a place. `text` is `None` if it is not known yet.
+    pub(crate) fn hides_template(&self, path: &Path, text: Option<&Json>) -> bool {
+        let was_clear = || match text {
+            Some(text) => self.forms(path).clear.contains(text),
+            None => !self.forms(path).clear.is_empty(),
+        };
+        match self.rule(path) {
+            Rule::Whole => true,
+            Rule::Strings => !was_clear(),
+            _ => false,
+        }
+    }
+
+    fn secrets_in(&self, value: &Json, at: &Path) -> Vec<Path> {
+        let mut found = Vec::new();
+        self.collect(value, self.rule(at), &mut at.clone(), &OnceCell::new(), &mut found);
+        let below = |path: &Path| path.segments()[at.segments().len()..].iter().cloned().collect();
+        found.iter().map(below).collect()
+    }
+
+    fn collect(
+        &self,
+        value: &Json,
+        rule: Rule<'_>,
+        path: &mut Path,
+        forms: &OnceCell<StoredForms>,
+        found: &mut Vec<Path>,
+    ) {
+        match rule {
+            _ if value.is_null() => return,
+            Rule::Shown => return,
+            Rule::Whole => return found.push(path.clone()),
+            Rule::Strings if self.identity.contains(path) => return,
+            Rule::Strings => {
+                let forms = forms.get_or_init(|| self.forms(path));
+                if self.was_secret(forms, value) || value.is_string() && !forms.clear.contains(value) {
+                    return found.push(path.clone());
+                }
+            }
+            Rule::Root(_) | Rule::Within(_) => {}
+        }
+        for (index, item) in value.as_array().into_iter().flatten().enumerate() {
+            path.push(Segment::Index(index));
+            self.collect(item, rule, path, forms, found);
+            path.pop();
+        }
+        for (name, member) in value.as_object().into_iter().flatten() {
+            let (inner, own) = (rule.key(name), OnceCell::new());
+            if !matches!(inner, Rule::Shown) {
+                // Stored forms are those of one property.
+                let forms = if path.is_root() { &own } else { forms };
+                path.push(Segment::Key(name.as_str().into()));
+                self.collect(member, inner, path, forms, found);
+                path.pop();
+            }
+        }
+    }
+
+    /// Whether the property that a place is in is not write-only itself.
+    fn is_nested(&self, path: &Path) -> bool {
+        !is_write_only(self.schema, &property_of(path))
+    }
+
+    fn was_secret(&self, forms: &StoredForms, value: &Json) -> bool {
+        let key = self.stored.map(|(_, key)| key).filter(|_| !forms.digests.is_empty());
+        key.is_some_and(|key| forms.digests.contains(&digest_of(key, value)))
+    }
+
+    /// How the property that a place is in was stored. Positions do not count: a set may be declared in another order.
+    fn forms(&self, path: &Path) -> StoredForms {
+        let property = property_of(path);
+        let mut forms = StoredForms::default();
+        let Some(stored) = self.stored.and_then(|(stored, _)| stored.at(&property)) else { return forms };
+        stored.for_each_leaf(&mut |_, leaf| forms.digests.extend(leaf.digest()));
+        if self.is_nested(path) {
+            // Only literals and templates count: the leaves are secrets and references.
+            let Ok(literals) = stored.try_map::<(), std::convert::Infallible>(&mut |_, _| Ok(None));
+            let literals = literals.and_then(Tree::into_plain).unwrap_or_default();
+            let strings = Self { stored: None, ..*self }.secrets_in(&literals, &property);
+            forms.clear = strings.iter().filter_map(|path| path.get(&literals).cloned()).collect();
+        }
+        forms
+    }
+}
+
+/// The property that a place is in.
+fn property_of(path: &Path) -> Path {
+    path.segments().iter().take(1).cloned().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{FieldHint, Kind, PropertySchema, StoredLeaf};
+    use serde_json::json;
+
+    fn schema() -> Schema {
+        let plugin =
+            |within| PropertySchema { within: Some(Box::new(within)), ..PropertySchema::new(Kind::Any, "") };
+        let hint = FieldHint { write_only: true, ..FieldHint::default() };
+        let write_only = |property| PropertySchema { hint: hint.clone(), ..property };
+        let mut users = NestedHints::default();
+        users.insert(["password"], hint.clone());
+        let properties = [
+            ("name", write_only(plugin(NestedHints::default()))),
+            ("setup", write_only(plugin(NestedHints::default()))),
+            ("force", write_only(plugin(NestedHints::default()))),
+            ("users", plugin(users)),
+            ("custom", write_only(PropertySchema::new(Kind::Any, ""))),
+        ];
+        let properties = properties.into_iter().map(|(name, it)| (name.into(), it)).collect();
+        Schema { type_name: "A::B::C".into(), doc: "".into(), properties }
+    }
+
+    fn key() -> InstanceKey {
+        InstanceKey::from_bytes([7; 32])
+    }
+
+    fn secrets(value: &Json, stored: Option<&Stored>) -> Vec<String> {
+        let (schema, key, identity) = (schema(), key(), [Path::of(["name"])]);
+        let secrecy = Secrecy { schema: &schema, identity: &identity, stored: stored.map(|it| (it, &key)) };
+        secrecy.secrets_in(value, &Path::root()).iter().map(ToString::to_string).collect()
+    }
+
+    fn declared() -> Json {
+        json!({
+            "name": "db", "setup": { "size": 3, "keys": ["k"] }, "force": true, "custom": 1, "other": "x",
+            "users": [{ "name": "a", "password": "one" }, { "name": "b", "password": "two" }],
+        })
+    }
+
+    #[test]
+    fn only_write_only_strings_that_identify_nothing_are_secret() {
+        assert_eq!(
+            secrets(&declared(), None),
+            ["setup.keys[0]", "custom", "users[0].password", "users[1].password"]
+        );
+    }
+
+    #[test]
+    fn an_unchanged_value_keeps_the_form_of_an_earlier_release() {
+        let mut sent = declared();
+        sent["users"].as_array_mut().expect("it is a list").reverse();
+        let mut stored = Stored::Plain(sent);
+        for name in ["setup", "force"] {
+            stored.replace_plain(&Path::of([name]), |value| StoredLeaf::Digest(digest_of(&key(), &value)));
+        }
+        assert_eq!(secrets(&declared(), Some(&stored)), ["setup", "force", "custom"]);
+
+        let mut changed = declared();
+        (changed["force"], changed["setup"]["size"]) = (json!(false), json!(4));
+        changed["users"][1]["password"] = json!("three");
+        assert_eq!(secrets(&changed, Some(&stored)), ["setup.keys[0]", "custom", "users[1].password"]);
+    }
+}
