@@ -284,8 +284,10 @@ pub struct ExtractReport {
     /// Which property it is about; absent if the whole thing.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
-    /// What became of it.
-    #[schema(pattern = "^(left-out|property-left-out|secret|renamed|untyped)$")]
+    /// What became of it. With `would-replace`, `would-delete` or `invalid`, the forma is not safe to apply as it is.
+    #[schema(
+        pattern = "^(left-out|property-left-out|secret|renamed|untyped|differs|would-replace|would-delete|invalid)$"
+    )]
     pub loss: String,
     /// The property of the forma, or the parameter of the template, as which a secret must be given.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -11,6 +11,7 @@ use formwork_model::{
     TypeName,
 };
 use indexmap::IndexMap;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 /// What a forma declares.
@@ -70,10 +71,11 @@ impl Forma {
     /// The files as they may be drawn: what stands between quotes where a secret is written is blank.
     pub fn drawable(&self) -> SourceMap {
         let mut spans: Vec<Span> = Vec::new();
-        let configs = self.targets.iter().map(|it| (&it.config, it.path.key("Config")));
+        let configs = self.targets.iter().map(|it| (Cow::Owned(it.shown_config()), it.path.key("Config")));
         let properties =
-            self.resources.iter().map(|it| (&it.properties, crate::desire::properties_path(&it.path)));
-        let outputs = self.outputs.iter().map(|(name, value)| (value, Path::of(["Outputs", name])));
+            self.resources.iter().map(|it| (it.shown_properties(), crate::desire::properties_path(&it.path)));
+        let outputs =
+            self.outputs.iter().map(|(name, value)| (Cow::Borrowed(value), Path::of(["Outputs", name])));
         for (value, base) in configs.chain(properties).chain(outputs) {
             value.for_each_leaf(&mut |path, leaf| {
                 if holds_secret(leaf) {
@@ -148,6 +150,8 @@ pub struct Target {
     pub config: Expr,
     /// What the annotations of the configuration's class say of its keys.
     pub config_schema: Option<ConfigSchema>,
+    /// The keys that lead to each value of the configuration that is secret by its type.
+    pub secret_keys: Vec<Vec<String>>,
     /// Whether resources are discovered there.
     pub discoverable: bool,
     /// When its resources are given up if it can't be reached.

@@ -14,6 +14,7 @@ mod conceal;
 mod desire;
 pub mod extract;
 mod forma;
+mod implied;
 pub mod library;
 mod lower;
 pub mod mirror;

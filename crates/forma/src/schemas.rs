@@ -23,6 +23,10 @@ pub trait Schemas: Send + Sync {
     /// Why that can't be found out, in words.
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String>;
 
+    /// An evaluator in which modules under [`SCHEME`](crate::extract::write::SCHEME) can import `@formae` and the packages
+    /// of these names.
+    fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder;
+
     /// The URI under which the package of this name is published.
     ///
     /// # Errors

@@ -4,6 +4,8 @@
 
 #[path = "extract/cases.rs"]
 mod cases;
+#[path = "extract/checked.rs"]
+mod checked;
 #[path = "extract/random.rs"]
 mod random;
 mod schemas;
@@ -145,6 +147,7 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
         resource("strange", "CLOUD::NONE::Such", json!({})),
         resource("unextractable", "CLOUD::COMPUTE::Thing0", json!({})),
     ];
+    world.resources[1].stack = None;
     let written = world.written(Split::None);
     let about_resources = written.reports.iter().filter(|it| it.type_name.is_some());
     let told: Vec<(&str, &str)> =
@@ -153,8 +156,8 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
         told,
         [
             ("unextractable", "its type is not extracted, as its schema says"),
-            ("part", "its type does not take this text"),
             ("strange", "no schema has its type `CLOUD::NONE::Such`"),
+            ("part", "its type does not take this text"),
         ]
     );
     assert!(about_resources.clone().all(|it| it.loss == Loss::LeftOut));
@@ -166,7 +169,7 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
 fn what_refers_to_something_that_cannot_be_written_says_what_it_gave() {
     let mut world = World::empty("cloud");
     world.resources = vec![
-        resource("bad", "CLOUD::COMPUTE::Part0", json!({ "Size": 0.5, "ThingId": "t" })),
+        resource("bad", "CLOUD::COMPUTE::Part0", json!({ "ThingId": "t" })),
         reference(
             "user",
             "CLOUD::STORAGE::Thing1",
@@ -199,7 +202,11 @@ fn a_property_that_cannot_be_written_is_noted_and_reported() {
     let written = world.written(Split::None);
     let report = written.reports.iter().find(|it| it.label == "m").unwrap();
     assert_eq!((&report.loss, &*report.path), (&Loss::PropertyLeftOut, "binaryData"));
-    assert!(written.files[0].text.contains("// `binaryData` is left out: its texts are not in base64"));
+    assert!(
+        written.files[0].text.contains("// `binaryData` keeps its stored value: its texts are not in base64")
+    );
+    world.resources[0].stack = None;
+    assert!(world.text().contains("// `binaryData` is left out: its texts are not in base64"));
 }
 
 #[test]

@@ -3,12 +3,14 @@
 use crate::installed::{self, SCHEMA};
 use crate::{HostOptions, Manifest, PackageSource, Plugins, pkl};
 use formwork_forma::Schemas;
-use formwork_forma::extract::ResourceDescriptor;
 use formwork_forma::extract::write::PackageShapes;
+use formwork_forma::extract::{ClassShape, ResourceDescriptor};
 use formwork_forma::versions::{Narrowing, SchemaDiff, SchemaManifest};
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
 
 /// The schema packages of plugins that are installed.
 #[derive(Debug)]
@@ -20,9 +22,21 @@ struct Package {
     namespace: String,
     directory: PathBuf,
     source: PackageSource,
+    /// The shapes of its classes by the modules that count: a large schema takes seconds to tell them.
+    shapes: Mutex<BTreeMap<Vec<String>, Vec<ClassShape>>>,
 }
 
 impl Package {
+    fn shapes(&self, narrowing: &Narrowing) -> Result<Vec<ClassShape>, String> {
+        let mut known = self.shapes.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(match known.entry(narrowing.globs()) {
+            Entry::Occupied(found) => found.get().clone(),
+            Entry::Vacant(place) => {
+                place.insert(pkl::shapes(&self.directory, &self.source, narrowing)?).clone()
+            }
+        })
+    }
+
     fn unreadable(&self, reason: &str) -> String {
         format!("the schema of the plugin `{}` cannot be read: {reason}", self.name)
     }
@@ -34,7 +48,13 @@ impl Plugins {
         let packages = self.all().iter().filter_map(|plugin| {
             let directory = plugin.directory.as_ref()?.join(SCHEMA);
             let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
-            Some(Package { name, namespace, directory, source: self.packages().clone() })
+            Some(Package {
+                name,
+                namespace,
+                directory,
+                source: self.packages().clone(),
+                shapes: Mutex::default(),
+            })
         });
         SchemaPackages(packages.filter(|package| package.directory.is_dir()).collect())
     }
@@ -51,6 +71,7 @@ impl SchemaPackages {
                 directory: it.schema(),
                 name: it.name,
                 source: options.packages.clone(),
+                shapes: Mutex::default(),
             })
         });
         Self(packages.collect())
@@ -68,8 +89,7 @@ impl Schemas for SchemaPackages {
 
     fn shapes(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<PackageShapes>, String> {
         let shapes = self.of(namespace).map(|it| {
-            let classes =
-                pkl::shapes(&it.directory, &it.source, narrowing).map_err(|reason| it.unreadable(&reason))?;
+            let classes = it.shapes(narrowing).map_err(|reason| it.unreadable(&reason))?;
             Ok(PackageShapes { name: it.name.clone(), prefix: format!("@{}/", it.name), classes })
         });
         shapes.collect()
@@ -82,6 +102,12 @@ impl Schemas for SchemaPackages {
             types.extend(described.map_err(|reason| package.unreadable(&reason))?.resources);
         }
         Ok(types)
+    }
+
+    fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder {
+        let named = self.0.iter().filter(|it| names.contains(&it.name));
+        let source = self.0.first().map(|it| it.source.clone()).unwrap_or_default();
+        source.joined(named.map(|it| (it.name.as_str(), it.directory.as_path())))
     }
 
     fn published(&self, name: &str) -> Result<String, String> {

@@ -282,3 +282,16 @@ fn a_reference_follows_what_was_renamed_since_it_was_sent() {
     assert!(read(&world, "out/main.pkl").contains("label = \"uno\""));
     assert_unchanged(&world.home, "out/main.pkl", &[]);
 }
+
+#[test]
+fn an_extract_that_would_delete_something_fails_and_says_what() {
+    let old = "type = \"FAKE::Test::Named\"; identifier = \"name\"";
+    let world = crate::write_only::world_with(&[(old, &format!("{old}; extractable = false"))]);
+    let resources = resource("one", "") + "new generic.Named { label = \"two\"; name = \"two\" }\n";
+    world.write("net.pkl", "net", &world.target("a", "token-1"), &resources);
+    world.apply("net.pkl", &[]).ok();
+    let told = world.home.run(&["extract", "out", "--secrets", "keep"]).exits(1);
+    insta::assert_snapshot!("extract_would_delete", told.stderr);
+    assert!(read(&world, "out/main.pkl").contains("label = \"one\""), "the rest is written");
+    world.home.run(&["extract", "--output-consumer", "machine", "--output-schema", "json"]).exits(1);
+}

@@ -33,6 +33,7 @@ impl Control {
         }
         let problems = against_rules(desired, &namespaces(forma, targets), &*self.catalog);
         found.extend(problems.iter().map(|it| it.clone().at(forma.source_map.place(&it.path))));
+        found.extend(forma.masks());
         found.extend(declared_twice(desired, &*self.catalog));
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }

@@ -26,6 +26,7 @@ mod ready;
 mod reap;
 mod safeguards;
 mod sealed;
+mod secret_settings;
 mod selection;
 pub(crate) mod settings;
 mod speaks;

@@ -192,6 +192,7 @@ impl Control {
         self.demand_versions(&request.forma, &targets).await?;
         let becoming = self.becoming(&request.forma, &targets)?;
         mark(&mut desired, &becoming);
+        super::secret_settings::seal(&mut desired, &request.forma, &targets);
         self.demand_sound(&request.forma, &desired, &targets)?;
         if self.leaves_targets_alone(&desired, targets) {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));

@@ -5,9 +5,10 @@ use super::{
     ClassShape, DeclaredClass, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, looking_with,
     with_objects,
 };
-use crate::package::PackageReader;
+use crate::package::{PackageReader, SCHEME};
 use crate::platform::type_name;
-use pkl_core::{Evaluator, ModuleSource};
+use pkl_core::host::{Dependencies, ReadError};
+use pkl_core::{Evaluator, EvaluatorBuilder, ModuleSource};
 
 /// The name that the package is imported by. Every project of formae has it.
 pub const PACKAGE: &str = "formae";
@@ -38,8 +39,21 @@ pub fn types() -> Result<Vec<ResourceDescriptor>, ExtractError> {
     Ok(types.into_iter().map(renamed).collect())
 }
 
+/// An evaluator for modules that import nothing but `@formae`.
+pub fn builder() -> EvaluatorBuilder {
+    crate::library::add_to(Evaluator::builder().module_reader(PackageReader).dependencies(OnlyFormae))
+}
+
+struct OnlyFormae;
+
+impl Dependencies for OnlyFormae {
+    fn locate(&self, _base: &str, name: &str) -> Result<String, ReadError> {
+        (name == PACKAGE).then(|| format!("{SCHEME}:")).ok_or(ReadError::NotFound)
+    }
+}
+
 fn evaluator() -> Evaluator {
-    crate::library::add_to(Evaluator::builder().module_reader(PackageReader)).build()
+    builder().build()
 }
 
 fn package() -> SchemaPackage {

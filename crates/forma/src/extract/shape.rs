@@ -23,11 +23,14 @@ pub struct ClassShape {
     pub type_name: Option<String>,
     /// Whether resources of that type are extracted.
     pub extractable: bool,
+    /// Whether its objects have `keepStored`: whether they are resources or sub-resources.
+    #[serde(default)]
+    pub keeps: bool,
     /// The properties whose values are sent.
     pub members: Vec<MemberShape>,
     /// What a reference to a resource of this class can be asked for.
     pub references: Vec<ReferenceShape>,
-    /// Where the keys of a configuration of this class come from.
+    /// Where the computed keys come from, if this is a plain class such as a configuration or a tag.
     pub sources: Vec<SourceShape>,
 }
 
@@ -45,6 +48,9 @@ pub struct MemberShape {
     pub takes: TypeShape,
     /// Whether it is a secret.
     pub opaque: bool,
+    /// Whether the provider never returns it.
+    #[serde(default)]
+    pub write_only: bool,
     /// Whether it must have a value.
     pub required: bool,
     /// Whether it can be set.
@@ -153,7 +159,7 @@ pub enum ReferenceKind {
     Secrets,
 }
 
-/// A key of a configuration.
+/// A key of a plain class that is computed from its other properties.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct SourceShape {
@@ -165,6 +171,11 @@ pub struct SourceShape {
     pub prefix: Option<String>,
     /// What is put behind it.
     pub suffix: Option<String>,
+    /// What values the only property takes.
+    #[serde(rename = "Type")]
+    pub takes: Option<TypeShape>,
+    /// Whether that property is a secret.
+    pub opaque: bool,
     /// What it has if nothing is said.
     pub bare: Json,
 }

@@ -12,7 +12,7 @@ mod sources;
 mod stopped;
 mod values;
 
-pub(crate) use values::secret;
+pub(crate) use values::{KEEP_STORED, secret};
 
 use crate::conceal::concealed;
 use crate::extract::ConfigSchema;
@@ -84,6 +84,19 @@ pub struct Invalid {
 /// # Errors
 /// All that is wrong with it, as far as it can be evaluated.
 pub fn evaluate(
+    evaluator: &Evaluator,
+    request: &FormaRequest<'_>,
+) -> Result<(Forma, Diagnostics), FormaError> {
+    let (forma, found) = evaluate_partly(evaluator, request)?;
+    if found.has_errors() {
+        let source_map = concealed(Arc::unwrap_or_clone(forma.source_map));
+        return Err(FormaError::Invalid(Box::new(Invalid { found, source_map })));
+    }
+    Ok((forma, found))
+}
+
+/// The same, except that values with errors are left out and the rest is returned with the diagnostics.
+pub(crate) fn evaluate_partly(
     evaluator: &Evaluator,
     request: &FormaRequest<'_>,
 ) -> Result<(Forma, Diagnostics), FormaError> {
@@ -232,10 +245,6 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         };
         let forma = walk.forma()?;
         let source_map = SourceMap { files: walk.sources.into_files(), root: walk.nodes.into_root() };
-        if walk.found.has_errors() {
-            let invalid = Invalid { found: walk.found, source_map: concealed(source_map) };
-            return Ok(Err(FormaError::Invalid(Box::new(invalid))));
-        }
         Ok(Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found)))
     }
 
@@ -413,6 +422,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             namespace,
             config: Json::Null.into(),
             config_schema,
+            secret_keys: Vec::new(),
             discoverable: matches!(self.session.view(discoverable)?, View::Bool(true)),
             reaping: Some(self.json(reaping)?).filter(|reaping| !reaping.is_null()),
             path: Path::of(["Targets"]).index(index),
@@ -431,6 +441,11 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             let config = self.session.property(value, "config")?;
             let lowered = self.value(config, At::new(own))?;
             forma.targets[index].config = lowered.value;
+            if !self.found.has_errors() {
+                let keys = self.session.call_method(self.contents, "secretKeysOf", &[config])?;
+                forma.targets[index].secret_keys =
+                    from_tree(&self.session.export(keys)?).map_err(Stop::shape("secretKeysOf"))?;
+            }
             self.nodes.targets[index].children = children([("Config", lowered.node)]);
         }
         Ok(())

@@ -12,6 +12,9 @@ use std::sync::Arc;
 /// How deep a value may be nested.
 const DEEPEST: usize = 200;
 
+/// The property of resources and sub-resources that names the properties which keep their stored values.
+pub(crate) const KEEP_STORED: &str = "keepStored";
+
 /// A value and its places.
 pub(super) struct Lowered {
     pub(super) value: Expr,
@@ -220,7 +223,12 @@ impl Walk<'_, '_, '_> {
     ) -> Result<(Vec<(Arc<str>, Lowered)>, Option<Span>), Stop> {
         let mut members = Vec::with_capacity(plan.fields.len());
         let mut first: Option<Span> = None;
+        let kept = self.kept(object, plan, at)?;
         for field in &plan.fields {
+            if let Some((_, span)) = kept.iter().find(|(name, _)| *name == field.name) {
+                members.push((Arc::clone(&field.key), leaf(ExprLeaf::KeepPrevious, *span)));
+                continue;
+            }
             let code = self.session.code_of_property(object, &field.name);
             let within = self.within(code, at);
             let value = self.session.property(object, &field.name);
@@ -243,6 +251,35 @@ impl Walk<'_, '_, '_> {
             members.push((Arc::clone(&field.key), lowered));
         }
         Ok((members, first))
+    }
+
+    /// The properties that an object's `keepStored` names, each with the place where it does.
+    fn kept(&mut self, object: Handle, plan: &ClassPlan, at: At) -> Result<Vec<(Arc<str>, Span)>, Stop> {
+        let names = self.session.property(object, KEEP_STORED);
+        let Some(names) = self.evaluated(names, at.span)? else { return Ok(Vec::new()) };
+        let View::Object(names) = self.session.view(names)? else { return Ok(Vec::new()) };
+        let mut kept = Vec::with_capacity(names.members.len());
+        for member in &names.members {
+            let span = self.within(member.place, at).span;
+            let name = self.session.value_of(member);
+            let Some(name) = self.evaluated(name, span)? else { continue };
+            let name = text(self.session, name)?;
+            if !plan.fields.iter().any(|field| field.name == name) {
+                let message =
+                    format!("`{KEEP_STORED}` names `{name}`, which is not a property of this class");
+                self.report(span, DiagnosticCode::UnknownProperty, message);
+                continue;
+            }
+            let code = self.session.code_of_property(object, &name);
+            let set = code.and_then(|code| self.sources.own(self.session, code));
+            if set.is_some_and(|set| set.file == span.file) {
+                let message =
+                    format!("`{name}` has a value and is in `{KEEP_STORED}`: remove one of the two");
+                self.report(span, DiagnosticCode::InvalidValue, message);
+            }
+            kept.push((name, span));
+        }
+        Ok(kept)
     }
 
     /// A property without a value where its hint demands one; one whose type demands it can't be evaluated.

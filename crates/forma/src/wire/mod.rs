@@ -5,11 +5,13 @@ mod write;
 mod yaml;
 
 pub use places::{Malformed, Places};
+pub(crate) use write::MASK;
 pub use write::{masked, write, write_value};
 pub use yaml::yaml;
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
+use crate::implied::changed_at;
 use crate::lower::references::{self, Envelope};
 use crate::lower::secret;
 use crate::{Safeguards, Selection};
@@ -98,6 +100,9 @@ struct DeclaredTarget {
     #[serde(default)]
     config: Json,
     config_schema: Option<crate::extract::ConfigSchema>,
+    /// Ours: the keys that lead to the configuration's secret-typed values.
+    #[serde(default)]
+    secret_keys: Vec<Vec<String>>,
     #[serde(default = "yes")]
     discoverable: bool,
     reaping: Option<Json>,
@@ -203,6 +208,7 @@ impl Reader<'_> {
             namespace: target.namespace,
             config: self.value(target.config, &path.key("Config"))?,
             config_schema: target.config_schema,
+            secret_keys: target.secret_keys,
             discoverable: target.discoverable,
             reaping: target.reaping,
             path,
@@ -225,7 +231,7 @@ impl Reader<'_> {
         for (key, hint) in &schema.schema.hints {
             if hint.opaque {
                 let keys: Vec<&str> = key.split('.').collect();
-                properties = hidden(properties, &keys);
+                properties = changed_at(properties, &keys, &secret);
             }
         }
         Ok(Resource {
@@ -330,35 +336,4 @@ fn held(members: &serde_json::Map<String, Json>) -> Option<Expr> {
         value = secret(value);
     }
     Some(if strategy == "SetOnce" { Expr::Leaf(ExprLeaf::Once(Box::new(value))) } else { value })
-}
-
-/// The value with what is at some keys made a secret, in each element of an array on the way.
-fn hidden(value: Expr, keys: &[&str]) -> Expr {
-    let Some((key, rest)) = keys.split_first() else { return secret(value) };
-    match value {
-        Expr::Plain(Json::Array(items)) => {
-            Expr::array(items.into_iter().map(|item| hidden(Expr::Plain(item), keys)).collect())
-        }
-        Expr::Array(items) => Expr::array(items.into_iter().map(|item| hidden(item, keys)).collect()),
-        Expr::Plain(Json::Object(members)) => Expr::object(
-            members
-                .into_iter()
-                .map(|(name, member)| {
-                    let member = Expr::Plain(member);
-                    let member = if name == *key { hidden(member, rest) } else { member };
-                    (Arc::from(name), member)
-                })
-                .collect(),
-        ),
-        Expr::Object(members) => Expr::object(
-            members
-                .into_iter()
-                .map(|(name, member)| {
-                    let member = if *name == **key { hidden(member, rest) } else { member };
-                    (name, member)
-                })
-                .collect(),
-        ),
-        other => other,
-    }
 }

@@ -6,6 +6,7 @@ use crate::forma::{Forma, Resource, Target};
 use crate::lower::references;
 use formwork_model::{Expr, ExprLeaf, Json, Visibility};
 use serde_json::{Map, json};
+use std::borrow::Cow;
 
 /// A forma in JSON, each schema once.
 pub fn write(forma: &Forma) -> Json {
@@ -30,7 +31,7 @@ enum Secrets {
 }
 
 /// What stands for a secret.
-const MASK: &str = "(secret)";
+pub(crate) const MASK: &str = "(secret)";
 
 fn written(forma: &Forma, secrets: Secrets) -> Json {
     let stacks = forma.stacks.iter().map(|stack| {
@@ -76,10 +77,15 @@ fn present<const N: usize>(members: [(&str, Json); N]) -> Json {
 }
 
 fn target(target: &Target, secrets: Secrets) -> Json {
+    let (config, secret_keys) = match secrets {
+        Secrets::Clear => (target.config.clone(), Some(&target.secret_keys).filter(|keys| !keys.is_empty())),
+        Secrets::Masked => (target.shown_config(), None),
+    };
     present([
         ("Label", json!(target.label.as_str())),
         ("Namespace", json!(target.namespace)),
-        ("Config", value(&target.config, secrets)),
+        ("Config", value(&config, secrets)),
+        ("SecretKeys", json!(secret_keys)),
         ("ConfigSchema", json!(target.config_schema)),
         ("Discoverable", json!(target.discoverable)),
         ("Reaping", json!(target.reaping)),
@@ -87,6 +93,10 @@ fn target(target: &Target, secrets: Secrets) -> Json {
 }
 
 fn resource(resource: &Resource, secrets: Secrets) -> Json {
+    let properties = match secrets {
+        Secrets::Clear => Cow::Borrowed(&resource.properties),
+        Secrets::Masked => resource.shown_properties(),
+    };
     present([
         ("Label", json!(resource.label.as_str())),
         ("Group", json!(resource.group)),
@@ -99,7 +109,7 @@ fn resource(resource: &Resource, secrets: Secrets) -> Json {
         ("Retain", json!(resource.safeguards.retain)),
         ("ImportId", json!(resource.import_id)),
         ("Managed", json!(true)),
-        ("Properties", value(&resource.properties, secrets)),
+        ("Properties", value(&properties, secrets)),
     ])
 }
 

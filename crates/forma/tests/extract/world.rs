@@ -3,7 +3,7 @@
 use super::schemas;
 use formwork_forma::extract::write::{
     ExtractRequest, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, ObservedLeaf,
-    PackageShapes, SecretsAs, Split, from_declared, write,
+    PackageShapes, SecretsAs, Split, from_declared, write, write_checked,
 };
 use formwork_forma::extract::{self, SchemaPackage};
 use formwork_forma::versions::Narrowing;
@@ -149,7 +149,19 @@ impl World {
     }
 
     pub(crate) fn written(&self, split: Split) -> Extracted {
-        write(&ExtractRequest {
+        write(&self.request(split))
+    }
+
+    /// The text after it was evaluated and compared with the world.
+    pub(crate) fn checked(&self, split: Split) -> Extracted {
+        let prefix = format!("file://{}/", PACKAGES[self.package].package.path().display());
+        let packages = [PackageShapes { prefix, ..self.shapes.clone() }];
+        let builder = || formwork_forma::library::add_to(Evaluator::builder().files(FileReader::new()));
+        write_checked(&ExtractRequest { packages: &packages, ..self.request(split) }, &builder)
+    }
+
+    fn request(&self, split: Split) -> ExtractRequest<'_> {
+        ExtractRequest {
             packages: std::slice::from_ref(&self.shapes),
             formae: &self.formae,
             stacks: &self.stacks,
@@ -159,7 +171,7 @@ impl World {
             new_stack: "my-stack",
             secrets: self.secrets,
             split,
-        })
+        }
     }
 
     pub(crate) fn text(&self) -> String {

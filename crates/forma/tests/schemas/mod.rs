@@ -2,6 +2,7 @@
 
 pub(crate) mod cloud;
 mod cluster;
+mod shaped;
 mod vault;
 
 use std::path::{Path, PathBuf};
@@ -47,5 +48,5 @@ pub(crate) fn formae() -> String {
 
 /// All packages.
 pub(crate) fn all() -> Vec<Package> {
-    vec![cloud::package(), cluster::package(), vault::package()]
+    vec![cloud::package(), cluster::package(), shaped::package(), vault::package()]
 }

@@ -237,13 +237,8 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
 }
 
 fn extract_report(report: Report) -> wire::ExtractReport {
-    let (loss, property) = match report.loss {
-        Loss::LeftOut => ("left-out", None),
-        Loss::PropertyLeftOut => ("property-left-out", None),
-        Loss::Secret { flag } => ("secret", flag),
-        Loss::Renamed => ("renamed", None),
-        Loss::Untyped => ("untyped", None),
-    };
+    let loss = report.loss.name();
+    let property = if let Loss::Secret { flag } = report.loss { flag } else { None };
     wire::ExtractReport {
         label: report.label,
         type_name: report.type_name,

@@ -34,15 +34,24 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         Some(target) => text::lines(&target.write(&written, arguments.yes).await?),
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
     };
+    let exit = if written.reports.iter().any(is_unsafe) { Exit::Failed } else { Exit::Done };
     if let Some(format) = arguments.machine() {
         print(&answer, format)?;
-        return Ok(Exit::Done);
+        return Ok(exit);
     }
     json::print_text(&told)?;
     for report in &written.reports {
         say(format_args!("{}", text::lines(&in_words(report))));
     }
-    Ok(Exit::Done)
+    if exit == Exit::Failed {
+        say(format_args!("error: the extract is not safe to apply as it is: correct what is reported above"));
+    }
+    Ok(exit)
+}
+
+/// Whether a report says that the extract does not evaluate, or that applying it would replace or delete something.
+fn is_unsafe(report: &ExtractReport) -> bool {
+    matches!(report.loss.as_str(), "would-replace" | "would-delete" | "invalid")
 }
 
 /// A choice is called in the API as it is on the command line.

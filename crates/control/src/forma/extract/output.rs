@@ -3,13 +3,13 @@
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Material, template};
 use crate::ControlError;
 use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, ExtractedFile, PackageShapes, Parents, Report, declarable, document,
-    refer_to_parents, write,
+    ExtractRequest, Extracted, ExtractedFile, FoundResource, ObservedLeaf, PackageShapes, Parents, Report,
+    declarable, deletions, document, refer_to_parents, write_checked,
 };
 use formwork_forma::extract::{ExtractError, platform};
 use formwork_forma::versions::{Dispatch, Narrowing, SchemaLocation};
 use formwork_forma::{Schemas, wire};
-use formwork_model::{Catalog, Json, ProjectId, TypeName, WireCode};
+use formwork_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -28,6 +28,7 @@ impl Output {
             .map_err(|error| ControlError::validation(format!("{error}; {}", error.hint())))?;
         for resource in &mut material.resources {
             resource.version = dispatch.version(&resource.target).map(str::to_owned);
+            self.hide_write_only(resource);
         }
         let mut packages = self.read(&material, &dispatch, Schemas::shapes)?;
         let has_platform = material.resources.iter().any(|it| !it.has_target());
@@ -49,7 +50,9 @@ impl Output {
         let written = if self.request.format == ExtractFormat::Formation {
             template::of(&material, &*self.catalog, &mut reports)
         } else {
-            document(&self.to_write(&material, &packages), &types, &mut reports)
+            let written = document(&self.to_write(&material, &packages), &types, &mut reports);
+            reports.extend(deletions(&reports, &material.resources));
+            written
         };
         one_file(self.request.format, &written, reports)
     }
@@ -66,7 +69,25 @@ impl Output {
                 published.insert(name.clone(), schemas.published(name).map_err(ControlError::validation)?);
             }
         }
-        Ok(ExtractedForma { forma: write(&self.to_write(material, shapes)), packages, published })
+        let evaluator = || self.schemas.as_ref().map_or_else(platform::builder, |it| it.evaluator(&packages));
+        let forma = write_checked(&self.to_write(material, shapes), &evaluator);
+        Ok(ExtractedForma { forma, packages, published })
+    }
+
+    /// Hides the write-only strings that are stored in the clear, as earlier releases stored those in nested keys.
+    fn hide_write_only(&self, resource: &mut FoundResource) {
+        let Some(rules) = self.catalog.get(&resource.type_name).filter(|_| resource.has_target()) else {
+            return;
+        };
+        let Ok(literals) = resource
+            .properties
+            .try_map::<(), std::convert::Infallible>(&mut |_, _| Ok(Some(Json::Null.into())));
+        let literals = literals.and_then(formwork_model::Tree::into_plain).unwrap_or_default();
+        for path in formwork_planner::secret_paths(&*rules, &Path::root(), &literals) {
+            if formwork_planner::is_write_only(rules.schema(), &path) {
+                resource.properties.replace_plain(&path, |_| ObservedLeaf::Secret);
+            }
+        }
     }
 
     fn to_write<'a>(&'a self, material: &'a Material, packages: &'a [PackageShapes]) -> ExtractRequest<'a> {

@@ -2,15 +2,12 @@
 //! comes from; a configuration for which that can't be done is written as it is sent.
 
 use super::index::Class;
-use super::tree::{ClassName, Code, Member, What};
+use super::objects::{Members, value_of};
+use super::tree::{Code, Member, What};
 use super::values::{At, Lack, Values, Written};
 use super::{FoundTarget, Loss, Observed};
-use crate::extract::{Alternative, Kind, MemberShape, SourceShape};
+use crate::extract::{Alternative, Kind, SourceShape};
 use formwork_model::{Json, same};
-use std::collections::HashSet;
-use std::sync::Arc;
-
-type Members = Vec<(Arc<str>, Observed)>;
 
 impl Values<'_, '_> {
     /// A target.
@@ -19,7 +16,8 @@ impl Values<'_, '_> {
         let config: Members = target.config.members().unwrap_or_default();
         let config = config.into_iter().filter(|(_, value)| !matches!(value, Observed::Plain(Json::Null)));
         let config: Members = config.collect();
-        let typed = self.index.configs(&target.namespace).to_vec().into_iter().find_map(|class| {
+        let classes = if self.doubts.is_empty() { self.index.configs(&target.namespace) } else { &[] };
+        let typed = classes.iter().copied().find_map(|class| {
             let mark = self.mark();
             let written = self.typed_config(&config, class);
             if written.is_none() {
@@ -70,71 +68,21 @@ impl Values<'_, '_> {
 
     /// A configuration by its class; `None` if its class can't say it.
     fn typed_config(&mut self, config: &Members, class: Class<'_>) -> Option<Code> {
-        let mut body = Vec::new();
-        let mut recovered: HashSet<&str> = HashSet::new();
-        let mut computed: Vec<(&SourceShape, Option<&Observed>)> = Vec::new();
-        for source in &class.shape.sources {
-            let value = config.iter().find(|(key, _)| **key == source.key).map(|(_, value)| value);
-            let member = class.shape.members.iter().find(|member| member.key == source.key)?;
-            match (&source.members[..], &source.prefix, &source.suffix) {
-                ([name], Some(prefix), Some(suffix)) => {
-                    let Some(value) = value else {
-                        if !source.bare.is_null() || member.required && !member.valued {
-                            return None;
-                        }
-                        continue;
-                    };
-                    if !value.as_plain().is_some_and(|plain| same(plain, &source.bare)) {
-                        body.push(self.source(member, name, &without(value, prefix, suffix)?).ok()?);
-                        recovered.insert(name);
-                    }
-                }
-                _ => computed.push((source, value)),
-            }
-        }
-        for member in class.shape.members.iter().filter(|member| member.settable) {
-            if let Some((_, value)) = config.iter().find(|(key, _)| **key == member.key) {
-                body.push(self.source(member, &member.name, value).ok()?);
-            } else if member.valued || member.required {
-                return None;
-            }
-        }
-        let is_said = |(source, value): &(&SourceShape, Option<&Observed>)| {
-            // What only depends on what is recovered follows from it.
-            let follows = source.members.iter().any(|name| recovered.contains(name.as_str()));
-            follows
-                || value.map_or(source.bare.is_null(), |value| {
+        let shape = class.shape;
+        let is_said = |source: &SourceShape| {
+            // A key that depends on the inputs follows from them, as the check of the output confirms.
+            !source.members.is_empty()
+                || value_of(config, &source.key).map_or(source.bare.is_null(), |value| {
                     value.as_plain().is_some_and(|plain| same(plain, &source.bare))
                 })
         };
-        let knows = |key: &str| class.shape.members.iter().any(|member| member.key == key);
-        if !computed.iter().all(is_said) || !config.iter().all(|(key, _)| knows(key)) {
+        let knows = |key: &str| shape.members.iter().any(|member| member.key == key);
+        if !shape.sources.iter().all(is_said) || !config.iter().all(|(key, _)| knows(key)) {
             return None;
         }
-        let name = self.class_name(class).ok()?;
-        Some(Code::New(name, body))
+        let before = self.found.losses.len();
+        let body = self.within("Config", |values| values.body(config, class, At::default())).ok()?;
+        let is_whole = self.found.losses[before..].iter().all(|(_, loss, _)| *loss != Loss::PropertyLeftOut);
+        Some(Code::New(self.class_name(class).ok().filter(|_| is_whole)?, body))
     }
-
-    fn source(&mut self, member: &MemberShape, name: &str, value: &Observed) -> Result<Member, Lack> {
-        let at = At { secret: member.opaque, ..At::default() };
-        let written = self.within("Config", |values| {
-            values.within(&member.key, |values| values.write(value, &member.takes, at))
-        })?;
-        let code = match written.code {
-            // The place says nothing of the class here.
-            Code::New(ClassName::Inferred, body) => Code::New(ClassName::Known("Dynamic"), body),
-            code => code,
-        };
-        Ok(Member { notes: written.notes, what: What::Property(name.into(), code) })
-    }
-}
-
-/// A value without what its key has around it.
-fn without(value: &Observed, prefix: &str, suffix: &str) -> Option<Observed> {
-    if prefix.is_empty() && suffix.is_empty() {
-        return Some(value.clone());
-    }
-    let text = value.as_plain()?.as_str()?;
-    let inner = text.strip_prefix(prefix)?.strip_suffix(suffix)?;
-    Some(Observed::Plain(inner.into()))
 }

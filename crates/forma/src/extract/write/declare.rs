@@ -37,7 +37,17 @@ pub(super) struct Declared {
     pub(super) reports: Vec<Report>,
 }
 
-pub(super) fn declared(request: &ExtractRequest<'_>) -> Declared {
+/// A resource by the stack, type and label that it is declared with; a target has an empty stack and type.
+pub(super) type Key = [String; 3];
+
+/// For each thing, the dotted paths at which an earlier attempt did not evaluate to its values.
+pub(super) type Doubts = BTreeMap<Key, Vec<String>>;
+
+pub(super) fn target_key(label: &str) -> Key {
+    [String::new(), String::new(), label.to_owned()]
+}
+
+pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declared {
     let index = Index::new(request.packages);
     let mut reports = Vec::new();
     let resources = sorted(request, &index, &mut reports);
@@ -57,7 +67,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>) -> Declared {
             references: class.map(|class| class.shape.references.clone()).unwrap_or_default(),
         });
     }
-    let mut writing = Writing { request, index, symbols, known, flags: BTreeSet::new() };
+    let mut writing = Writing { request, index, symbols, known, flags: BTreeSet::new(), doubts };
     let mut declarations = writing.policies(&mut reports);
     declarations.extend(writing.stacks(&places, &mut reports));
     let written = writing.resources(&resources, &places);
@@ -85,7 +95,7 @@ fn left_out(resource: &FoundResource, lack: Lack) -> Report {
 }
 
 /// The resources that are extracted, in order.
-fn sorted<'a>(
+pub(super) fn sorted<'a>(
     request: &ExtractRequest<'a>,
     index: &Index<'_>,
     reports: &mut Vec<Report>,
@@ -170,6 +180,7 @@ struct Writing<'w, 'a> {
     symbols: Symbols,
     known: Known,
     flags: BTreeSet<String>,
+    doubts: &'w Doubts,
 }
 
 impl Writing<'_, '_> {
@@ -177,9 +188,11 @@ impl Writing<'_, '_> {
     fn values<T>(
         &mut self,
         label: &str,
-        stack: Option<&str>,
+        resource: Option<&Resource<'_>>,
         write: impl FnOnce(&mut Values<'_, '_>) -> T,
     ) -> (T, Found) {
+        let stack = resource.map(Resource::observed_stack);
+        let key = resource.map_or_else(|| target_key(label), Resource::key);
         let mut values = Values {
             index: &self.index,
             symbols: &mut self.symbols,
@@ -187,7 +200,9 @@ impl Writing<'_, '_> {
             secrets: self.request.secrets,
             flags: &mut self.flags,
             label,
-            stack,
+            stack: stack.as_deref(),
+            managed: resource.is_some_and(|it| it.found.managed_stack().is_some()),
+            doubts: self.doubts.get(&key).map_or(&[], Vec::as_slice),
             path: Vec::new(),
             found: Found::default(),
             tries: TRIES,
@@ -304,8 +319,7 @@ impl Writing<'_, '_> {
             stack: stack.filter(|_| places.stacks.len() > 1),
             target: target.filter(|_| places.targets.len() > 1),
         };
-        let observed = resource.observed_stack();
-        self.values(&resource.label, Some(&observed), |values| values.resource_of(resource.found, &head))
+        self.values(&resource.label, Some(resource), |values| values.resource_of(resource.found, &head))
     }
 }
 

@@ -140,6 +140,7 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
         namespace: Arc::clone(&it.namespace),
         config: adopted.declared(&it.config),
         config_schema: None,
+        secret_keys: Vec::new(),
         discoverable: it.discoverable,
         reaping: it.reaping.clone(),
         path: Path::root(),

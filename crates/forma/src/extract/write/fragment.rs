@@ -111,6 +111,8 @@ impl<'a> Fragments<'a> {
             flags: &mut BTreeSet::new(),
             label: "",
             stack: None,
+            managed: false,
+            doubts: &[],
             path: Vec::new(),
             found: Found::default(),
             tries: super::declare::TRIES,

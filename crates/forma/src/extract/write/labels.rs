@@ -15,6 +15,10 @@ pub(super) struct Resource<'a> {
 }
 
 impl Resource<'_> {
+    pub(super) fn key(&self) -> super::declare::Key {
+        [self.stack.to_string(), self.found.type_name.to_string(), self.label.clone()]
+    }
+
     pub(super) fn observed_stack(&self) -> Arc<str> {
         self.found.stack.clone().unwrap_or_else(|| UNMANAGED.into())
     }

@@ -6,12 +6,13 @@ use super::tree::{ClassName, Code, Member, What};
 use super::values::{At, Keys, Lack, Values, Writing, Written, alternatives, takes};
 use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
+use crate::lower::KEEP_STORED;
 use base64::Engine as _;
 use formwork_model::{Json, same};
 use std::collections::HashSet;
 use std::sync::Arc;
 
-type Members = Vec<(Arc<str>, Observed)>;
+pub(super) type Members = Vec<(Arc<str>, Observed)>;
 
 /// How badly an object's keys fit a class: less is better, what is first counts most.
 type Misfit = (usize, usize, usize, usize);
@@ -66,6 +67,9 @@ impl Values<'_, '_> {
 
     /// A class as it is named where it must be said.
     pub(super) fn class_name(&mut self, class: Class<'_>) -> Result<ClassName, Lack> {
+        if class.shape.module.is_none() && class.shape.id.ends_with("/formae.pkl#Tag") {
+            return Ok(ClassName::Of(self.symbols.formae(), "Tag".into()));
+        }
         let Some(module) = &class.shape.module else {
             return Err(Lack::new(format!("no package has the module of its class `{}`", class.shape.name)));
         };
@@ -75,42 +79,72 @@ impl Values<'_, '_> {
 
     /// What an object of a class says.
     pub(super) fn body(&mut self, members: &Members, class: Class<'_>, at: At) -> Result<Vec<Member>, Lack> {
-        let mut body = Vec::new();
-        let mut said = HashSet::new();
         self.found.misses += misses(members, class, at.keys);
+        let mut body = self.inputs(members, class, at)?;
+        let (mut said, mut kept) = (HashSet::new(), Vec::new());
         for member in class.shape.members.iter().filter(|member| member.settable) {
             let key = key_of(member, at.keys);
-            let value = members.iter().find(|(name, value)| **name == key && !is_null(value));
+            let value = value_of(members, &key).filter(|_| said.insert(key.clone()));
             let mark = self.mark();
-            let written = match value.filter(|_| said.insert(key.clone())) {
+            let written = match value {
                 None => self.within(&key, |values| values.absent(member, class)),
-                Some((_, value)) if is_default(member, value) => continue,
-                Some((_, value)) => self.within(&key, |values| values.member(member, value, at).map(Some)),
+                Some(value) if is_default(member, value) => continue,
+                Some(value) => self.within(&key, |values| {
+                    let written = values.member(member, value, at)?;
+                    if values.is_doubted(mark) {
+                        return Err(Lack::new("no expression was found that evaluates to its value"));
+                    }
+                    Ok(Some(written))
+                }),
             };
-            match written {
-                Ok(written) => body.extend(written),
-                Err(lack) if member.required && !member.valued => return Err(lack),
-                Err(lack) => {
-                    self.give_up(mark);
-                    self.found.misses += 1;
-                    body.push(
-                        Member::from(What::Nothing)
-                            .noted(format!("`{}` is left out: {}.", member.name, lack.message)),
-                    );
-                    self.lost(&lack.path, Loss::PropertyLeftOut, lack.message);
+            let lack = match written {
+                Ok(written) => {
+                    body.extend(written);
+                    continue;
                 }
+                Err(lack) => lack,
+            };
+            let keeps = self.managed && value.is_some() && class.shape.keeps && !at.transformed;
+            // Of a managed resource nothing is left out: an object further out keeps the stored value.
+            if !keeps && (self.managed && value.is_some() || member.required && !member.valued) {
+                return Err(lack);
+            }
+            self.give_up(mark);
+            self.found.misses += usize::from(!(keeps && lack.is_secret));
+            if keeps {
+                kept.push(self.kept(member, key, &lack));
+            } else {
+                body.push(
+                    Member::from(What::Nothing)
+                        .noted(format!("`{}` is left out: {}.", member.name, lack.message)),
+                );
+                self.lost(&lack.path, Loss::PropertyLeftOut, lack.message);
             }
         }
+        body.extend((!kept.is_empty()).then(|| What::Amended(KEEP_STORED.into(), kept).into()));
         Ok(body)
+    }
+
+    /// The element of `keepStored` for a property whose value can't be written.
+    fn kept(&mut self, member: &MemberShape, key: String, lack: &Lack) -> Member {
+        let (loss, why) = if lack.is_secret {
+            (Loss::Secret { flag: None }, "it is a secret")
+        } else {
+            (Loss::PropertyLeftOut, lack.message.as_str())
+        };
+        self.lost(&[key], loss, format!("{why}, so the resource keeps the stored value"));
+        let note = format!("`{}` keeps its stored value: {why}.", member.name);
+        Member::from(What::Element(Code::text(member.name.as_str()))).noted(note)
     }
 
     /// A property that has no value.
     fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Lack> {
         if !member.valued && member.required {
-            if !member.opaque {
+            if !(member.opaque || member.write_only && takes(&member.takes, &[Kind::Text])) {
                 return Err(Lack::new(format!("`{}` must have a value, and none is known", member.name)));
             }
-            let Written { code, notes } = self.secret(&member.takes, false)?;
+            let at = At { secret: member.opaque, write_only: member.write_only, ..At::default() };
+            let Written { code, notes } = self.secret(&member.takes, false, at)?;
             return Ok(Some(Member { notes, what: What::Property(member.name.as_str().into(), code) }));
         }
         // Without it the property would have what its class says, or be undefined, as one of type `Any` is.
@@ -124,6 +158,8 @@ impl Values<'_, '_> {
         let mut within = At {
             infers: member.amendable && member.takes.alternatives.len() == 1,
             secret: at.secret || member.opaque,
+            write_only: at.write_only || member.write_only,
+            transformed: at.transformed || member.sent != "same",
             depth: at.depth + 1,
             ..At::default()
         };
@@ -142,7 +178,11 @@ impl Values<'_, '_> {
             (Some("base64"), ..) => decoded(value)?,
             (Some("text"), ..) => untold(value, &member.takes),
             (Some("pairs"), Some(key), Some(held)) => paired(value, key, held)?,
-            _ => return Err(Lack::new("what is sent is made from it in a way that can't be undone")),
+            (Some("unit"), Some(unit), _) => {
+                return Ok(Member::property(member.name.as_str(), measured(value)?.member(unit)));
+            }
+            // Most transformations only normalise, and leave their own result as it is. The check of the output tells.
+            _ => value.clone(),
         };
         let Written { code, notes } = self.write(&value, &member.takes, within)?;
         let name: Arc<str> = member.name.as_str().into();
@@ -159,13 +199,18 @@ fn misses(members: &Members, class: Class<'_>, keys: Keys) -> usize {
     let (mut met, mut added) = (0, 0);
     for member in &class.shape.members {
         let key = key_of(member, keys);
-        if members.iter().any(|(name, value)| **name == key && !is_null(value)) {
+        if value_of(members, &key).is_some() {
             met += 1;
         } else {
             added += usize::from(member.required || (member.valued && !member.settable));
         }
     }
     members.len().saturating_sub(met) + added
+}
+
+/// The value of a key, unless it is null.
+pub(super) fn value_of<'m>(members: &'m Members, key: &str) -> Option<&'m Observed> {
+    members.iter().find(|(name, value)| **name == *key && !is_null(value)).map(|(_, value)| value)
 }
 
 fn is_null(value: &Observed) -> bool {
@@ -176,7 +221,7 @@ fn is_default(member: &MemberShape, value: &Observed) -> bool {
     member.has_default && !member.opaque && value.as_plain().is_some_and(|plain| same(plain, &member.default))
 }
 
-fn key_of(member: &MemberShape, keys: Keys) -> String {
+pub(super) fn key_of(member: &MemberShape, keys: Keys) -> String {
     match keys {
         Keys::Wire => member.key.clone(),
         Keys::Capitalized => {
@@ -191,8 +236,8 @@ fn misfit(members: &Members, class: &Class<'_>, keys: Keys) -> Option<Misfit> {
     let (mut wrong, mut missing, mut extra, mut met) = (0, 0, 0, 0);
     for member in &class.shape.members {
         let key = key_of(member, keys);
-        let Some((_, value)) = members.iter().find(|(name, value)| **name == key && !is_null(value)) else {
-            missing += usize::from(member.required && !member.valued && !member.opaque);
+        let Some(value) = value_of(members, &key) else {
+            missing += usize::from(member.required && !member.valued && !member.opaque && !member.write_only);
             extra += 1;
             continue;
         };
@@ -229,6 +274,16 @@ fn is_taken(value: &Observed, shape: &TypeShape) -> bool {
     }
 }
 
+/// The number of a duration or a data size.
+fn measured(value: &Observed) -> Result<Code, Lack> {
+    let number = value.as_plain().and_then(Json::as_number).ok_or_else(|| Lack::new("it is not a number"))?;
+    let number = super::values::number_of(number, &TypeShape::default())?;
+    Ok(match number {
+        Code::Float(float) => super::values::whole(float).map_or(number, Code::Int),
+        number => number,
+    })
+}
+
 /// The data that a JSON text is.
 fn parsed(value: &Observed) -> Result<Observed, Lack> {
     let text = value.as_plain().and_then(Json::as_str);
@@ -252,7 +307,7 @@ fn decoded(value: &Observed) -> Result<Observed, Lack> {
 }
 
 /// A text as the number that it was made of, where no text can be.
-fn untold(value: &Observed, shape: &TypeShape) -> Observed {
+pub(super) fn untold(value: &Observed, shape: &TypeShape) -> Observed {
     let text = value.as_plain().and_then(Json::as_str).filter(|_| !takes(shape, &[Kind::Text]));
     let told = text.and_then(|text| serde_json::from_str::<Json>(text).ok());
     told.filter(|it| it.is_number() || it.is_boolean()).map_or_else(|| value.clone(), Observed::Plain)

@@ -48,7 +48,7 @@ pub enum SecretsAs {
     /// A value that must be given on the command line.
     #[default]
     Asked,
-    /// The value that the resource has, where the property's type can say so; asked for elsewhere.
+    /// The stored value. Where there is none and the property's type has no placeholder for one, it is asked for.
     Kept,
 }
 
@@ -197,4 +197,29 @@ pub enum Loss {
     Renamed,
     /// It is told, but not by its class.
     Untyped,
+    /// The forma evaluates to another value than the source has.
+    Differs,
+    /// Applying the forma would replace it.
+    WouldReplace,
+    /// Applying the forma in reconcile mode would delete it.
+    WouldDelete,
+    /// The forma does not evaluate.
+    Invalid,
+}
+
+impl Loss {
+    /// Its name in the API.
+    pub fn name(&self) -> &'static str {
+        match self {
+            Self::LeftOut => "left-out",
+            Self::PropertyLeftOut => "property-left-out",
+            Self::Secret { .. } => "secret",
+            Self::Renamed => "renamed",
+            Self::Untyped => "untyped",
+            Self::Differs => "differs",
+            Self::WouldReplace => "would-replace",
+            Self::WouldDelete => "would-delete",
+            Self::Invalid => "invalid",
+        }
+    }
 }

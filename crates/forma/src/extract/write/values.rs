@@ -20,11 +20,13 @@ pub(super) struct Lack {
     /// Where, from the value on.
     pub(super) path: Vec<String>,
     pub(super) message: String,
+    /// Whether the only reason is a secret in the value.
+    pub(super) is_secret: bool,
 }
 
 impl Lack {
     pub(super) fn new(message: impl Into<String>) -> Self {
-        Self { path: Vec::new(), message: message.into() }
+        Self { path: Vec::new(), message: message.into(), is_secret: false }
     }
 
     fn within(mut self, segment: &str) -> Self {
@@ -59,11 +61,16 @@ pub(super) enum Keys {
 
 /// Where a value is written.
 #[derive(Clone, Copy, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "independent facts about a place")]
 pub(super) struct At {
     /// Whether an object's class follows from the place, so that it need not be said.
     pub(super) infers: bool,
     /// Whether the place is that of a secret.
     pub(super) secret: bool,
+    /// Whether the place is write-only, so that a string there is secret without saying so.
+    pub(super) write_only: bool,
+    /// Whether the value passes through a transformation, which knows nothing of `keepStored`.
+    pub(super) transformed: bool,
     pub(super) keys: Keys,
     /// The same for the objects within a collection.
     pub(super) element_keys: Keys,
@@ -101,10 +108,19 @@ pub(super) struct Values<'v, 'a> {
     pub(super) label: &'v str,
     /// The thing's stack, of which references are that say none.
     pub(super) stack: Option<&'v str>,
+    /// Whether the thing is a managed resource, whose properties can keep their stored values.
+    pub(super) managed: bool,
+    /// The dotted paths at which an earlier attempt did not evaluate to the thing's values.
+    pub(super) doubts: &'v [String],
     pub(super) path: Vec<String>,
     pub(super) found: Found,
     /// How many more classes may be tried in vain for its objects.
     pub(super) tries: usize,
+}
+
+/// Whether a dotted path is another one or lies below it.
+pub(super) fn is_below(path: &str, outer: &str) -> bool {
+    path.strip_prefix(outer).is_some_and(|rest| outer.is_empty() || rest.is_empty() || rest.starts_with('.'))
 }
 
 /// Whether a type takes values of some kind.
@@ -126,7 +142,7 @@ impl Values<'_, '_> {
             return Err(Lack::new(format!("it is nested more than {DEEPEST} deep")));
         }
         match value {
-            Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, false),
+            Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, false, at),
             Observed::Leaf(ObservedLeaf::Once(inner)) => self.once(inner, shape, at),
             Observed::Leaf(ObservedLeaf::Reference { to, gave }) => {
                 self.reference(to, gave.as_ref().filter(|_| !at.secret), shape)
@@ -137,7 +153,7 @@ impl Values<'_, '_> {
             Observed::Plain(Json::Null) => Ok(Code::Null.into()),
             Observed::Plain(Json::Array(_)) | Observed::Array(_) => self.array(value, shape, at),
             Observed::Plain(Json::Object(_)) | Observed::Object(_) => self.object(value, shape, at),
-            Observed::Plain(_) if at.secret => self.secret(shape, false),
+            Observed::Plain(_) if at.secret => self.secret(shape, false, at),
             Observed::Plain(Json::Bool(truth)) if takes(shape, &[Kind::Boolean, Kind::Other]) => {
                 Ok(Code::Bool(*truth).into())
             }
@@ -206,6 +222,17 @@ impl Values<'_, '_> {
         self.found.losses.push((path.join("."), loss, message));
     }
 
+    /// Whether an earlier attempt was wrong at or below the current path, and nothing since `mark` has made up for it.
+    pub(super) fn is_doubted(&self, mark: Mark) -> bool {
+        let is_handled = |doubt: &str| {
+            let mut losses = self.found.losses[mark.losses..].iter();
+            losses.any(|(path, loss, _)| {
+                matches!(loss, Loss::PropertyLeftOut | Loss::Secret { flag: None }) && is_below(doubt, path)
+            })
+        };
+        self.doubts.iter().any(|doubt| is_below(doubt, &self.path.join(".")) && !is_handled(doubt))
+    }
+
     pub(super) fn formae(&self, function: &str, argument: Code) -> Code {
         Code::Name(self.symbols.formae()).call(function, vec![argument])
     }
@@ -228,18 +255,23 @@ impl Values<'_, '_> {
     }
 
     /// What stands for a secret.
-    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool) -> Writing {
-        let holds = takes(shape, &[Kind::Secret]);
-        if !holds && !takes(shape, &[Kind::Text]) {
-            return Err(Lack::new("it is a secret, for which its type has no placeholder"));
+    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool, at: At) -> Writing {
+        let (holds, is_text) = (takes(shape, &[Kind::Secret]), takes(shape, &[Kind::Text]));
+        // A flag gives a string, which can't stand for a collection.
+        let is_collection = !is_text && takes(shape, &[Kind::Mapping, Kind::Map, Kind::Listing, Kind::List]);
+        let keeps = self.secrets == SecretsAs::Kept || self.managed && is_collection;
+        if !holds && (!is_text || keeps && self.managed) {
+            let message = "it is a secret, for which its type has no placeholder";
+            return Err(Lack { is_secret: true, ..Lack::new(message) });
         }
-        let (code, flag, note) = if holds && self.secrets == SecretsAs::Kept {
+        let (code, flag, note) = if holds && keeps {
             let kept = self.formae("value", Code::text("")).member("opaque").member("hashed");
             (kept, None, "A secret: the resource keeps the one that it has.".to_owned())
         } else {
             let flag = self.flag();
             let read = Code::Read(format!("prop:{flag}").into());
-            let code = if holds { self.formae("value", read).member("opaque") } else { read };
+            let wraps = holds && (once || at.secret || !at.write_only || !is_text);
+            let code = if wraps { self.formae("value", read).member("opaque") } else { read };
             let note = format!("A secret, which is not in here: give it with `-p {flag}=…`.");
             (code, Some(flag), note)
         };
@@ -273,8 +305,8 @@ impl Values<'_, '_> {
     fn once(&mut self, inner: &Observed, shape: &TypeShape, at: At) -> Writing {
         let holds = shape.alternatives.iter().any(|it| matches!(it.kind, Kind::Secret | Kind::Any));
         match inner {
-            Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, true),
-            Observed::Plain(Json::String(_)) if at.secret => self.secret(shape, true),
+            Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, true, at),
+            Observed::Plain(Json::String(_)) if at.secret => self.secret(shape, true, at),
             Observed::Plain(Json::String(text)) if holds => {
                 Ok(self.formae("value", Code::text(text.as_str())).member("setOnce").into())
             }
@@ -309,10 +341,10 @@ impl Values<'_, '_> {
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
         let within = At {
             infers: infers && element.alternatives.len() == 1,
-            secret: at.secret,
             keys: at.element_keys,
             element_keys: Keys::Wire,
             depth: at.depth + 1,
+            ..at
         };
         let written = items.iter().enumerate().map(|(position, item)| {
             self.within(&position.to_string(), |values| values.write(item, element, within))
@@ -332,10 +364,10 @@ impl Values<'_, '_> {
         let is_mapping = matches!(alternative.kind, Kind::Mapping | Kind::Map);
         let within = At {
             infers: infers && alternative.kind == Kind::Mapping && element.alternatives.len() == 1,
-            secret: at.secret,
             keys: at.element_keys,
             element_keys: Keys::Wire,
             depth: at.depth + 1,
+            ..at
         };
         let mut body = Vec::with_capacity(members.len());
         let mut arguments = Vec::new();
@@ -386,7 +418,7 @@ fn collected(written: Vec<Written>, kind: Kind, infers: bool) -> Written {
 }
 
 /// A number, whole or not as its place takes it.
-fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Lack> {
+pub(super) fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Lack> {
     let whole = number.as_i64().or_else(|| number.as_f64().and_then(whole));
     if let Some(whole) = whole {
         let is_written_so = number.is_i64() && takes(shape, &[Kind::Number, Kind::Other]);
@@ -403,7 +435,7 @@ fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Lac
 }
 
 /// A number without a fraction as such.
-fn whole(float: f64) -> Option<i64> {
+pub(super) fn whole(float: f64) -> Option<i64> {
     // Larger ones may stand for several whole numbers.
     let is_exact = float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0;
     #[expect(clippy::cast_possible_truncation, reason = "it has no fraction and is in range")]

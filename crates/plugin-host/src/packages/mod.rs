@@ -3,6 +3,8 @@
 //! `@formae` is always the built-in package, whatever version the schema's project pins. Other dependencies are those
 //! of `schema/pkl/PklProject`, resolved in memory if needed. No file outside the evaluated directory is read.
 
+mod joined;
+
 use crate::installed::MANIFEST;
 use crate::pkl;
 use formwork_forma::mirror::FormaeMirror;

@@ -1,0 +1,250 @@
+//! The check of an extract: its text is evaluated and compared with the data that it was written from.
+//!
+//! Properties that come back different are written once more, as keeping their stored values. Whatever still differs is
+//! reported, with its consequence if applying the forma would replace or delete something.
+
+use super::declare::{Doubts, Key, sorted, target_key};
+use super::differences::{Comparison, Difference, Kind};
+use super::index::Index;
+use super::resources::about;
+use super::values::is_below;
+use super::{ExtractRequest, Extracted, FoundResource, FoundTarget, Loss, Report, attempt};
+use crate::extract::{Fields, Schema};
+use crate::lower::evaluate_partly;
+use crate::{Forma, FormaRequest, Target};
+use formwork_model::{Diagnostics, ProjectId, same};
+use pkl_core::host::{ModuleReader, ReadError};
+use pkl_core::{EvaluatorBuilder, ModuleSource};
+use serde_json::json;
+use std::collections::{BTreeSet, HashMap};
+
+/// The scheme under which the files of an extract are evaluated.
+pub const SCHEME: &str = "extract";
+
+/// What each secret that the forma asks for is given as.
+const PLACEHOLDER: &str = "placeholder";
+
+/// The most evaluation errors that are reported.
+const MOST_ERRORS: usize = 10;
+
+/// What exists, as a forma that was evaluated and compared with it.
+///
+/// `evaluator` must resolve what the forma imports, for modules under [`SCHEME`].
+pub fn write_checked(request: &ExtractRequest<'_>, evaluator: &dyn Fn() -> EvaluatorBuilder) -> Extracted {
+    let mut extracted = attempt(request, &Doubts::new());
+    let mut findings = Findings::of(request, &extracted, evaluator());
+    if !findings.doubts.is_empty() {
+        extracted = attempt(request, &findings.doubts);
+        findings = Findings::of(request, &extracted, evaluator());
+    }
+    extracted.reports.extend(findings.reports);
+    extracted.reports.extend(deletions(&extracted.reports, request.resources));
+    extracted
+}
+
+/// The managed resources that are left out of a stack which the forma declares with others: reconciling deletes them.
+/// `resources` may or may not have those that are left out.
+pub fn deletions(reports: &[Report], resources: &[FoundResource]) -> Vec<Report> {
+    let left_out = || reports.iter().filter(|report| report.loss == Loss::LeftOut);
+    let gone: BTreeSet<_> =
+        left_out().map(|it| (it.stack.as_deref(), it.type_name.as_deref(), &*it.label)).collect();
+    let is_written = |it: &&FoundResource| {
+        !gone.contains(&(it.stack.as_deref(), Some(it.type_name.as_str()), it.label.as_str()))
+    };
+    let stacks: BTreeSet<&str> =
+        resources.iter().filter(is_written).filter_map(FoundResource::managed_stack).collect();
+    let deleted = left_out().filter(|it| it.stack.as_deref().is_some_and(|stack| stacks.contains(stack)));
+    let message =
+        "the extract lacks it, so `--mode reconcile` would delete it: add it, or use `--mode patch`";
+    deleted
+        .map(|it| Report {
+            path: String::new(),
+            loss: Loss::WouldDelete,
+            message: message.to_owned(),
+            ..it.clone()
+        })
+        .collect()
+}
+
+/// The files of an extract, in memory.
+struct Files(HashMap<String, String>);
+
+impl ModuleReader for Files {
+    fn scheme(&self) -> &str {
+        SCHEME
+    }
+
+    fn read(&self, uri: &str) -> Result<String, ReadError> {
+        let path = uri.split_once(":/").map(|(_, path)| pkl_core::reader::percent_decode(path));
+        path.and_then(|path| self.0.get(&*path)).cloned().ok_or(ReadError::NotFound)
+    }
+}
+
+fn evaluated(extracted: &Extracted, evaluator: EvaluatorBuilder) -> Result<(Forma, Diagnostics), String> {
+    let flags = extracted.reports.iter().filter_map(|report| match &report.loss {
+        Loss::Secret { flag } => Some((flag.clone()?, PLACEHOLDER)),
+        _ => None,
+    });
+    let files = Files(extracted.files.iter().map(|file| (file.path.clone(), file.text.clone())).collect());
+    let evaluator = evaluator.module_reader(files).properties(flags).build();
+    let module = ModuleSource::Uri(format!("{SCHEME}:/main.pkl"));
+    let request = FormaRequest { module: &module, base: None, project: &ProjectId::from(""), drawn: None };
+    evaluate_partly(&evaluator, &request).map_err(|error| error.to_string())
+}
+
+/// What one check found.
+#[derive(Default)]
+struct Findings {
+    reports: Vec<Report>,
+    doubts: Doubts,
+}
+
+impl Findings {
+    fn of(request: &ExtractRequest<'_>, extracted: &Extracted, evaluator: EvaluatorBuilder) -> Self {
+        let mut findings = Self::default();
+        match evaluated(extracted, evaluator) {
+            Err(error) => findings.invalid("main.pkl", error.lines().next().unwrap_or_default()),
+            Ok((forma, found)) => {
+                for error in found.errors().take(MOST_ERRORS) {
+                    let file = error
+                        .place
+                        .as_ref()
+                        .and_then(|it| Some((it.file.strip_prefix("extract:/")?, it.line)));
+                    let place =
+                        file.map_or_else(|| "main.pkl".to_owned(), |(file, line)| format!("{file}:{line}"));
+                    findings.invalid(&place, &error.message);
+                }
+                findings.stacks(request, &forma);
+                for target in request.targets {
+                    findings.target(target, &forma, &extracted.reports);
+                }
+                findings.resources(request, &forma, &extracted.reports, found.has_errors());
+            }
+        }
+        findings
+    }
+
+    fn invalid(&mut self, place: &str, error: &str) {
+        self.reports.push(about_place(place, "", Loss::Invalid, &format!("it does not evaluate: {error}")));
+    }
+
+    fn stacks(&mut self, request: &ExtractRequest<'_>, forma: &Forma) {
+        for stack in request.stacks {
+            let Some(written) = forma.stacks.iter().find(|it| it.label == stack.label) else { continue };
+            if written.description != stack.description {
+                self.reports.push(about_place(
+                    &stack.label,
+                    "Description",
+                    Loss::Differs,
+                    Kind::Changed.message(),
+                ));
+            }
+            if !same(&json!(written.policies), &json!(stack.policies)) {
+                self.reports.push(about_place(
+                    &stack.label,
+                    "Policies",
+                    Loss::Differs,
+                    Kind::Changed.message(),
+                ));
+            }
+        }
+        for policy in request.policies {
+            let written = forma.policies.iter().find(|it| it.label == policy.label);
+            if written.is_some_and(|it| !same(&it.config, &policy.config)) {
+                self.reports.push(about_place(&policy.label, "", Loss::Differs, Kind::Changed.message()));
+            }
+        }
+    }
+
+    fn target(&mut self, target: &FoundTarget, forma: &Forma, reported: &[Report]) {
+        let label = target.label.as_str();
+        let Some(written) = forma.targets.iter().find(|it| it.label == target.label) else {
+            if !reported
+                .iter()
+                .any(|it| it.type_name.is_none() && it.label == label && it.loss == Loss::LeftOut)
+            {
+                self.doubts.insert(target_key(label), vec![String::new()]);
+            }
+            return;
+        };
+        for difference in
+            (Comparison { schema: None, is_read: false }).differences(&target.config, &written.config)
+        {
+            let (path, message) = (Fields::within("Config", &difference.path), difference.kind.message());
+            self.reports.push(if is_immutable_setting(written, &difference) {
+                let message = format!("{message}, so applying it would replace the target and its resources");
+                about_place(label, &path, Loss::WouldReplace, &message)
+            } else {
+                about_place(label, &path, Loss::Differs, message)
+            });
+            self.doubts.entry(target_key(label)).or_default().push(path);
+        }
+    }
+
+    fn resources(
+        &mut self,
+        request: &ExtractRequest<'_>,
+        forma: &Forma,
+        reported: &[Report],
+        has_errors: bool,
+    ) {
+        let key = |it: &crate::Resource| -> Key {
+            [it.stack.to_string(), it.type_name.to_string(), it.label.to_string()]
+        };
+        let written: HashMap<Key, &crate::Resource> =
+            forma.resources.iter().map(|it| (key(it), it)).collect();
+        let mut left_out: HashMap<_, Vec<&Report>> = HashMap::new();
+        for report in reported.iter().filter(|it| matches!(it.loss, Loss::LeftOut | Loss::PropertyLeftOut)) {
+            let of = (report.stack.as_deref(), report.type_name.as_deref(), report.label.as_str());
+            left_out.entry(of).or_default().push(report);
+        }
+        let mut fields = HashMap::new();
+        for resource in sorted(request, &Index::new(request.packages), &mut Vec::new()) {
+            let found = resource.found;
+            let own =
+                left_out.get(&(found.stack.as_deref(), Some(found.type_name.as_str()), found.label.as_str()));
+            let own = own.map_or(&[][..], Vec::as_slice);
+            let Some(written) = written.get(&resource.key()) else {
+                if !own.iter().any(|it| it.loss == Loss::LeftOut) {
+                    self.reports.push(about(found, "its declaration does not evaluate".to_owned()));
+                }
+                continue;
+            };
+            let schema = &written.schema.schema;
+            let fields = fields.entry(std::ptr::from_ref(schema)).or_insert_with(|| Fields::of(schema));
+            let is_read = found.managed_stack().is_none();
+            let comparison = Comparison { schema: Some((fields, &schema.hints)), is_read };
+            for difference in comparison.differences(&found.properties, &written.properties) {
+                let message = difference.kind.message();
+                if !is_read && is_immutable(schema, &difference.field) {
+                    let message = format!("{message}, so applying it would replace the resource");
+                    self.reports.push(found.report(difference.path.clone(), Loss::WouldReplace, message));
+                } else if !own.iter().any(|it| is_below(&it.path, &difference.path)) {
+                    self.reports.push(found.report(difference.path.clone(), Loss::Differs, message));
+                }
+                // An unmanaged resource has no stored value, and a value that is close is better than none.
+                if !is_read || has_errors && difference.kind == Kind::Missing {
+                    self.doubts.entry(resource.key()).or_default().push(difference.path);
+                }
+            }
+        }
+    }
+}
+
+/// Whether a change of a field forces a replacement: it, a field around it or a field in it is create-only.
+fn is_immutable(schema: &Schema, field: &str) -> bool {
+    let mut immutable = schema.hints.iter().filter(|(_, hint)| hint.create_only);
+    immutable.any(|(key, _)| is_below(field, key) || is_below(key, field))
+}
+
+/// Whether a change of a setting makes a target another one, as it does unless a hint allows it.
+fn is_immutable_setting(target: &Target, difference: &Difference) -> bool {
+    let mut hints = target.config_schema.iter().flat_map(|schema| &schema.hints);
+    !hints.any(|(key, hint)| !hint.create_only && is_below(&difference.field, key))
+}
+
+/// A report on a stack, a target, a policy or a file.
+fn about_place(label: &str, path: &str, loss: Loss, message: &str) -> Report {
+    let (label, path, message) = (label.to_owned(), path.to_owned(), message.to_owned());
+    Report { label, type_name: None, stack: None, path, loss, message }
+}

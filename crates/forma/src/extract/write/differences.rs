@@ -1,0 +1,191 @@
+//! Where an evaluated declaration differs from the values that it was written from.
+
+use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
+use crate::extract::{FieldHint, Fields};
+use crate::lower::references::dotted;
+use formwork_model::{Expr, Json, Ref, RefPath, RefTarget, same};
+use indexmap::IndexMap;
+
+/// One place that differs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Difference {
+    /// Keys and indices, dotted.
+    pub(super) path: String,
+    /// Keys only, dotted, as a schema names its fields.
+    pub(super) field: String,
+    pub(super) kind: Kind,
+}
+
+/// How a place differs. No value is named, since one may be a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Kind {
+    Missing,
+    Added,
+    Changed,
+}
+
+impl Kind {
+    pub(super) fn message(self) -> &'static str {
+        match self {
+            Self::Missing => "the extract lacks this value",
+            Self::Added => "the extract sets a value here, and the source has none",
+            Self::Changed => "the extract evaluates to another value here",
+        }
+    }
+}
+
+/// Compares the values of one resource or target.
+pub(super) struct Comparison<'a> {
+    /// The fields and hints of its type; `None` for a target's configuration.
+    pub(super) schema: Option<(&'a Fields, &'a IndexMap<String, FieldHint>)>,
+    /// Whether the source is what a provider returned, which has outputs at any depth.
+    pub(super) is_read: bool,
+}
+
+impl Comparison<'_> {
+    pub(super) fn differences(&self, source: &Observed, written: &Expr) -> Vec<Difference> {
+        let mut found = Vec::new();
+        let or_empty = |value: Observed| if is_null(&value) { Observed::empty_object() } else { value };
+        self.compare(&or_empty(source.clone()), &or_empty(from_declared(written)), ("", ""), &mut found);
+        found
+    }
+
+    fn compare(&self, source: &Observed, written: &Observed, at: (&str, &str), found: &mut Vec<Difference>) {
+        let (path, field) = at;
+        let (source, written) = (without_once(source), without_once(written));
+        let kind = match (source, written) {
+            (Observed::Plain(source), Observed::Plain(written)) if self.is_same(source, written, field) => {
+                return;
+            }
+            _ if is_null(source) => Kind::Added,
+            _ if is_null(written) => Kind::Missing,
+            // A placeholder stands for whatever is there.
+            (Observed::Leaf(ObservedLeaf::Secret), _) | (_, Observed::Leaf(ObservedLeaf::Secret)) => return,
+            (Observed::Leaf(leaf), written) if is_same_leaf(leaf, written) => return,
+            _ => {
+                if let (Some(source), Some(written)) = (source.members(), written.members()) {
+                    return self.members(
+                        source.into_iter().collect(),
+                        written.into_iter().collect(),
+                        at,
+                        found,
+                    );
+                }
+                match (elements(source), elements(written)) {
+                    (Some(source), Some(written)) if source.len() == written.len() => {
+                        for (index, (source, written)) in source.iter().zip(&written).enumerate() {
+                            self.compare(
+                                source,
+                                written,
+                                (&Fields::within(path, &index.to_string()), field),
+                                found,
+                            );
+                        }
+                        return;
+                    }
+                    _ => Kind::Changed,
+                }
+            }
+        };
+        found.push(Difference { path: path.to_owned(), field: field.to_owned(), kind });
+    }
+
+    fn members(&self, source: Object, mut written: Object, at: (&str, &str), found: &mut Vec<Difference>) {
+        let (path, field) = at;
+        let mut pairs: Vec<_> =
+            source.into_iter().map(|(key, value)| (written.shift_remove(&key), Some(value), key)).collect();
+        pairs.extend(written.into_iter().map(|(key, value)| (Some(value), None, key)));
+        for (written, source, key) in pairs {
+            let inner = Fields::within(field, &key);
+            let is_output = self.schema.is_some_and(|(fields, _)| {
+                (self.is_read || field.is_empty()) && fields.is_object(field) && !fields.contains(&inner)
+            });
+            // A provider never returns a write-only value, so one that the class requires is asked for.
+            let is_unread =
+                self.is_read && self.hint(&inner).is_some_and(|hint| hint.write_only || hint.opaque);
+            if !(is_output && written.is_none() || is_unread && source.is_none()) {
+                let at = (&*Fields::within(path, &key), &*inner);
+                self.compare(&source.unwrap_or_default(), &written.unwrap_or_default(), at, found);
+            }
+        }
+    }
+
+    fn hint(&self, field: &str) -> Option<&FieldHint> {
+        self.schema.and_then(|(_, hints)| hints.get(field))
+    }
+
+    fn is_same(&self, source: &Json, written: &Json, field: &str) -> bool {
+        let parsed = |value: &Json| match value.as_str() {
+            Some(text) => serde_json::from_str::<Json>(text).ok(),
+            None => Some(value.clone()),
+        };
+        same(source, written)
+            || self.hint(field).is_some_and(|hint| hint.format == "json")
+                && parsed(source).zip(parsed(written)).is_some_and(|(left, right)| same(&left, &right))
+    }
+}
+
+type Object = IndexMap<std::sync::Arc<str>, Observed>;
+
+fn is_null(value: &Observed) -> bool {
+    value.as_plain().is_some_and(Json::is_null)
+}
+
+fn without_once(value: &Observed) -> &Observed {
+    match value {
+        Observed::Leaf(ObservedLeaf::Once(inner)) => without_once(inner),
+        value => value,
+    }
+}
+
+/// Whether a reference or a template is written as itself, or as the value that it gave.
+fn is_same_leaf(source: &ObservedLeaf, written: &Observed) -> bool {
+    match (source, written) {
+        (
+            ObservedLeaf::Reference { gave, .. } | ObservedLeaf::Template { gave, .. },
+            Observed::Plain(value),
+        ) => gave.as_ref().is_some_and(|gave| same(gave, value)),
+        (ObservedLeaf::Reference { to, .. }, Observed::Leaf(ObservedLeaf::Reference { to: other, .. })) => {
+            is_same_reference(to, other)
+        }
+        (
+            ObservedLeaf::Template { parts, .. },
+            Observed::Leaf(ObservedLeaf::Template { parts: others, .. }),
+        ) => {
+            parts.len() == others.len()
+                && parts.iter().zip(others).all(|pair| match pair {
+                    (ObservedPart::Reference(to), ObservedPart::Reference(other)) => {
+                        is_same_reference(to, other)
+                    }
+                    (part, other) => part == other,
+                })
+        }
+        _ => false,
+    }
+}
+
+fn is_same_reference(source: &Ref, written: &Ref) -> bool {
+    let is_same_target = match (&source.to, &written.to) {
+        (
+            RefTarget::Resource { stack, label, .. },
+            RefTarget::Resource { stack: other_stack, label: other, .. },
+        ) => {
+            match stack {
+                // An unmanaged resource gets a stack, and perhaps a label, from the extract.
+                Some(stack) if *stack.name == *UNMANAGED => true,
+                Some(stack) => label == other && other_stack.as_ref().is_some_and(|it| it.name == stack.name),
+                None => label == other,
+            }
+        }
+        (RefTarget::Stack(stack), RefTarget::Stack(other)) => stack.name == other.name,
+        (to, other) => to == other,
+    };
+    let part = |reference: &Ref| match &reference.path {
+        RefPath::Property(path) => Some(dotted(path)),
+        RefPath::Output(name) => Some(name.to_string()),
+        RefPath::NativeId => None,
+    };
+    is_same_target
+        && part(source) == part(written)
+        && source.json.as_ref().map(dotted) == written.json.as_ref().map(dotted)
+}

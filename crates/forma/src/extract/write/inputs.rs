@@ -1,0 +1,77 @@
+//! Objects of plain classes, such as tags and configurations, whose keys are computed from hidden properties.
+
+use super::Observed;
+use super::index::Class;
+use super::objects::{Members, key_of, untold, value_of};
+use super::tree::{Code, Member, What};
+use super::values::{At, Lack, Values};
+use formwork_model::same;
+use std::collections::HashSet;
+
+impl Values<'_, '_> {
+    /// The hidden properties that an object's keys are computed from, each once.
+    pub(super) fn inputs(
+        &mut self,
+        members: &Members,
+        class: Class<'_>,
+        at: At,
+    ) -> Result<Vec<Member>, Lack> {
+        let shape = class.shape;
+        let mut body = Vec::new();
+        // A property that is sent itself is written from its own key.
+        let mut said: HashSet<&str> = HashSet::new();
+        if !shape.sources.is_empty() {
+            said.extend(shape.members.iter().filter(|it| it.settable).map(|it| it.name.as_str()));
+        }
+        for source in &shape.sources {
+            let ([name], Some(prefix), Some(suffix), Some(takes)) =
+                (&source.members[..], &source.prefix, &source.suffix, &source.takes)
+            else {
+                continue;
+            };
+            let member = shape.members.iter().find(|member| member.name == source.key);
+            let Some(member) = member.filter(|_| said.insert(name)) else { continue };
+            let key = key_of(member, at.keys);
+            let Some(value) = value_of(members, &key) else {
+                if member.required {
+                    return Err(Lack::new(format!("`{name}` must have a value, and none is known")));
+                }
+                // Without it the property would have its default, or be undefined, as one of type `Any` is.
+                let is_needed = member.valued || !member.amendable && shape.module.is_some();
+                body.extend(is_needed.then(|| Member::property(name.as_str(), Code::Null)));
+                continue;
+            };
+            let secret = at.secret || member.opaque || source.opaque;
+            if !secret && value.as_plain().is_some_and(|plain| same(plain, &source.bare)) {
+                continue;
+            }
+            let within = At {
+                secret,
+                write_only: at.write_only,
+                transformed: at.transformed,
+                depth: at.depth + 1,
+                ..At::default()
+            };
+            let written = self.within(&key, |values| {
+                let input = without(value, prefix, suffix)
+                    .ok_or_else(|| Lack::new("its class can't give this value"))?;
+                values.write(&untold(&input, takes), takes, within)
+            })?;
+            body.push(Member {
+                notes: written.notes,
+                what: What::Property(name.as_str().into(), written.code),
+            });
+        }
+        Ok(body)
+    }
+}
+
+/// A value without what its key has around it.
+fn without(value: &Observed, prefix: &str, suffix: &str) -> Option<Observed> {
+    if prefix.is_empty() && suffix.is_empty() {
+        return Some(value.clone());
+    }
+    let text = value.as_plain()?.as_str()?;
+    let inner = text.strip_prefix(prefix)?.strip_suffix(suffix)?;
+    Some(Observed::Plain(inner.into()))
+}

@@ -1,0 +1,173 @@
+//! Secrets that a value's place implies, though its declaration does not say so, and the masks that stand for secrets.
+
+use crate::extract::FieldHint;
+use crate::forma::{Forma, Resource, Target, TypeSchema};
+use crate::wire::MASK;
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, Secret, Segment, Stored, mask, same,
+};
+use std::borrow::Cow;
+
+/// The value with `change` applied at some keys: in each element of an array on the way, and at any key for `*`.
+pub(crate) fn changed_at(value: Expr, keys: &[&str], change: &impl Fn(Expr) -> Expr) -> Expr {
+    let Some((key, rest)) = keys.split_first() else { return change(value) };
+    children(value, &|name, child| match name {
+        None => changed_at(child, keys, change),
+        Some(name) if name == *key || *key == "*" => changed_at(child, rest, change),
+        Some(_) => child,
+    })
+}
+
+/// An array or object with each child changed, which comes with its key; anything else as it is.
+fn children(value: Expr, change: &dyn Fn(Option<&str>, Expr) -> Expr) -> Expr {
+    let member = |(name, child): (std::sync::Arc<str>, Expr)| {
+        let child = change(Some(&name), child);
+        (name, child)
+    };
+    match value {
+        Expr::Plain(Json::Array(items)) => {
+            Expr::array(items.into_iter().map(|it| change(None, it.into())).collect())
+        }
+        Expr::Array(items) => Expr::array(items.into_iter().map(|it| change(None, it)).collect()),
+        Expr::Plain(Json::Object(members)) => {
+            Expr::object(members.into_iter().map(|(name, it)| member((name.into(), it.into()))).collect())
+        }
+        Expr::Object(members) => Expr::object(members.into_iter().map(member).collect()),
+        other => other,
+    }
+}
+
+/// A value whose strings are secrets, those with references in them too. It is fit to be shown, not to be sent.
+fn hidden_strings(value: Expr) -> Expr {
+    match value {
+        Expr::Plain(text @ Json::String(_)) => Expr::Leaf(ExprLeaf::Secret(Secret::new(text))),
+        Expr::Leaf(ExprLeaf::Template(_)) => Expr::Leaf(ExprLeaf::Secret(Secret::new(Json::Null))),
+        Expr::Leaf(ExprLeaf::Once(inner)) => Expr::Leaf(ExprLeaf::Once(Box::new(hidden_strings(*inner)))),
+        other => children(other, &|_, child| hidden_strings(child)),
+    }
+}
+
+impl TypeSchema {
+    /// Whether a key is the identifier, or names the object's parent.
+    fn identifies(&self, key: &str) -> bool {
+        let parents = self.schema.parent_mappings.iter().map(|it| it.child_property.as_str());
+        std::iter::once(self.schema.identifier.as_str()).chain(parents).any(|query| {
+            let query = query.strip_prefix("$.").unwrap_or(query);
+            query == key || self.names.get(key).is_some_and(|name| **name == *query)
+        })
+    }
+}
+
+impl Resource {
+    /// The properties as they may be shown: the strings of write-only and secret fields are secrets.
+    pub(crate) fn shown_properties(&self) -> Cow<'_, Expr> {
+        let is_hidden = |(key, hint): &(&String, &FieldHint)| {
+            hint.opaque || hint.write_only && !self.schema.identifies(key)
+        };
+        let hints = self.schema.schema.hints.iter().chain(&self.schema.member_hints).filter(is_hidden);
+        hints.fold(Cow::Borrowed(&self.properties), |properties, (key, _)| {
+            let keys: Vec<&str> = key.split('.').collect();
+            if properties.child(&Segment::Key(keys[0].into())).is_none() {
+                return properties;
+            }
+            Cow::Owned(changed_at(properties.into_owned(), &keys, &hidden_strings))
+        })
+    }
+}
+
+impl Target {
+    /// The configuration as it may be shown: its secret-typed values are secrets.
+    pub(crate) fn shown_config(&self) -> Expr {
+        self.secret_keys.iter().fold(self.config.clone(), |config, keys| {
+            changed_at(config, &keys.iter().map(String::as_str).collect::<Vec<_>>(), &hidden_strings)
+        })
+    }
+
+    /// Makes secrets of the secret-typed strings in this target's `config`, as it is about to be planned.
+    ///
+    /// A value that an earlier release `stored` in the clear stays so until it changes: as a secret it would look changed,
+    /// which may replace the target.
+    pub fn seal(&self, config: Expr, stored: Option<&Stored>) -> Expr {
+        fn sealed(value: Expr) -> Expr {
+            match value {
+                Expr::Plain(Json::String(_)) => crate::lower::secret(value),
+                other => children(other, &|_, child| sealed(child)),
+            }
+        }
+        self.secret_keys.iter().fold(config, |config, keys| {
+            let mut path = Path::root();
+            let is_stored_clear = keys.iter().any(|key| {
+                path.push(Segment::Key(key.as_str().into()));
+                let before = stored.and_then(|stored| stored.at(&path)?.into_plain());
+                before
+                    .zip(self.config.at(&path).and_then(Expr::into_plain))
+                    .is_some_and(|(a, b)| same(&a, &b))
+            });
+            let keys: Vec<&str> = keys.iter().map(String::as_str).collect();
+            if is_stored_clear { config } else { changed_at(config, &keys, &sealed) }
+        })
+    }
+}
+
+impl Forma {
+    /// An error for each mask that stands where a secret belongs, as when the output of `eval` is applied.
+    pub fn masks(&self) -> Vec<Diagnostic> {
+        let configs = self
+            .targets
+            .iter()
+            .map(|it| (it.label.as_str(), Cow::Owned(it.shown_config()), it.path.key("Config")));
+        let properties = (self.resources.iter())
+            .map(|it| (it.label.as_str(), it.shown_properties(), crate::desire::properties_path(&it.path)));
+        let mut errors = Vec::new();
+        for (label, value, base) in configs.chain(properties) {
+            let mut found = Vec::new();
+            // In a configuration a key's name alone can make its value secret.
+            find_masks(
+                &value,
+                base.segments().last() == Some(&Segment::Key("Config".into())),
+                &mut Path::root(),
+                &mut found,
+            );
+            errors.extend(found.into_iter().map(|path| {
+                let message = format!("`{label}.{path}` is the mask of a secret, not its value");
+                let path = base.join(&path);
+                let place = self.source_map.place(&path);
+                Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                    .at(place)
+                    .hint("give the real value, or apply the forma itself instead of the output of `eval`")
+            }));
+        }
+        errors
+    }
+}
+
+/// Adds the paths of masks: `(secret)` in a secret, and the mask of answers in a secret or as a whole property.
+fn find_masks(value: &Expr, is_secret: bool, path: &mut Path, found: &mut Vec<Path>) {
+    let mut below = |segment: Segment, child: &Expr| {
+        path.push(segment);
+        find_masks(child, is_secret, path, found);
+        path.pop();
+    };
+    match value {
+        Expr::Leaf(ExprLeaf::Secret(secret)) => find_in_data(secret.expose(), true, path, found),
+        Expr::Leaf(ExprLeaf::Once(inner)) => find_masks(inner, is_secret, path, found),
+        Expr::Leaf(_) => {}
+        Expr::Plain(data) => find_in_data(data, is_secret, path, found),
+        Expr::Array(items) => items.iter().enumerate().for_each(|(at, item)| below(Segment::Index(at), item)),
+        Expr::Object(members) => members.iter().for_each(|(key, it)| below(Segment::Key(key.clone()), it)),
+    }
+}
+
+fn find_in_data(data: &Json, is_secret: bool, path: &Path, found: &mut Vec<Path>) {
+    let is_property = path.segments().len() == 1;
+    if is_secret && *data == MASK || (is_secret || is_property) && data.is_object() && *data == mask() {
+        found.push(path.clone());
+    } else if is_secret || path.is_root() {
+        for (at, item) in data.as_array().into_iter().flatten().enumerate() {
+            find_in_data(item, is_secret, &path.index(at), found);
+        }
+        for (key, member) in data.as_object().into_iter().flatten() {
+            find_in_data(member, is_secret, &path.key(key.as_str()), found);
+        }
+    }
+}
