@@ -16,6 +16,7 @@
 mod declared;
 mod dice;
 mod effects;
+mod forma;
 mod judge;
 mod person;
 mod play;
@@ -27,6 +28,7 @@ mod stage;
 mod violation;
 mod world;
 
+pub use forma::FormaCase;
 pub use run::{Report, run, shrink};
 pub use sequence::{Sequence, Step, Weather, kept_seeds};
 pub use stage::{Stage, StageError};

@@ -316,6 +316,10 @@ impl Author {
             33..37 => Rule { outcome: Outcome::Refuse(told(Code::InternalFailure)), ..rule },
             37..40 => Rule { outcome: Outcome::Refuse(told(Code::NotStabilized)), ..rule },
             40..46 => Rule { outcome: Outcome::Half(told(Code::InternalFailure)), ..rule },
+            // From a create, any other code would promise that nothing was made.
+            46..54 if rule.operation == Some(Operation::Create) => {
+                Rule { outcome: Outcome::Deny(told(Code::InternalFailure)), ..rule }
+            }
             46..54 => Rule { outcome: Outcome::Deny(told(Code::ServiceUnavailable)), ..rule },
             54..70 => Rule { outcome: Outcome::Later { millis: soon }, ..rule },
             70..74 => Rule { outcome: Outcome::Later { millis: soon }, after: Pause::Crash, ..rule },

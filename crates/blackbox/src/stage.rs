@@ -9,7 +9,7 @@ use tempfile::TempDir;
 
 /// What is installed.
 const NAME: &str = "fake-cloud";
-const FILES: [(&str, &str); 3] = [
+pub(crate) const FILES: [(&str, &str); 3] = [
     ("formae-plugin.pkl", include_str!("../../../plugins/fake-cloud/formae-plugin.pkl")),
     ("schema/pkl/generic.pkl", include_str!("../../../plugins/fake-cloud/schema/pkl/generic.pkl")),
     ("schema/pkl/target.pkl", include_str!("../../../plugins/fake-cloud/schema/pkl/target.pkl")),

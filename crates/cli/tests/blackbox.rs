@@ -3,7 +3,7 @@
 //! `FORMWORK_SEQUENCES=1000` plays that many; `FORMWORK_SEED` is the first. `cargo xtask blackbox` does the same with
 //! release builds.
 
-use formwork_blackbox::{Report, Sequence, Stage, kept_seeds, run};
+use formwork_blackbox::{FormaCase, Report, Sequence, Stage, kept_seeds, run};
 use formwork_plugin::About;
 use formwork_plugin_fake_cloud::FakeCloudProcess;
 use std::path::Path;
@@ -53,4 +53,18 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
     let broken = broken.into_inner().unwrap_or_else(PoisonError::into_inner);
     let told: Vec<String> = broken.iter().map(ToString::to_string).collect();
     assert!(broken.is_empty(), "{}", told.join("\n"));
+}
+
+#[test]
+fn no_failed_create_leaves_a_forma_without_a_way_out() {
+    let (stage, cases, next) = (stage(), FormaCase::all(), AtomicUsize::new(0));
+    let play = || {
+        let taken = std::iter::from_fn(|| cases.get(next.fetch_add(1, Ordering::Relaxed)));
+        taken.filter_map(|case| case.run(&stage).err()).collect::<Vec<_>>()
+    };
+    let broken: Vec<String> = std::thread::scope(|scope| {
+        let jobs: Vec<_> = (0..JOBS).map(|_| scope.spawn(play)).collect();
+        jobs.into_iter().flat_map(|job| job.join().expect("no job panics")).collect()
+    });
+    assert!(broken.is_empty(), "{}", broken.join("\n\n"));
 }

@@ -16,6 +16,7 @@ mod becoming;
 mod commands;
 mod control;
 mod decided;
+mod decisions;
 mod drift;
 mod error;
 mod files;
@@ -49,6 +50,7 @@ pub use commands::{
     Canceling, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 pub use control::{Control, ControlOptions};
+pub use decisions::check_decisions;
 pub use drift::ProjectDrift;
 pub use error::ControlError;
 pub use forma::outputs::StackOutputs;

@@ -3,7 +3,7 @@
 use crate::facts::{End, Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
-use crate::{Act, Answer, CallId, Class, Timer, TimerKey, classify};
+use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};
 use formwork_model::{
     Action, Attempt, Certainty, Condition, Entry, Failure, IntentKind, Lookup, NativeId, Object, OpenIntent,
     OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
@@ -24,10 +24,12 @@ impl Operation {
             Phase::Waiting | Phase::Settled(_) => {}
             // The later call of a delete is still under way, and would remove what comes after.
             Phase::Calling | Phase::Accepted { .. } if late && deletes(call.kind) => {}
+            // The call was answered already.
+            Phase::Calling if !late && self.is_checking(key) => {}
             Phase::Calling if !late => self.conclude(now, key, answer),
             Phase::Accepted { .. } if !late => self.on_status(now, key, answer),
             Phase::Doubtful { .. } if !late => {
-                if self.class(key, &answer) != Class::Ambiguous {
+                if !matches!(self.class(key, &answer), Class::Ambiguous | Class::Transient) {
                     self.conclude(now, key, answer);
                 }
             }
@@ -37,12 +39,19 @@ impl Operation {
 
     fn class(&self, key: Key, answer: &Answer) -> Class {
         let Some(capabilities) = self.called_capabilities(key) else { return Class::Ambiguous };
-        let track = self.facts.track(key);
-        // A first call is the first, however often its guard's read had to be repeated. What
-        // resolves an earlier intent is never the first.
-        let earlier = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
-        let attempt = track.map_or(1, |track| track.calls.max(1)) + u32::from(earlier);
-        classify(self.kind(key), attempt, answer, capabilities)
+        classify(self.kind(key), self.follows_unknown(key), answer, capabilities)
+    }
+
+    /// Whether the current attempt follows one whose outcome was unknown. Nothing is known of the attempts of an
+    /// earlier operation but their number.
+    fn follows_unknown(&self, key: Key) -> bool {
+        let doubted = self.resolves(key) || self.facts.track(key).is_some_and(|track| track.doubts > 0);
+        doubted && self.intent(key).is_some_and(|intent| intent.attempt > 1)
+    }
+
+    /// Whether a step settles the call of an earlier operation.
+    pub(crate) fn resolves(&self, key: Key) -> bool {
+        self.step(key.step).is_some_and(|step| step.action == Action::Resolve)
     }
 
     /// The capabilities of the type that was called.
@@ -61,6 +70,12 @@ impl Operation {
             Class::NotMade { .. } if self.gives_way(key, &answer) => {
                 self.settle(now, key, Outcome::Collided { failure: failure_of(answer) });
             }
+            // It answers the only attempt that could have made anything.
+            Class::NotMade { .. } if code_of(&answer) == Some(Code::AlreadyExists) => {
+                let failed = Outcome::Failed { failure: failure_of(answer) };
+                self.settle(now, key, if self.resolves(key) { Outcome::NoOp } else { failed });
+            }
+            Class::Transient => self.on_transient(now, key, failure_of(answer)),
             Class::NotMade { retriable } => {
                 let certain = code_of(&answer) == Some(Code::InvalidRequest);
                 self.not_made(now, key, retriable, certain, failure_of(answer));
@@ -72,6 +87,13 @@ impl Operation {
             Class::Refused => {
                 let certain = code_of(&answer) == Some(Code::InvalidRequest);
                 self.not_made(now, key, false, certain, failure_of(answer));
+            }
+            // Without a token or a lookup, nothing can prove that the object in the way is ours.
+            Class::Ambiguous
+                if code_of(&answer) == Some(Code::AlreadyExists)
+                    && self.intent(key).is_some_and(|intent| intent.lookup == Lookup::None) =>
+            {
+                self.end_in_doubt(now, key, failure_of(answer));
             }
             Class::Ambiguous => {
                 let answered = !matches!(answer, Answer::Lost { .. } | Answer::Deadline);
@@ -124,8 +146,14 @@ impl Operation {
     /// classified as the call's.
     fn on_status(&mut self, now: Timestamp, key: Key, answer: Answer) {
         let kind = self.kind(key);
+        let outages = self.poll_outages.remove(&key).unwrap_or(0) + 1;
         match answer {
             Answer::Lost { .. } | Answer::Deadline | Answer::Failure { code: Code::Throttling, .. } => {
+                self.poll_later(now, key);
+            }
+            // It may be the poll that failed, and not the call.
+            Answer::Failure { code: Code::ServiceUnavailable, .. } if outages < self.attempts(key) => {
+                self.poll_outages.insert(key, outages);
                 self.poll_later(now, key);
             }
             Answer::InProgress { request_id, native_id } => {
@@ -139,11 +167,19 @@ impl Operation {
                     self.poll_later(now, key);
                 }
             }
-            Answer::Failure { code, failure, native_id: None } if kind == IntentKind::Create => {
+            Answer::Failure { code, failure, native_id: None }
+                if kind == IntentKind::Create && code != Code::AlreadyExists =>
+            {
                 match self.intent(key).and_then(|intent| intent.native_id.clone()) {
                     Some(named) => self.partial(now, key, named, failure),
-                    // The provider no longer knows the request: that says nothing of its outcome.
-                    None if code == Code::NotFound => self.doubt(now, key, failure, true),
+                    // The provider accepted the create, and now cannot tell what became of it.
+                    None if matches!(
+                        code,
+                        Code::NotFound | Code::ServiceUnavailable | Code::NotStabilized
+                    ) =>
+                    {
+                        self.doubt(now, key, failure, true);
+                    }
                     None => self.conclude(now, key, Answer::Failure { code, failure, native_id: None }),
                 }
             }
@@ -161,7 +197,7 @@ impl Operation {
         let poll_at = now.plus(self.limits.poll_millis);
         let deadline = match track.phase {
             Phase::Accepted { deadline, .. } => deadline,
-            _ => now.plus(self.limits.poll_most_millis),
+            _ => now.plus(self.poll_limit(key)),
         };
         self.record(now, Entry::Accepted { attempt, request_id, native_id, poll_at, deadline });
         self.tell_waiting(now, key, None, "the provider works on it");
@@ -170,8 +206,12 @@ impl Operation {
 
     pub(crate) fn poll_later(&mut self, now: Timestamp, key: Key) {
         self.set_live(now, key, State::PollPause);
-        let timer =
-            Timer { key: TimerKey::Poll(key.step, self.kind(key)), at: now.plus(self.limits.poll_millis) };
+        let Some(track) = self.facts.track(key) else { return };
+        let mut at = now.plus(backoff::poll_pause(&self.limits, now.since(track.since)));
+        if let Phase::Accepted { deadline, .. } = track.phase {
+            at = at.min(deadline);
+        }
+        let timer = Timer { key: TimerKey::Poll(key.step, self.kind(key)), at };
         self.out.then.push(Act::SetTimer(timer));
     }
 
@@ -261,12 +301,21 @@ impl Operation {
     /// The call had no effect, which says nothing of an earlier attempt whose outcome is not known.
     /// `certain`: the request itself was refused; a provider that knows its token would have told
     /// of what came of it before.
-    fn not_made(&mut self, now: Timestamp, key: Key, retriable: bool, certain: bool, failure: Failure) {
-        let resolves = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
+    pub(crate) fn not_made(
+        &mut self,
+        now: Timestamp,
+        key: Key,
+        retriable: bool,
+        certain: bool,
+        failure: Failure,
+    ) {
+        let resolves = self.resolves(key);
         let in_doubt = resolves || self.facts.track(key).is_some_and(|track| track.in_doubt);
         let creates = self.kind(key) == IntentKind::Create;
         let certain = certain && creates && self.intent(key).is_some_and(|own| own.lookup == Lookup::Token);
-        if in_doubt && (retriable || creates && !certain) {
+        if in_doubt && retriable && !creates {
+            self.repeat_change(now, key, failure);
+        } else if in_doubt && creates && !certain {
             self.doubt(now, key, failure, true);
         } else if in_doubt && !certain {
             self.end_in_doubt(now, key, failure);
@@ -282,7 +331,7 @@ impl Operation {
     /// Whether there is an attempt left.
     pub(crate) fn may_try_again(&self, key: Key) -> bool {
         let made = self.facts.track(key).map_or(0, |track| track.calls.max(track.retries + 1));
-        made < self.limits.attempts
+        made < self.attempts(key)
     }
 }
 

@@ -13,6 +13,12 @@ pub(crate) fn pause(limits: &Limits, seed: u64, key: Key, failures: u32) -> u64 
     half + scramble(seed ^ scramble(place)) % (whole - half + 1)
 }
 
+/// The pause before the next poll of a call that has run for `elapsed` milliseconds. A quarter of that time keeps the
+/// number of polls low, and delays the result by a quarter at most.
+pub(crate) fn poll_pause(limits: &Limits, elapsed: u64) -> u64 {
+    (elapsed / 4).min(limits.backoff_most_millis).max(limits.poll_millis)
+}
+
 /// SplitMix64's finaliser: spreads neighbouring numbers over the whole range.
 fn scramble(number: u64) -> u64 {
     let mut mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);

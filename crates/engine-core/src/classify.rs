@@ -17,6 +17,8 @@ pub enum Class {
         /// Whether the same call may succeed later, and may be made again.
         retriable: bool,
     },
+    /// The provider is unavailable or not ready. A create made nothing; another call may have had part of its effect.
+    Transient,
     /// It failed and left this object behind.
     Partial(NativeId),
     /// Whether it had an effect is not known.
@@ -27,9 +29,14 @@ pub enum Class {
 
 /// Says what an answer to a call means, whatever the answer is.
 ///
-/// `attempt` counts the calls made for the effect, from 1: `ALREADY_EXISTS` is a plain refusal only
-/// for the first, since later it may be our own object.
-pub fn classify(kind: IntentKind, attempt: u32, answer: &Answer, capabilities: &TypeCapabilities) -> Class {
+/// `after_unknown`: an earlier attempt of the same call has an unknown outcome, so an object that
+/// `ALREADY_EXISTS` may be its work.
+pub fn classify(
+    kind: IntentKind,
+    after_unknown: bool,
+    answer: &Answer,
+    capabilities: &TypeCapabilities,
+) -> Class {
     let not_made = Class::NotMade { retriable: capabilities.retry == RetryRule::ByCode };
     match answer {
         Answer::InProgress { request_id, .. } if request_id.is_empty() => Class::Ambiguous,
@@ -41,25 +48,24 @@ pub fn classify(kind: IntentKind, attempt: u32, answer: &Answer, capabilities: &
         Answer::Lost { unsent: true, .. }
         | Answer::Failure { code: Code::Throttling, native_id: None, .. } => not_made,
         Answer::Failure { code, native_id, .. } => match kind {
-            IntentKind::Create => create_failed(attempt, *code, native_id.as_ref()),
+            IntentKind::Create => create_failed(after_unknown, *code, native_id.as_ref()),
             IntentKind::Update => update_failed(*code, native_id.as_ref(), capabilities, not_made),
             IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo => delete_failed(*code, not_made),
         },
     }
 }
 
-fn create_failed(attempt: u32, code: Code, native_id: Option<&NativeId>) -> Class {
-    if let Some(left_behind) = native_id {
-        return Class::Partial(left_behind.clone());
-    }
-    match code {
-        Code::AlreadyExists if attempt > 1 => Class::Ambiguous,
-        Code::ServiceUnavailable | Code::InternalFailure | Code::NotStabilized => Class::Ambiguous,
-        Code::NotFound
-        | Code::AlreadyExists
-        | Code::InvalidRequest
-        | Code::AccessDenied
-        | Code::Throttling => Class::NotMade { retriable: false },
+fn create_failed(after_unknown: bool, code: Code, native_id: Option<&NativeId>) -> Class {
+    match (native_id, code) {
+        // An id that comes with this code names the object that is in the way, not one that the call made.
+        (_, Code::AlreadyExists) if after_unknown => Class::Ambiguous,
+        (_, Code::AlreadyExists)
+        | (None, Code::NotFound | Code::InvalidRequest | Code::AccessDenied | Code::Throttling) => {
+            Class::NotMade { retriable: false }
+        }
+        (Some(left_behind), _) => Class::Partial(left_behind.clone()),
+        (None, Code::ServiceUnavailable | Code::NotStabilized) => Class::Transient,
+        (None, Code::InternalFailure) => Class::Ambiguous,
     }
 }
 
@@ -71,11 +77,14 @@ fn update_failed(
 ) -> Class {
     match (native_id, code) {
         // A replacement that failed half-way.
-        (Some(left_behind), _) if capabilities.replacement == Replacement::Discovered => {
+        (Some(left_behind), _)
+            if capabilities.replacement == Replacement::Discovered && code != Code::AlreadyExists =>
+        {
             Class::Partial(left_behind.clone())
         }
         (_, Code::Throttling) => not_made,
-        (_, Code::ServiceUnavailable | Code::InternalFailure | Code::NotStabilized) => Class::Ambiguous,
+        (_, Code::ServiceUnavailable | Code::NotStabilized) => Class::Transient,
+        (_, Code::InternalFailure) => Class::Ambiguous,
         (_, Code::NotFound | Code::AlreadyExists | Code::InvalidRequest | Code::AccessDenied) => {
             Class::Refused
         }
@@ -86,7 +95,8 @@ fn delete_failed(code: Code, not_made: Class) -> Class {
     match code {
         Code::NotFound => Class::Done,
         Code::Throttling => not_made,
-        Code::ServiceUnavailable | Code::InternalFailure | Code::NotStabilized => Class::Ambiguous,
+        Code::ServiceUnavailable | Code::NotStabilized => Class::Transient,
+        Code::InternalFailure => Class::Ambiguous,
         Code::AlreadyExists | Code::InvalidRequest | Code::AccessDenied => Class::Refused,
     }
 }

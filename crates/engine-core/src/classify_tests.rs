@@ -35,8 +35,9 @@ fn failed(code: Code, left: Option<&str>) -> Answer {
     Answer::Failure { code, failure: why(), native_id: left.map(Into::into) }
 }
 
+/// Every attempt but the first follows one of unknown outcome.
 fn class(kind: IntentKind, attempt: u32, answer: &Answer) -> Class {
-    classify(kind, attempt, answer, &capabilities(RetryRule::ByCode, Replacement::Declared))
+    classify(kind, attempt > 1, answer, &capabilities(RetryRule::ByCode, Replacement::Declared))
 }
 
 const CREATE: IntentKind = IntentKind::Create;
@@ -54,16 +55,19 @@ fn failures_of_a_create_mean_what_the_table_says() {
         (Code::InvalidRequest, NOT_MADE),
         (Code::AccessDenied, NOT_MADE),
         (Code::Throttling, AGAIN),
-        (Code::ServiceUnavailable, Class::Ambiguous),
+        (Code::ServiceUnavailable, Class::Transient),
         (Code::InternalFailure, Class::Ambiguous),
-        (Code::NotStabilized, Class::Ambiguous),
+        (Code::NotStabilized, Class::Transient),
     ];
     assert_eq!(first.len(), Code::ALL.len());
     for (code, expected) in first {
         assert_eq!(class(CREATE, 1, &failed(code, None)), expected, "{code}");
         let later = if code == Code::AlreadyExists { Class::Ambiguous } else { expected };
         assert_eq!(class(CREATE, 2, &failed(code, None)), later, "{code}, later");
-        assert_eq!(class(CREATE, 1, &failed(code, Some("x"))), Class::Partial("x".into()), "{code}, left");
+        for (attempt, unnamed) in [(1, NOT_MADE), (2, Class::Ambiguous)] {
+            let named = if code == Code::AlreadyExists { unnamed } else { Class::Partial("x".into()) };
+            assert_eq!(class(CREATE, attempt, &failed(code, Some("x"))), named, "{code}, named");
+        }
     }
 }
 
@@ -75,9 +79,9 @@ fn failures_of_an_update_mean_what_the_table_says() {
         (Code::InvalidRequest, Class::Refused),
         (Code::AccessDenied, Class::Refused),
         (Code::Throttling, AGAIN),
-        (Code::ServiceUnavailable, Class::Ambiguous),
+        (Code::ServiceUnavailable, Class::Transient),
         (Code::InternalFailure, Class::Ambiguous),
-        (Code::NotStabilized, Class::Ambiguous),
+        (Code::NotStabilized, Class::Transient),
     ];
     assert_eq!(cells.len(), Code::ALL.len());
     let discovered = capabilities(RetryRule::ByCode, Replacement::Discovered);
@@ -85,9 +89,10 @@ fn failures_of_an_update_mean_what_the_table_says() {
         for attempt in [1, 2] {
             assert_eq!(class(UPDATE, attempt, &failed(code, None)), expected, "{code}");
             assert_eq!(class(UPDATE, attempt, &failed(code, Some("x"))), expected, "{code}, named");
-            let half = classify(UPDATE, attempt, &failed(code, Some("x")), &discovered);
-            assert_eq!(half, Class::Partial("x".into()), "{code}, half replaced");
-            assert_eq!(classify(UPDATE, attempt, &failed(code, None), &discovered), expected, "{code}");
+            let half = classify(UPDATE, attempt > 1, &failed(code, Some("x")), &discovered);
+            let left = if code == Code::AlreadyExists { Class::Refused } else { Class::Partial("x".into()) };
+            assert_eq!(half, left, "{code}, half replaced");
+            assert_eq!(classify(UPDATE, attempt > 1, &failed(code, None), &discovered), expected, "{code}");
         }
     }
 }
@@ -100,9 +105,9 @@ fn failures_of_a_delete_mean_what_the_table_says() {
         (Code::InvalidRequest, Class::Refused),
         (Code::AccessDenied, Class::Refused),
         (Code::Throttling, AGAIN),
-        (Code::ServiceUnavailable, Class::Ambiguous),
+        (Code::ServiceUnavailable, Class::Transient),
         (Code::InternalFailure, Class::Ambiguous),
-        (Code::NotStabilized, Class::Ambiguous),
+        (Code::NotStabilized, Class::Transient),
     ];
     assert_eq!(cells.len(), Code::ALL.len());
     for kind in DELETES {
@@ -147,8 +152,8 @@ fn progress_is_polled_but_must_say_with_what() {
 fn a_type_that_is_never_retried_has_nothing_retriable() {
     let never = capabilities(RetryRule::Never, Replacement::Declared);
     for kind in KINDS {
-        assert_eq!(classify(kind, 1, &failed(Code::Throttling, None), &never), NOT_MADE);
+        assert_eq!(classify(kind, false, &failed(Code::Throttling, None), &never), NOT_MADE);
         let unsent = Answer::Lost { failure: why(), unsent: true };
-        assert_eq!(classify(kind, 1, &unsent, &never), NOT_MADE);
+        assert_eq!(classify(kind, false, &unsent, &never), NOT_MADE);
     }
 }

@@ -6,7 +6,9 @@ use crate::facts::Key;
 use crate::inputs::{comparable_part, digest_part};
 use crate::live::State;
 use crate::operation::Operation;
-use crate::{Act, Found, ListParameters, LookupCall, SecretFill, SecretPiece, Timer, TimerKey, backoff};
+use crate::{
+    Act, Found, ListParameters, LookupCall, SecretFill, SecretPiece, Timer, TimerKey, backoff, decision,
+};
 use formwork_model::{
     Action, Attempt, Certainty, Entry, Failure, InputLeaf, IntentKind, Lookup, LookupRule, NativeId, Object,
     OpenIntent, OperationErrorCode, Outcome, Path, RetryRule, Schema, Segment, Step, StepId, Stored,
@@ -14,6 +16,9 @@ use formwork_model::{
 };
 use std::collections::BTreeMap;
 use std::sync::Arc;
+
+/// What separates the label from the cause in the message of an unknown create.
+const NOT_KNOWN: &str = " was created is not known: ";
 
 impl Operation {
     /// The outcome of a call is not known. `answered`: the provider said so itself, so nothing of
@@ -93,8 +98,10 @@ impl Operation {
             }
             TimerKey::Resolve(step, kind) => {
                 let key = Key::of(step, kind);
-                if matches!(self.state(key), Some(State::Doubt)) {
-                    self.resolve(now, key);
+                match self.state(key) {
+                    Some(State::Doubt) => self.resolve(now, key),
+                    Some(State::CheckPause(failure)) => self.find(now, key, State::Checking(failure.clone())),
+                    _ => {}
                 }
             }
         }
@@ -107,7 +114,7 @@ impl Operation {
         if self.repeats(key, intent) {
             self.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(intent) && self.may_look(key) {
-            self.find(now, key);
+            self.find(now, key, State::Finding);
         } else {
             let failure = self.last_failure(key);
             self.end_in_doubt(now, key, failure);
@@ -119,7 +126,7 @@ impl Operation {
         self.facts.track(key).is_none_or(|track| track.doubts <= self.limits.lookups)
     }
 
-    fn find(&mut self, now: Timestamp, key: Key) {
+    fn find(&mut self, now: Timestamp, key: Key, state: State) {
         let Some(intent) = self.intent(key) else { return };
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         // A create on a row that has an object was planned, and guarded, because that one is gone.
@@ -139,7 +146,7 @@ impl Operation {
             gone: current.map(|object| object.native_id.clone()),
             deadline: now.plus(timeout),
         };
-        self.set_live(now, key, State::Finding);
+        self.set_live(now, key, state);
         self.out.then.push(Act::Find(Box::new(call)));
     }
 
@@ -148,7 +155,10 @@ impl Operation {
         let pinned = self.pinned(&intent.type_name);
         let mut known = BTreeMap::new();
         for name in pinned.into_iter().flat_map(|pinned| &pinned.list_parameters) {
-            let path = Path::of([&**name]);
+            let mut path = Path::of([&**name]);
+            if comparable_part(&intent.sent, &path).is_none() {
+                path = name.split('.').map(|key| Segment::Key(key.into())).collect();
+            }
             match comparable_part(&intent.sent, &path) {
                 Some(value) if !value.is_null() && digest_part(&intent.sent, &path).is_none() => {
                     known.insert(name.to_string(), value);
@@ -161,17 +171,22 @@ impl Operation {
 
     pub(crate) fn on_found(&mut self, now: Timestamp, step: StepId, found: Found) {
         let key = Key::forward(step);
-        if !matches!(self.state(key), Some(State::Finding)) {
+        if !matches!(self.state(key), Some(State::Finding | State::Checking(_))) {
             return;
         }
-        self.take_live(key);
+        if let Some(State::Checking(failure)) = self.take_live(key) {
+            return self.on_checked(now, key, found, *failure);
+        }
         match found {
             Found::One { native_id, properties } => {
                 self.settle_present(now, key, native_id, Some(properties));
             }
             Found::Nothing => self.found_nothing(now, key),
             Found::Unsure { detail } => {
-                let failure = Failure::new(WireCode::OutcomeUnknown, detail);
+                let cause = self.last_failure(key).message;
+                // A later operation starts from this message, and finds the same again.
+                let message = if cause.contains(&detail) { cause } else { format!("{cause} ({detail})") };
+                let failure = Failure::new(WireCode::OutcomeUnknown, message);
                 self.end_in_doubt(now, key, failure);
             }
             Found::Failed { failure } => {
@@ -218,14 +233,15 @@ impl Operation {
             return;
         }
         let Some(step) = self.step(key.step) else { return };
-        let message = format!("Whether `{}` was created is not known: {}", step.label, failure.message);
+        let message = format!("Whether `{}`{NOT_KNOWN}{}", step.label, failure.message);
         // A code that the provider chose says more to a person than that the outcome is unknown.
         let code = if is_generic(&failure.code) {
             WireCode::OutcomeUnknown.as_str().to_owned()
         } else {
             failure.code
         };
-        let unknown = Failure { code, message, meta: failure.meta };
+        let meta = decision::with_name(failure.meta, &self.plan, step);
+        let unknown = Failure { code, message, meta: Some(meta) };
         self.settle(now, key, Outcome::Unknown { failure: unknown });
     }
 
@@ -300,10 +316,11 @@ impl Operation {
         {
             return self.settle_as_decided(now, key, adopt);
         }
-        let failure = Failure::new(
-            WireCode::OutcomeUnknown,
-            format!("Operation `{}` ended before its outcome was known.", intent.operation),
-        );
+        let earlier = self.row_for(&step.row).and_then(|row| row.failure.as_ref());
+        let failure = earlier.and_then(original_cause).unwrap_or_else(|| {
+            let message = format!("Operation `{}` ended before its outcome was known.", intent.operation);
+            Failure::new(WireCode::OutcomeUnknown, message)
+        });
         if intent.kind == IntentKind::Create
             && let Some(request_id) = &intent.request_id
         {
@@ -331,11 +348,17 @@ impl Operation {
 
     fn go_on_polling(&mut self, now: Timestamp, key: Key, intent: &OpenIntent, request_id: String) {
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
-        let deadline = now.plus(self.limits.poll_most_millis);
+        let deadline = now.plus(self.poll_limit(key));
         let native_id = intent.native_id.clone();
         self.record(now, Entry::Accepted { attempt, request_id, native_id, poll_at: now, deadline });
         self.poll(now, key);
     }
+}
+
+/// The failure that left a create unknown, from what its row recorded.
+fn original_cause(recorded: &Failure) -> Option<Failure> {
+    let (_, cause) = recorded.message.split_once(NOT_KNOWN)?;
+    Some(Failure { message: cause.to_owned(), ..recorded.clone() })
 }
 
 /// What was sent, as far as what is there says otherwise. Secrets, and what only a create takes, need
@@ -357,7 +380,7 @@ fn as_seen(schema: &Schema, sent: &Stored, seen: &Stored) -> Stored {
 }
 
 /// Whether a create's object can be looked for.
-fn findable(intent: &OpenIntent) -> bool {
+pub(crate) fn findable(intent: &OpenIntent) -> bool {
     intent.native_id.is_some() || matches!(intent.lookup, Lookup::ByNativeId(_) | Lookup::ByUnique(_))
 }
 

@@ -11,6 +11,7 @@ mod backoff;
 mod batch;
 mod call;
 mod classify;
+mod decision;
 mod doubt;
 mod draft;
 mod events;
@@ -24,6 +25,7 @@ mod live;
 mod operation;
 mod outputs;
 mod reading;
+mod retry;
 mod schedule;
 mod spec;
 mod step;
@@ -36,10 +38,11 @@ pub use batch::{
     SecretOutput, SecretPiece, Timer, TimerKey,
 };
 pub use classify::{Class, classify};
+pub use decision::decision_names;
 pub use fold::fold;
 pub use input::{Answer, CallId, Found, Input, ReadAnswer};
 pub use inputs::{select, shown_by};
-pub use limits::Limits;
+pub use limits::{Limits, TypeLimits};
 pub use operation::Operation;
 pub use outputs::resolve_outputs;
 pub use spec::{Opening, OperationSpec, ReplayError};

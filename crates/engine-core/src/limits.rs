@@ -11,9 +11,9 @@ pub struct Limits {
     pub attempts: u32,
     /// The pause before the second attempt; it doubles from then on.
     pub backoff_millis: u64,
-    /// The longest pause.
+    /// The longest pause, between attempts and between polls.
     pub backoff_most_millis: u64,
-    /// The pause between polls of an unfinished call.
+    /// The shortest pause between polls of an unfinished call.
     pub poll_millis: u64,
     /// How long an unfinished call may go on.
     pub poll_most_millis: u64,
@@ -33,4 +33,15 @@ impl Default for Limits {
             lookups: 3,
         }
     }
+}
+
+/// The bounds that a plugin sets for one type. `None` leaves the operation's [`Limits`] in force.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TypeLimits {
+    /// How many attempts one call gets.
+    pub attempts: Option<u32>,
+    /// How long an unfinished call is polled, in milliseconds.
+    pub poll_millis: Option<u64>,
+    /// How long a call can still take effect after it was cut off, in milliseconds.
+    pub orphan_millis: Option<u64>,
 }

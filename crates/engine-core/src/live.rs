@@ -4,7 +4,7 @@ use crate::facts::{Key, Phase};
 use crate::inputs::Prepared;
 use crate::operation::Operation;
 use crate::{Waiting, WaitsFor};
-use formwork_model::{NativeId, Timestamp};
+use formwork_model::{Failure, NativeId, Timestamp};
 
 /// What a step, or its undo, is at right now.
 #[derive(Debug)]
@@ -28,6 +28,10 @@ pub(crate) enum State {
     Polling,
     /// An object is being looked for.
     Finding,
+    /// A create failed like this without making anything; its object is looked up once it would be visible.
+    CheckPause(Box<Failure>),
+    /// That lookup is under way.
+    Checking(Box<Failure>),
     /// The next attempt is due later.
     Backoff,
     /// An unknown outcome can be looked for later.

@@ -6,11 +6,11 @@ use crate::fold::fold;
 use crate::live::{Live, State};
 use crate::schedule::{Consequence, Layout, Place, Schedule};
 use crate::undo::StackUndo;
-use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey};
+use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
     OpenIntent, OperationId, OperationStatus, Outcome, PinnedType, Plan, Row, RowId, RowRef, StackId, Step,
-    StepId, Stored, Timestamp,
+    StepId, Stored, Timestamp, TypeName,
 };
 use indexmap::IndexMap;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -29,6 +29,7 @@ pub struct Operation {
     pub(crate) actor: ActorId,
     pub(crate) key: InstanceKey,
     pub(crate) limits: Limits,
+    pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
     pub(crate) seed: u64,
     pub(crate) minted: Vec<RowId>,
     pub(crate) rows: IndexMap<RowId, Row>,
@@ -38,6 +39,8 @@ pub struct Operation {
     /// What is outstanding in this process.
     pub(crate) live: BTreeMap<Key, Live>,
     pub(crate) slots_used: usize,
+    /// How many polls of a call in a row were answered with `SERVICE_UNAVAILABLE`.
+    pub(crate) poll_outages: BTreeMap<Key, u32>,
     /// Calls that may be made again as soon as a slot is free.
     pub(crate) again: BTreeSet<Key>,
     /// Rows on which a step is under way: one intent at a time.
@@ -87,11 +90,13 @@ impl Operation {
             actor: spec.actor,
             key: spec.key,
             limits: spec.limits,
+            type_limits: BTreeMap::new(),
             seed: spec.seed,
             minted: spec.minted,
             rows: spec.rows.into_iter().map(|row| (row.id.clone(), row)).collect(),
             live: BTreeMap::new(),
             slots_used: 0,
+            poll_outages: BTreeMap::new(),
             again: BTreeSet::new(),
             busy: FxHashMap::default(),
             queued: FxHashMap::default(),
@@ -429,7 +434,7 @@ impl Operation {
         self.row_for(&self.plan.step(step)?.row)
     }
 
-    pub(crate) fn pinned(&self, type_name: &formwork_model::TypeName) -> Option<&PinnedType> {
+    pub(crate) fn pinned(&self, type_name: &TypeName) -> Option<&PinnedType> {
         self.plan.types.get(type_name)
     }
 

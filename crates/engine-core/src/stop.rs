@@ -135,11 +135,13 @@ impl Operation {
         }
     }
 
-    /// Gives up an attempt that was put off: it had no effect, or, for a delete, perhaps one.
+    /// Gives up an attempt that was put off: it had no effect, or, for an update or a delete, perhaps one.
     pub(crate) fn abandon(&mut self, now: Timestamp, key: Key) {
         let failure = self.last_failure(key);
         let called = self.facts.track(key).is_some_and(|track| track.calls > 0);
+        let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt);
         let outcome = match self.kind(key) {
+            IntentKind::Update if in_doubt => Outcome::Uncertain { failure },
             IntentKind::Create | IntentKind::Update => Outcome::Failed { failure },
             _ if called => Outcome::Uncertain { failure },
             _ => Outcome::Failed { failure },

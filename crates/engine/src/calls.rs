@@ -9,8 +9,10 @@ use crate::held::Held;
 use crate::patch_document::Patcher;
 use crate::providers::Providers;
 use crate::rate::Rates;
+use crate::read_back::ReadBack;
 use crate::slots::{RowSlotsError, open_row_slots};
 use crate::targets::{Config, Place, Targets};
+use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_engine_core::{Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece};
 use formwork_model::{
@@ -39,6 +41,7 @@ pub(crate) struct Calls {
     pub(crate) slots: SecretSlots,
     pub(crate) secrets: KnownSecrets,
     pub(crate) targets: Targets,
+    pub(crate) limits: FetchedLimits,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) rates: Arc<Rates>,
@@ -84,6 +87,16 @@ enum Request {
     Update(UpdateRequest),
     Delete(DeleteRequest),
     Status(StatusRequest),
+}
+
+impl Request {
+    fn type_and_target(&self) -> (TypeName, Secret<Json>) {
+        let (Self::Create(CreateRequest { resource_type, target_config, .. })
+        | Self::Update(UpdateRequest { resource_type, target_config, .. })
+        | Self::Delete(DeleteRequest { resource_type, target_config, .. })
+        | Self::Status(StatusRequest { resource_type, target_config, .. })) = self;
+        (resource_type.clone(), target_config.clone())
+    }
 }
 
 impl Calls {
@@ -172,7 +185,7 @@ impl Calls {
     }
 
     /// Makes a call and says how it ended.
-    pub(crate) async fn make(&self, prepared: Prepared) -> Answer {
+    pub(crate) async fn make(&self, prepared: Prepared, read_back: Option<ReadBack>) -> Answer {
         let Prepared { plugin, context, request, places, censor } = prepared;
         if self.closed.load(Ordering::SeqCst) {
             return Unmade::Unsent(Failure::new(WireCode::InternalError, "the operation was given up"))
@@ -183,6 +196,7 @@ impl Calls {
             return Unmade::Unsent(deadline_failure()).into();
         }
         let creates = matches!(request, Request::Create(_));
+        let (type_name, target_config) = request.type_and_target();
         let raw = self.bounded(&*plugin, context.deadline, dispatch(&*plugin, &context, request)).await;
         // That a question was never asked says nothing about the call that it is about.
         let raw = match raw {
@@ -195,7 +209,19 @@ impl Calls {
         {
             self.rates.of(&*plugin).throttled(Instant::now());
         }
-        answer::progress(raw, creates, &Secrecy { places: &places, censor: &censor, key: &self.key })
+        let secrecy = Secrecy { places: &places, censor: &censor, key: &self.key };
+        let mut answer = answer::progress(raw, creates, &secrecy);
+        match (&mut answer, read_back) {
+            (Answer::Success { native_id, properties: properties @ None }, Some(read_back)) => {
+                let shown = read_back.read(self, &*plugin, (context, target_config), native_id.clone()).await;
+                *properties = shown.map(|shown| shown.concealed(secrecy));
+            }
+            (Answer::InProgress { .. } | Answer::Failure { .. }, _) => {
+                self.limits.fetch(&*plugin, &type_name).await;
+            }
+            _ => {}
+        }
+        answer
     }
 
     /// Reads an object.

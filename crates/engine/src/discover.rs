@@ -194,8 +194,11 @@ fn parent_of(catalog: &dyn Catalog, type_name: &TypeName) -> Option<Parent> {
 
 impl Above {
     fn of(seen: Seen, told: &BTreeSet<Arc<str>>) -> Self {
-        let Seen { native_id, mut properties, .. } = seen;
-        let value = |name: &Arc<str>| Some((Arc::clone(name), properties.get_mut(&**name)?.take()));
+        let Seen { native_id, properties, .. } = seen;
+        let value = |name: &Arc<str>| {
+            let nested = || name.split('.').try_fold(&properties, |value, key| value.get(key));
+            Some((Arc::clone(name), properties.get(&**name).or_else(nested)?.clone()))
+        };
         Self { native_id, properties: told.iter().filter_map(value).collect() }
     }
 }

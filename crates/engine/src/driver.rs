@@ -11,6 +11,7 @@ use crate::recognise::Recogniser;
 use crate::shared::Shared;
 use crate::slots::Keeping;
 use crate::targets::{Place, Targets, target_row};
+use crate::type_limits::FetchedLimits;
 use crate::work::Work;
 use formwork_engine_core::{Act, Batch, Call, Input, Operation, Records};
 use formwork_model::{
@@ -111,6 +112,7 @@ impl Driver {
             key: shared.key.clone(),
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key)),
             targets: Targets::default(),
+            limits: FetchedLimits::default(),
             slots,
             clock: Arc::clone(&shared.clock),
             registry: Arc::clone(&shared.registry),
@@ -125,7 +127,12 @@ impl Driver {
             options.lease_millis,
             asked_at,
         );
-        let work = Work::new(Arc::clone(&calls), options.limits.concurrency, options.missing_plugin_millis);
+        let work = Work::new(
+            Arc::clone(&calls),
+            Arc::clone(&plan),
+            options.limits.concurrency,
+            options.missing_plugin_millis,
+        );
         Self {
             shared: Arc::clone(shared),
             plan,
@@ -149,6 +156,7 @@ impl Driver {
     }
 
     async fn carry_out(&mut self, ends: &mut Ends) -> Result<std::convert::Infallible, Stop> {
+        self.fetch_limits_of_open_calls().await;
         let now = self.shared.clock.now();
         let mut batch = match self.beginning {
             Beginning::Start => self.operation.start(now),
@@ -165,8 +173,29 @@ impl Driver {
             self.turn(batch).await?;
             ends.unsettled.clear();
             let inputs = self.gather(ends).await?;
+            self.pass_on_limits();
             batch = Batch::default();
             self.handle(&mut batch, inputs);
+        }
+    }
+
+    /// Calls that an earlier process or operation left open are taken up under their types' limits.
+    async fn fetch_limits_of_open_calls(&mut self) {
+        let intents = self.operation.rows().filter_map(|row| row.intent.as_ref());
+        let types: BTreeSet<TypeName> = intents.map(|intent| intent.type_name.clone()).collect();
+        let calls = &self.calls;
+        let fetches = types.iter().map(|type_name| async move {
+            if let Some(plugin) = calls.registry.plugin(type_name) {
+                calls.limits.fetch(&*plugin, type_name).await;
+            }
+        });
+        futures_util::future::join_all(fetches).await;
+        self.pass_on_limits();
+    }
+
+    fn pass_on_limits(&mut self) {
+        for (type_name, limits) in self.calls.limits.all() {
+            self.operation.set_type_limits(type_name, limits);
         }
     }
 

@@ -7,6 +7,7 @@ use crate::ask::{Asking, PAGE, PARALLEL, Until};
 use crate::calls::Calls;
 use crate::censor::Censor;
 use crate::conceal::{Secrecy, SecretPlaces};
+use crate::fill::without_secrets;
 use crate::rate::Share;
 use crate::targets::Place;
 use formwork_engine_core::{Found, ListParameters, LookupCall};
@@ -159,7 +160,8 @@ impl Search<'_> {
             native_id: native_id.clone(),
             target_config: self.target_config.clone(),
             redact_sensitive: true,
-            prior_properties: None,
+            // So that the provider spells the values as they were sent.
+            prior_properties: Some(without_secrets(&self.call.sent)),
         };
         let shown = self.asking().read(&request).await.map_err(|found| found.failure(&self.censor))?;
         let secrecy = Secrecy { places: self.places, censor: &self.censor, key: &self.calls.key };

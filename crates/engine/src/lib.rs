@@ -29,6 +29,7 @@ mod options;
 mod patch_document;
 mod providers;
 mod rate;
+mod read_back;
 mod recognise;
 mod recovery;
 mod registry;
@@ -38,6 +39,7 @@ mod shared;
 mod slots;
 mod supervisor;
 mod targets;
+mod type_limits;
 mod work;
 
 pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};

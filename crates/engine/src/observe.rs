@@ -194,7 +194,7 @@ impl Observer {
             native_id: native_id.clone(),
             target_config: config.told(&*plugin),
             redact_sensitive: true,
-            prior_properties: None,
+            prior_properties: row.intent.as_ref().map(|intent| without_secrets(&intent.sent)),
         };
         let context = CallContext { label: Some(step.label.clone()), ..context };
         let shown = match self.asking(&*plugin, context, timeout_millis, Share::Whole).read(&request).await {

@@ -8,11 +8,12 @@ use crate::calls::{Calls, Poll, Whose, places_of};
 use crate::conceal::SecretPlaces;
 use crate::find::{Owned, find};
 use crate::held::Held;
+use crate::read_back::ReadBack;
 use crate::targets::Place;
 use formwork_engine_core::{
     Call, CallId, Found, Input, LookupCall, PermitRequest, ReadAnswer, ReadCall, Timer, TimerKey,
 };
-use formwork_model::{Failure, Fence, Row, StepId, Timestamp, TypeName, WireCode};
+use formwork_model::{Failure, Fence, Plan, Row, StepId, Timestamp, TypeName, WireCode};
 use formwork_plugin::ResourcePlugin;
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::sync::Arc;
@@ -24,6 +25,7 @@ use tokio::time::Instant;
 /// What an operation has under way.
 pub(crate) struct Work {
     calls: Arc<Calls>,
+    plan: Arc<Plan>,
     /// How many calls, reads and lookups may be under way at once.
     concurrency: usize,
     missing_plugin_millis: u64,
@@ -91,6 +93,7 @@ enum Turn {
     Poll {
         poll: Poll,
         places: SecretPlaces,
+        read_back: Option<Box<ReadBack>>,
         asked_at: Timestamp,
     },
 }
@@ -107,9 +110,15 @@ impl Turn {
 
 impl Work {
     /// Nothing under way.
-    pub(crate) fn new(calls: Arc<Calls>, concurrency: usize, missing_plugin_millis: u64) -> Self {
+    pub(crate) fn new(
+        calls: Arc<Calls>,
+        plan: Arc<Plan>,
+        concurrency: usize,
+        missing_plugin_millis: u64,
+    ) -> Self {
         Self {
             calls,
+            plan,
             concurrency: concurrency.max(1),
             missing_plugin_millis,
             tasks: JoinSet::new(),
@@ -138,9 +147,10 @@ impl Work {
         held: Held,
     ) {
         let (calls, places, id) = (Arc::clone(&self.calls), places_of(row), call.id);
+        let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
         self.spawn(Errand::Call(id), async move {
             let answer = match calls.prepare(call, &place, held, fence, places).await {
-                Ok(prepared) => calls.make(prepared).await,
+                Ok(prepared) => calls.make(prepared, read_back).await,
                 Err(unmade) => unmade.into(),
             };
             Done::Input(Input::Answered { call: id, answer })
@@ -186,7 +196,8 @@ impl Work {
     /// Polls once it is its turn.
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
         let asked_at = self.calls.clock.now();
-        self.enqueue(Turn::Poll { poll, places: places_of(row), asked_at });
+        let read_back = row.and_then(|row| ReadBack::of(row, &self.plan)).map(Box::new);
+        self.enqueue(Turn::Poll { poll, places: places_of(row), read_back, asked_at });
     }
 
     /// Tells when a moment has come.
@@ -321,12 +332,12 @@ impl Work {
                     Done::Input(Input::ReadDone { step, answer })
                 });
             }
-            Turn::Poll { mut poll, places, asked_at } => {
+            Turn::Poll { mut poll, places, read_back, asked_at } => {
                 poll.deadline = self.postponed(poll.deadline, asked_at);
                 let (calls, call) = (Arc::clone(&self.calls), poll.call);
                 self.spawn(Errand::Call(call), async move {
                     let answer = match calls.prepare_poll(poll, places).await {
-                        Ok(prepared) => calls.make(prepared).await,
+                        Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
                         Err(unmade) => unmade.into(),
                     };
                     Done::Input(Input::Answered { call, answer })

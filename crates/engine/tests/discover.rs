@@ -151,16 +151,17 @@ struct Types;
 
 impl Catalog for Types {
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
-        let below = |parent: &str| Parent {
+        let below = |parent: &str, property: &str| Parent {
             type_name: parent.into(),
             list_parameters: vec![ListParameter {
-                parent_property: "Name".into(),
+                parent_property: property.into(),
                 parameter: "BucketName".into(),
             }],
         };
         let parent = match name.as_str() {
-            ITEM => Some(below(BUCKET)),
-            "C::S::Part" => Some(below(KEY)),
+            ITEM => Some(below(BUCKET, "Name")),
+            "C::S::Pod" => Some(below(BUCKET, "metadata.name")),
+            "C::S::Part" => Some(below(KEY, "Name")),
             _ => None,
         };
         let mut secret = PropertySchema::new(Kind::String, "");
@@ -181,7 +182,7 @@ impl Catalog for Types {
 
 fn engine(world: &World, cloud: Cloud) -> Arc<Engine> {
     let registry = Registry::new();
-    let types = [BUCKET, ITEM, KEY, "C::S::Part"].map(Into::into);
+    let types = [BUCKET, ITEM, KEY, "C::S::Part", "C::S::Pod"].map(Into::into);
     registry.register(Arc::new(cloud), types).expect("the types are free");
     world.engine_with("owner-1", Arc::new(NoHooks), Arc::new(registry))
 }
@@ -280,4 +281,17 @@ async fn pages_without_an_end_and_queries_that_are_none_are_told() {
     let found = discover(cloud, &[BUCKET], &[]).await;
     assert!(found.left_out[0].failure.message.starts_with("`$.[` is no JSONPath: "));
     assert_eq!(found.found, []);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dotted_parent_property_gives_its_list_parameter() {
+    let objects = [
+        (BUCKET, "b1", json!({ "metadata": { "name": "one" } })),
+        (BUCKET, "b2", json!({ "metadata": { "name": "two" } })),
+        ("C::S::Pod", "p1", json!({ "BucketName": "one" })),
+        ("C::S::Pod", "p2", json!({ "BucketName": "two" })),
+    ];
+    let found = discover(Cloud::new(&objects), &["C::S::Pod"], &[]).await;
+    let parents: Vec<_> = found.found.iter().map(|one| one.parent.clone().expect("it has one").1).collect();
+    assert_eq!(parents, ["b1", "b2"].map(NativeId::from));
 }

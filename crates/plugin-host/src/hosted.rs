@@ -5,16 +5,17 @@
 //! no answer. What follows from that is the engine's business.
 
 use crate::launch::{Client, chain};
+use crate::native_id::Identifiers;
 use crate::process::{Offence, Running};
 use crate::supervise::Supervisor;
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeName, WireCode};
 use formwork_plugin::wire::{Announcement, LARGEST_MESSAGE, TRACEPARENT, pb};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteBlocker, DeleteRequest, LabelConfig, ListRequest, ListResult,
-    MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem, RateLimitConfig,
-    ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest, StatusRequest,
-    UpdateRequest, ValidateRequest,
+    CallContext, CallLimits, CreateRequest, DeleteBlocker, DeleteRequest, LabelConfig, ListRequest,
+    ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem,
+    RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest,
+    StatusRequest, UpdateRequest, ValidateRequest,
 };
 use prost::Message;
 use std::sync::Arc;
@@ -32,6 +33,7 @@ pub(crate) struct Hosted {
     announcement: Option<Announcement>,
     /// What the operator says of its rate.
     rate_limit: Option<u32>,
+    identifiers: Identifiers,
 }
 
 impl Hosted {
@@ -40,8 +42,9 @@ impl Hosted {
         supervisor: Arc<Supervisor>,
         announcement: Option<Announcement>,
         rate_limit: Option<u32>,
+        identifiers: Identifiers,
     ) -> Self {
-        Self { namespace, supervisor, announcement, rate_limit }
+        Self { namespace, supervisor, announcement, rate_limit, identifiers }
     }
 
     fn announced<T>(&self, read: impl FnOnce(&Announcement) -> T) -> Option<T> {
@@ -237,6 +240,14 @@ impl ResourcePlugin for Hosted {
         said
     }
 
+    /// A process that does not know the call, or does not answer it, gets the defaults.
+    async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
+        let message = pb::CallLimitsRequest { resource_type: resource_type.to_string() };
+        let send = async |mut client: Client, it| client.get_call_limits(it).await;
+        let answered = self.call_within(self.supervisor.limits().validate, None, message, send).await;
+        answered.map(|(limits, _)| limits.into()).unwrap_or_default()
+    }
+
     fn discovery_filters(&self) -> Vec<MatchFilter> {
         self.announced(|said| said.discovery_filters.clone()).unwrap_or_default()
     }
@@ -268,9 +279,12 @@ impl ResourcePlugin for Hosted {
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
         self.supervisor.hush().learn_at(&request.secret_paths, request.properties.expose());
+        let type_name = request.resource_type.clone();
         let message = pb::CreateRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.create(it).await).await {
-            Ok((answer, millis)) => answer.into_outcome(&self.named(), millis),
+            Ok((answer, millis)) => {
+                Ok(self.identifiers.complete(&type_name, answer.into_outcome(&self.named(), millis)?))
+            }
             Err(unanswered) => unanswered.into_progress(Operation::Create),
         }
     }
@@ -332,10 +346,12 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: StatusRequest,
     ) -> Result<ProgressResult, PluginError> {
+        let (type_name, is_named) = (request.resource_type.clone(), request.native_id.is_some());
         let message = pb::StatusRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.status(it).await).await;
         let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let result = answer.into_outcome(&self.named(), millis)?;
+        Ok(if is_named { result } else { self.identifiers.complete(&type_name, result) })
     }
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {

@@ -19,7 +19,7 @@ pub(crate) fn of(descriptor: &ResourceDescriptor, label: Option<&str>) -> Vec<Pa
 }
 
 /// The place that a query names, by key or by its name in Pkl.
-fn path(descriptor: &ResourceDescriptor, query: &str) -> Option<Path> {
+pub(crate) fn path(descriptor: &ResourceDescriptor, query: &str) -> Option<Path> {
     let query = query.strip_prefix('$').unwrap_or(query);
     let query = query.strip_prefix('.').unwrap_or(query);
     if query.contains(['[', '*', '?']) {

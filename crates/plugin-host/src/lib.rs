@@ -25,6 +25,7 @@ mod install;
 mod installed;
 mod launch;
 mod manifest;
+mod native_id;
 mod options;
 mod output;
 mod packages;

@@ -7,6 +7,7 @@ use crate::inspect::{self, Files, Inspected, Silence};
 use crate::installed::{self, Installed};
 use crate::launch::{Launch, is_of};
 use crate::manifest::{Manifest, PluginKind};
+use crate::native_id::Identifiers;
 use crate::options::{HostOptions, PluginOptions};
 use crate::packages::PackageSource;
 use crate::supervise::Supervisor;
@@ -300,8 +301,13 @@ async fn sound(
     let Inspected { manifest, resources, configs, announcement, .. } = inspected;
     let announcement = announcement.map(|own| said.amend(own));
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    let hosted =
-        Hosted::new(namespace.clone(), Arc::clone(&supervisor), announcement.clone(), said.rate_limit);
+    let hosted = Hosted::new(
+        namespace.clone(),
+        Arc::clone(&supervisor),
+        announcement.clone(),
+        said.rate_limit,
+        Identifiers(resources.clone()),
+    );
     let mut plugin = Plugin {
         version: installed.version,
         directory: Some(installed.directory),

@@ -9,6 +9,7 @@
 //! **Architecture invariant:** nothing here knows of stacks or plans. A plugin is told what to do
 //! with one object.
 
+mod call_limits;
 mod configuration;
 mod context;
 mod error;
@@ -21,6 +22,7 @@ mod serve;
 #[cfg(feature = "wire")]
 pub mod wire;
 
+pub use call_limits::CallLimits;
 pub use configuration::{
     FilterCondition, LabelConfig, MatchFilter, PluginType, RateLimitConfig, RateLimitScope,
 };
@@ -57,6 +59,12 @@ pub trait ResourcePlugin: Send + Sync + 'static {
     /// How many calls per second the provider bears.
     fn rate_limit(&self) -> RateLimitConfig {
         RateLimitConfig::default()
+    }
+
+    /// Ours: the bounds on retries, polls and recovery of a type's calls. Asked only when one of them is needed.
+    async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
+        let _ = resource_type;
+        CallLimits::default()
     }
 
     /// Which found resources discovery passes over.

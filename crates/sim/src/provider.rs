@@ -221,6 +221,12 @@ impl Provider {
         match (trouble, first) {
             // Who knows a token answers it with its outcome before it judges what was sent.
             (Trouble::Refused(OperationErrorCode::InvalidRequest), Some(first)) => return first.clone(),
+            // It names what is in the way: an object that this call did not make.
+            (Trouble::Refused(code @ OperationErrorCode::AlreadyExists), _) => {
+                let Ask::Create(backend, _) = call.ask else { return Said::Failed { code, native_id: None } };
+                let other = self.objects.iter().find(|(_, object)| object.backend == backend);
+                return Said::Failed { code, native_id: other.map(|(id, _)| id.clone()) };
+            }
             (Trouble::Refused(code), _) => return Said::Failed { code, native_id: None },
             (_, Some(first)) => return first.clone(),
             (_, None) => {}

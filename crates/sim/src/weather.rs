@@ -337,7 +337,11 @@ impl Rough {
             begins: (!lost).then_some(begins),
             appears,
             heard: (!unheard).then(|| appears.plus(answer)),
-            trouble: if is_write { self.trouble() } else { self.read_trouble() },
+            trouble: if is_write {
+                self.trouble(matches!(call.ask, Ask::Create(..)))
+            } else {
+                self.read_trouble()
+            },
             polls: if is_write && self.chance.happens(100) {
                 1 + u32::try_from(self.chance.below(3)).unwrap_or(0)
             } else {
@@ -348,26 +352,22 @@ impl Rough {
         }
     }
 
-    fn trouble(&mut self) -> Trouble {
+    fn trouble(&mut self, creates: bool) -> Trouble {
         use OperationErrorCode as Code;
-        const CODES: [Code; 6] = [
-            Code::InvalidRequest,
-            Code::AccessDenied,
-            Code::Throttling,
-            Code::ServiceUnavailable,
-            Code::InternalFailure,
-            Code::NotStabilized,
-        ];
-        // Only these may follow an effect: the others say that nothing was done.
-        const VAGUE: [Code; 2] = [Code::ServiceUnavailable, Code::InternalFailure];
+        // From an update or a delete, `NOT_FOUND` would be a lie about its object.
+        let refusals: Vec<Code> =
+            Code::ALL.iter().copied().filter(|code| creates || *code != Code::NotFound).collect();
+        // Only these may follow an effect, and of a create that names no object only the first.
+        let vague = [Code::InternalFailure, Code::ServiceUnavailable, Code::NotStabilized];
         if !self.chance.happens(self.rates.trouble) {
             return Trouble::None;
         }
         match self.chance.below(6) {
-            0 => Trouble::Half(VAGUE[self.chance.index(VAGUE.len())]),
-            1 => Trouble::Denied(VAGUE[self.chance.index(VAGUE.len())]),
-            2 | 3 => Trouble::Refused(Code::Throttling),
-            _ => Trouble::Refused(CODES[self.chance.index(CODES.len())]),
+            0 => Trouble::Half(vague[self.chance.index(vague.len())]),
+            1 if creates => Trouble::Denied(Code::InternalFailure),
+            1 => Trouble::Denied(vague[self.chance.index(vague.len())]),
+            2 => Trouble::Refused(Code::Throttling),
+            _ => Trouble::Refused(refusals[self.chance.index(refusals.len())]),
         }
     }
 

@@ -79,6 +79,15 @@ pub enum Outcome {
         /// When, in milliseconds from its arrival.
         millis: u64,
     },
+    /// A create makes nothing, and answers `ALREADY_EXISTS` with the id of the object that is in the way.
+    Taken {
+        /// That id.
+        native_id: String,
+    },
+    /// It succeeds, and the answer has no native id.
+    WithoutId,
+    /// It succeeds, and the answer has no properties.
+    WithoutProperties,
     /// It takes effect, and the answer is of that size.
     Huge {
         /// In megabytes.

@@ -155,6 +155,10 @@ impl State {
         if let Some(known) = known {
             return (vec![Event::Repeated], known);
         }
+        if let (Outcome::Taken { native_id }, Operation::Create) = (outcome, operation) {
+            let refused = ProgressResult::failure(operation, Code::AlreadyExists, "the name is taken");
+            return (Vec::new(), ProgressResult { native_id: Some(native_id.as_str().into()), ..refused });
+        }
         if let Outcome::Later { millis } = outcome {
             let request_id = format!("request-{}", self.lines);
             let answer = ProgressResult::in_progress(operation, &request_id, write.native_id().cloned());
@@ -173,6 +177,8 @@ impl State {
                 ProgressResult { native_id, ..failure(operation, told, write) }
             }
             Outcome::Deny(told) if done.error_code.is_none() => failure(operation, told, write),
+            Outcome::WithoutId => ProgressResult { native_id: None, ..done },
+            Outcome::WithoutProperties => ProgressResult { resource_properties: None, ..done },
             Outcome::Huge { megabytes } => {
                 let text = "x".repeat(megabytes << 20);
                 return (events, ProgressResult { resource_properties: Some(Json::from(text)), ..done });

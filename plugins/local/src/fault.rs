@@ -38,6 +38,11 @@ impl Fault {
         Self::new(Code::AccessDenied, message)
     }
 
+    /// The same fault, met after something was created or changed. Its code no longer promises that nothing was.
+    pub(crate) fn after_effect(self) -> Self {
+        Self { code: Code::InternalFailure, ..self }
+    }
+
     /// What the system says of an attempt: `cannot {attempt}: {what the system says}`.
     pub(crate) fn system(errno: Errno, attempt: impl Display) -> Self {
         Self::new(code_of(errno), format!("cannot {attempt}: {}", words(errno)))

@@ -92,6 +92,18 @@ impl Client {
         self.call(HttpMethod::Post, "/commands").body(command).answer().await
     }
 
+    /// [`submit_command`](Self::submit_command), with query parameters such as `unknown_outcomes`.
+    ///
+    /// # Errors
+    /// As of [`request`](Self::request).
+    pub async fn submit_command_with_query(
+        &self,
+        command: &crate::FormaCommand,
+        query: &[(&str, &str)],
+    ) -> Result<Answer, ClientError> {
+        self.call(HttpMethod::Post, "/commands").query(query.iter().copied()).body(command).answer().await
+    }
+
     /// A text as one segment of a path.
     pub fn segment(text: &str) -> String {
         encode::component(text)

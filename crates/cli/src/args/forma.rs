@@ -30,6 +30,17 @@ pub(crate) struct MaybeForma {
     pub(crate) property: Vec<Assignment>,
 }
 
+/// What became of creates whose outcome is unknown.
+#[derive(Debug, Default, Args)]
+pub(crate) struct FormaDecisions {
+    /// Resolve a create whose outcome is unknown: it made the object with this id (repeatable)
+    #[arg(long, value_name = "LABEL=ID")]
+    pub(crate) adopt: Vec<String>,
+    /// Resolve a create whose outcome is unknown: it made nothing (repeatable)
+    #[arg(long, value_name = "LABEL")]
+    pub(crate) discard: Vec<String>,
+}
+
 /// For whom the answer is.
 #[derive(Debug, Args)]
 pub(crate) struct FormaOutput {
@@ -81,7 +92,7 @@ pub(crate) struct FormaApply {
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,
     /// Show what would be done and write the plan to a file, for `--plan`
-    #[arg(long, value_name = "FILE", conflicts_with = "yes")]
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,
     /// Carry out the plan of a file, exactly as it is
     #[arg(
@@ -102,6 +113,8 @@ pub(crate) struct FormaApply {
     /// What becomes of resources of stacks that the forma does not name and that depend on what is replaced or goes
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     on_dependents: Dependents,
+    #[command(flatten)]
+    pub(crate) decisions: FormaDecisions,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -174,6 +187,8 @@ pub(crate) struct FormaDestroy {
     /// What becomes of resources elsewhere that depend on what goes
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     on_dependents: Dependents,
+    #[command(flatten)]
+    pub(crate) decisions: FormaDecisions,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,

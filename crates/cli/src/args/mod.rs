@@ -29,8 +29,8 @@ pub(crate) use drift::Drift;
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
-    Consumer, ExtractAs, FormaApply, FormaDestroy, FormaDiscover, FormaEval, FormaExtract, FormaOutput,
-    FormaSync, Inventory, Machine,
+    Consumer, ExtractAs, FormaApply, FormaDecisions, FormaDestroy, FormaDiscover, FormaEval, FormaExtract,
+    FormaOutput, FormaSync, Inventory, Machine,
 };
 pub(crate) use formation::{
     ApplyPlan, CreateFormation, Decisions, DeleteFormation, DiffFormationRevisions, FormationId,

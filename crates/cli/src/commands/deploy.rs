@@ -131,7 +131,7 @@ fn given_again(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
 }
 
 /// A text as one word of a shell's command line.
-pub(super) fn shell_word(text: &str) -> String {
+pub(crate) fn shell_word(text: &str) -> String {
     let plain = |letter: char| letter.is_alphanumeric() || "._/-+@:,=".contains(letter);
     if !text.is_empty() && text.chars().all(plain) {
         return text.to_owned();
@@ -141,16 +141,26 @@ pub(super) fn shell_word(text: &str) -> String {
 
 /// What `--adopt` and `--discard` say, by logical id; `None` if they say nothing.
 fn outcomes(decisions: &Decisions) -> Result<Option<Value>, CommandError> {
+    unknown_outcomes(&decisions.adopt, &decisions.discard, "LOGICAL_ID=PHYSICAL_ID")
+}
+
+/// The values of `--adopt` and `--discard` as the API takes them. `usage` is what the help calls a value of `--adopt`.
+pub(super) fn unknown_outcomes(
+    adopt: &[String],
+    discard: &[String],
+    usage: &str,
+) -> Result<Option<Value>, CommandError> {
     let mut outcomes = serde_json::Map::new();
-    for pair in &decisions.adopt {
+    for pair in adopt {
         let parts = pair.split_once('=').filter(|(label, id)| !label.is_empty() && !id.is_empty());
-        let (label, id) = parts.ok_or_else(|| {
-            CommandError::Argument(format!("--adopt takes LOGICAL_ID=PHYSICAL_ID, not `{pair}`"))
-        })?;
-        outcomes.insert(label.to_owned(), Value::from(id));
+        let (label, id) =
+            parts.ok_or_else(|| CommandError::Argument(format!("--adopt takes {usage}, not `{pair}`")))?;
+        if outcomes.insert(label.to_owned(), Value::from(id)).is_some_and(|other| other != id) {
+            return Err(CommandError::Argument(format!("`{label}` cannot adopt two objects")));
+        }
     }
-    for label in &decisions.discard {
-        if outcomes.insert(label.clone(), Value::Null).is_some() {
+    for label in discard {
+        if outcomes.insert(label.clone(), Value::Null).is_some_and(|other| !other.is_null()) {
             return Err(CommandError::Argument(format!("`{label}` is both adopted and discarded")));
         }
     }

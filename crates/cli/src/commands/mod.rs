@@ -24,6 +24,7 @@ mod resource;
 mod revisions;
 mod users;
 
+pub(crate) use deploy::shell_word;
 pub(crate) use error::CommandError;
 
 use crate::args::{Command, Commands, Invocation, Static, Status};

@@ -264,7 +264,7 @@ impl Control {
         let planned = self.with_changes(p, project, &ready, Vec::new(), self.changes(&ready)).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
         let work = CarryingOut { project, kind, ready, planned, records, permitted };
-        Ok(self.carry_out(p, work).await?.operation)
+        Ok(self.carry_out(p, work, &Decisions::new()).await?.operation)
     }
 }
 

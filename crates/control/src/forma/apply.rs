@@ -56,19 +56,37 @@ impl Control {
         p: &Principal,
         request: ApplyForma,
     ) -> Result<AppliedForma, ControlError> {
+        self.apply_forma_deciding(p, request, &Decisions::new()).await
+    }
+
+    /// [`apply_forma`](Self::apply_forma), with the user's decisions about creates of unknown outcome.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn apply_forma_deciding(
+        &self,
+        p: &Principal,
+        request: ApplyForma,
+        decisions: &Decisions,
+    ) -> Result<AppliedForma, ControlError> {
         // Nobody approved a plan: one that a short operation of somebody else outran is made again.
         if request.plan_hash.is_none() {
             for _ in 1..ATTEMPTS {
-                match self.apply_once(p, &request).await {
+                match self.apply_once(p, &request, decisions).await {
                     Err(error) if error.code == WireCode::PlanOutdated => {}
                     done => return done,
                 }
             }
         }
-        self.apply_once(p, &request).await
+        self.apply_once(p, &request, decisions).await
     }
 
-    async fn apply_once(&self, p: &Principal, request: &ApplyForma) -> Result<AppliedForma, ControlError> {
+    async fn apply_once(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+        decisions: &Decisions,
+    ) -> Result<AppliedForma, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         let labels = stack_labels(&request.forma);
         let permits = self.permit_stacks(p, APPLY, &project, &labels).await?;
@@ -82,11 +100,11 @@ impl Control {
         for label in beyond.iter().map(|it| it.stack.as_str()).filter(|label| *label != TARGET_STACK) {
             Self::demand(p, &stack_question(APPLY, &project, label))?;
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
         self.demand_hash(&ready, request.plan_hash).await?;
         let planned = self.shown(p, &project, &ready, drift).await?;
         let kind = OperationKind::Update;
         let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };
-        self.carry_out(p, work).await
+        self.carry_out(p, work, decisions).await
     }
 }

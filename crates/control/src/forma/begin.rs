@@ -53,8 +53,10 @@ impl Control {
         &self,
         p: &Principal,
         work: CarryingOut<'_>,
+        decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
         let CarryingOut { project, kind, ready, planned, records, permitted } = work;
+        crate::check_decisions(&ready.plan, decisions)?;
         if is_idle(&ready.plan) && records.is_empty() {
             return Ok(AppliedForma { operation: None, planned });
         }
@@ -69,7 +71,7 @@ impl Control {
             kind,
             records,
             permitted,
-            decisions: &Decisions::new(),
+            decisions,
         };
         self.begin(ready, beginning).await?;
         Ok(AppliedForma { operation: Some(operation), planned })

@@ -174,6 +174,19 @@ impl Control {
         p: &Principal,
         request: &DestroyForma,
     ) -> Result<AppliedForma, ControlError> {
+        self.destroy_forma_deciding(p, request, &Decisions::new()).await
+    }
+
+    /// [`destroy_forma`](Self::destroy_forma), with the user's decisions about creates of unknown outcome.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn destroy_forma_deciding(
+        &self,
+        p: &Principal,
+        request: &DestroyForma,
+        decisions: &Decisions,
+    ) -> Result<AppliedForma, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
         let all = self.stack_rows(&project).await?;
         let Falling { doomed, asked, along } = Falling::of(request, &all)?;
@@ -207,14 +220,20 @@ impl Control {
             super::settings::attach(Arc::make_mut(&mut ready.plan), settings);
             ready.hash = ready.plan.hash();
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
         let planned = self.shown(p, &project, &ready, Vec::new()).await?;
         if request.simulate {
+            crate::check_decisions(&ready.plan, decisions)?;
             return Ok(AppliedForma { operation: None, planned });
         }
         self.demand_hash(&ready, request.plan_hash).await?;
         let kind = OperationKind::Delete;
-        self.carry_out(p, CarryingOut { project: &project, kind, ready, planned, records, permitted }).await
+        self.carry_out(
+            p,
+            CarryingOut { project: &project, kind, ready, planned, records, permitted },
+            decisions,
+        )
+        .await
     }
 
     /// The rows of all of a project's stacks, by label.

@@ -143,6 +143,7 @@ impl Control {
         &self,
         p: &Principal,
         request: ApplyPlanFile,
+        decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
         let Opened { public, secrets, rest } = self.opened(&request.text)?;
         if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
@@ -171,10 +172,16 @@ impl Control {
         let Public { plan, plan_hash: hash, .. } = public;
         let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
         let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        crate::check_decisions(&ready.plan, decisions)?;
         let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, &Decisions::new()).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
         let (kind, records) = (OperationKind::Update, rest.records);
-        self.carry_out(p, CarryingOut { project: &project, kind, ready, planned, records, permitted }).await
+        self.carry_out(
+            p,
+            CarryingOut { project: &project, kind, ready, planned, records, permitted },
+            decisions,
+        )
+        .await
     }
 
     fn opened(&self, text: &str) -> Result<Opened, ControlError> {

@@ -185,7 +185,7 @@ impl Control {
         self.demand_hash(&ready, request.plan_hash).await?;
         let (kind, records) = (OperationKind::Delete, Vec::new());
         let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };
-        self.carry_out(p, work).await
+        self.carry_out(p, work, &Decisions::new()).await
     }
 }
 

@@ -71,7 +71,7 @@ impl Control {
             access: HashMap::new(),
             decided: HashMap::new(),
         };
-        let adopted = asking.adopted(steps, decisions);
+        let adopted = asking.adopted(&ready.plan, decisions);
         asking.look(steps, &adopted).await?;
         let mut demands = Demands::default();
         for step in steps {
@@ -149,19 +149,24 @@ struct Adopted<'a> {
 impl<'a> Asking<'a> {
     /// The objects that the plan takes over: those that it adopts, and those that a person says
     /// earlier creates made.
-    fn adopted(&self, steps: &'a [Step], decisions: &'a Decisions) -> Vec<Adopted<'a>> {
-        let adopted = steps.iter().filter_map(|step| {
-            let (type_name, native_id) = match &step.action {
-                Action::Adopt { native_id } => (&step.type_name, native_id),
-                Action::Resolve => {
-                    let native_id = decisions.get(step.label.as_str())?.as_ref()?;
-                    (&self.row(step)?.intent.as_ref()?.type_name, native_id)
+    fn adopted(&self, plan: &'a formwork_model::Plan, decisions: &'a Decisions) -> Vec<Adopted<'a>> {
+        let mut adopted = Vec::new();
+        for step in &plan.steps {
+            let label = &step.label;
+            match &step.action {
+                Action::Adopt { native_id } => {
+                    adopted.push(Adopted { label, type_name: &step.type_name, native_id });
                 }
-                _ => return None,
-            };
-            Some(Adopted { label: &step.label, type_name, native_id })
-        });
-        adopted.collect()
+                Action::Resolve => {
+                    let Some(intent) = self.row(step).and_then(|row| row.intent.as_ref()) else { continue };
+                    let decided = crate::decisions::adopted_by(plan, step, decisions);
+                    let type_name = &intent.type_name;
+                    adopted.extend(decided.map(|native_id| Adopted { label, type_name, native_id }));
+                }
+                _ => {}
+            }
+        }
+        adopted
     }
 
     /// Looks at what is there, as far as anything of it is asked for.

@@ -5,6 +5,7 @@ use super::authorise::PermittedPlan;
 use super::plan::{Ready, Readying, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending, seal_template};
 use crate::authorise::Question;
+use crate::decisions::decided_steps;
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{Control, ControlError, Parameters, Principal, TemplateInput, ids};
 use formwork_engine::{BeginError, BeginRequest};
@@ -12,12 +13,11 @@ use formwork_forma::is_forma_stack;
 use formwork_formation::resolved_parameters;
 use formwork_iam::Srn;
 use formwork_model::{
-    Action, IntentKind, Json, NativeId, OnFailure, OperationId, OperationKind, Plan, PlanHash, ProjectId,
-    Row, RowRef, StackId, StackKey, StepId, WireCode,
+    Json, NativeId, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, StackKey,
+    WireCode,
 };
 use formwork_store::{DomainError, ObjectWrite, StoreError, UniqueKey};
 use indexmap::IndexMap;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// How often a deploy is planned again because somebody else's was quicker.
@@ -61,8 +61,8 @@ pub struct UpdateFormation {
     pub decisions: Decisions,
 }
 
-/// For a logical id whose create has no known outcome: the object that it made, or `None` if it
-/// made none.
+/// For each resource whose create has no known outcome: the object that it made, or `None` if it made none. A
+/// resource is named by `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 pub type Decisions = IndexMap<String, Option<NativeId>>;
 
 /// A deploy that has begun: durable, and running whatever the caller does.
@@ -331,32 +331,6 @@ fn outdated(of_forma: bool) -> ControlError {
         WireCode::PlanOutdated,
         format!("{what} changed while the deploy was being prepared. Try again."),
     )
-}
-
-/// The steps that a person's decisions are about.
-fn decided_steps(
-    plan: &Plan,
-    rows: &[Row],
-    decisions: &Decisions,
-) -> Result<BTreeMap<StepId, Option<NativeId>>, ControlError> {
-    let steps = decisions.iter().map(|(label, adopt)| {
-        let step = plan.steps.iter().find(|step| {
-            step.action == Action::Resolve && step.label.as_str() == label && is_create(&step.row, rows)
-        });
-        let step = step.ok_or_else(|| {
-            ControlError::validation(format!(
-                "Nothing is to be decided about '{label}': it has no create whose outcome is unknown."
-            ))
-        })?;
-        Ok((step.id, adopt.clone()))
-    });
-    steps.collect()
-}
-
-fn is_create(row: &RowRef, rows: &[Row]) -> bool {
-    let RowRef::Existing(id) = row else { return false };
-    let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());
-    intent.is_some_and(|intent| intent.kind == IntentKind::Create)
 }
 
 fn name_conflict(name: &str) -> ControlError {

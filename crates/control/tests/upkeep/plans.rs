@@ -111,7 +111,8 @@ async fn a_plan_file_shows_the_policy_of_a_stack_without_resources() {
     assert!(planned.warnings[0].hint.as_ref().unwrap().contains("destroy --query stack:app"));
 
     let file = ApplyPlanFile { project_id: None, text, simulate: false };
-    let applied = world.control.apply_plan_file(&world.admin, file).await.unwrap();
+    let applied =
+        world.control.apply_plan_file(&world.admin, file, &formwork_control::Decisions::new()).await.unwrap();
     assert_eq!((applied.planned.settings.len(), &applied.planned.settings), (1, &planned.settings));
     world.succeeds(&applied.operation.unwrap()).await;
     assert!(!plan(&world, empty).await.changes_anything());

@@ -27,6 +27,10 @@ pub enum Reply {
     Slow(u32),
     /// It is accepted, and then fails.
     SlowThenFail(u32, OperationErrorCode),
+    /// It is accepted under the id of this object, and then fails.
+    NamedThenFail(&'static str, OperationErrorCode),
+    /// It has its effect, and says that it failed.
+    EffectThenFail(OperationErrorCode),
     /// An update makes another object.
     Another(&'static str),
     /// No answer comes at all.
@@ -43,6 +47,7 @@ pub struct Provider {
     made: BTreeMap<String, u32>,
     pub log: Vec<String>,
     pub attempts: Vec<(String, Timestamp)>,
+    pub polls: u32,
 }
 
 impl Provider {
@@ -85,6 +90,15 @@ impl Provider {
             Some(Reply::EffectThenLost) => {
                 self.effect(call, verb, &token, None);
                 Some(lost(false))
+            }
+            Some(Reply::EffectThenFail(code)) => {
+                self.effect(call, verb, &token, None);
+                Some(refusal(code, None))
+            }
+            Some(Reply::NamedThenFail(id, code)) => {
+                self.objects.insert(id.to_owned(), json!({ "name": call.label }));
+                self.accept(&token, 1, refusal(code, None));
+                Some(Answer::InProgress { request_id: token, native_id: Some(id.into()) })
             }
             Some(Reply::Lost) => Some(lost(false)),
             Some(Reply::Unsent) => Some(lost(true)),
@@ -141,6 +155,7 @@ impl Provider {
     }
 
     pub fn poll(&mut self, request: &str) -> Answer {
+        self.polls += 1;
         let Some((polls, outcome)) = self.pending.get_mut(request) else {
             return refusal(OperationErrorCode::NotFound, None);
         };

@@ -53,6 +53,14 @@ impl pb::plugin_server::Plugin for Service {
         Ok(Response::new(self.outcome(self.plugin.scope(&context, request)).await.into()))
     }
 
+    async fn get_call_limits(
+        &self,
+        request: Request<pb::CallLimitsRequest>,
+    ) -> Result<Response<pb::CallLimits>, Status> {
+        let resource_type = request.into_inner().resource_type.as_str().into();
+        Ok(Response::new(self.plugin.call_limits(&resource_type).await.into()))
+    }
+
     async fn create(
         &self,
         request: Request<pb::CreateRequest>,

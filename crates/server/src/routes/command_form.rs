@@ -65,12 +65,18 @@ pub(super) fn is_form(headers: &HeaderMap) -> bool {
 }
 
 /// Runs the command of a form.
-pub(super) async fn submit(app: &App, principal: Principal, reading: &Reading, request: Request) -> Answer {
+pub(super) async fn submit(
+    app: &App,
+    principal: Principal,
+    reading: &Reading,
+    request: Request,
+    decisions: formwork_control::Decisions,
+) -> Answer {
     let command = match read(app, reading, request).await {
         Ok(command) => command,
         Err(refused) => return Err(reading.refusal(app, &principal, refused).await),
     };
-    let (parts, body) = formae::run(app.clone(), principal, command).await?.into_parts();
+    let (parts, body) = formae::run(app.clone(), principal, command, decisions).await?.into_parts();
     let bytes = axum::body::to_bytes(body, usize::MAX).await.ok();
     let answer = bytes.and_then(|bytes| serde_json::from_slice::<Json>(&bytes).ok());
     let mut answer = answer.ok_or_else(|| ApiFailure::internal("the response to a command is not JSON"))?;

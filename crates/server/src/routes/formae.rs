@@ -13,7 +13,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{ExtractFormat, Gate, Principal};
+use formwork_control::{Decisions, ExtractFormat, Gate, Principal};
 use formwork_forma::Forma;
 use formwork_forma::extract::write::{ExtractedFile, Loss, Report, SecretsAs, Split};
 use formwork_forma::versions::SchemaLocation;
@@ -63,11 +63,18 @@ const SECRETS: Parameter = Parameter {
     doc: "Whether a forma in Pkl is to `ask` for each secret (if not given), or to `keep` the one that is there.",
 };
 
+const UNKNOWN_OUTCOMES: Parameter = Parameter {
+    name: "unknown_outcomes",
+    kind: "string",
+    doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if the create made nothing.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
+            .query([UNKNOWN_OUTCOMES])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -104,28 +111,42 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn submit(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
+    let decisions = decisions(&query)?;
     if command_form::is_form(request.headers()) {
-        return command_form::submit(&app, principal, &reading, request).await;
+        return command_form::submit(&app, principal, &reading, request, decisions).await;
     }
     let body = reading.read(&app, &principal, request).await?;
-    run(app, principal, body).await
+    run(app, principal, body, decisions).await
 }
 
 /// Applies or destroys, as the body says.
-pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand) -> Answer {
+pub(super) async fn run(
+    app: App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    decisions: Decisions,
+) -> Answer {
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
-            (true, false, None) => apply(&app, principal, body).await,
-            (false, true, None) => apply_plan(&app, principal, body).await,
+            (true, false, None) => apply(&app, principal, body, decisions).await,
+            (false, true, None) => apply_plan(&app, principal, body, decisions).await,
             _ => Err(ApiFailure::validation("To apply takes one of `forma` and `plan`")),
         },
-        wire::FormaCommandKind::Destroy => destroy(&app, principal, body).await,
+        wire::FormaCommandKind::Destroy => destroy(&app, principal, body, decisions).await,
     }
 }
 
-async fn apply(app: &App, principal: Principal, body: wire::FormaCommand) -> Answer {
+fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
+    let Some(text) = query.text(UNKNOWN_OUTCOMES.name) else { return Ok(Decisions::new()) };
+    let named = serde_json::from_str::<std::collections::BTreeMap<String, Option<String>>>(text);
+    named.map(views::decisions).map_err(|_| {
+        ApiFailure::validation("`unknown_outcomes` must be a JSON object whose values are native ids or null")
+    })
+}
+
+async fn apply(app: &App, principal: Principal, body: wire::FormaCommand, decisions: Decisions) -> Answer {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let mode = body.mode.ok_or_else(|| ApiFailure::validation("`mode` is needed: `reconcile` or `patch`"))?;
@@ -145,15 +166,25 @@ async fn apply(app: &App, principal: Principal, body: wire::FormaCommand) -> Ans
         plan_hash: views::plan_hash(body.plan_hash)?,
     };
     match (body.simulate, body.plan_out) {
+        (true, true) if !decisions.is_empty() => {
+            Err(ApiFailure::validation("A plan file holds no `unknown_outcomes`: send them with `plan`"))
+        }
         (true, true) => {
             let (planned, text) = app.control.seal_forma_plan(&principal, &apply).await?;
             answer(None, planned, Some(text))
         }
-        (true, false) => answer(None, app.control.plan_forma(&principal, &apply).await?, None),
+        (true, false) => {
+            let planned = app.control.plan_forma(&principal, &apply).await?;
+            control::check_decisions(&planned.plan, &decisions)?;
+            answer(None, planned, None)
+        }
         (false, true) => Err(ApiFailure::validation("`plan_out` is for what is simulated")),
         (false, false) => {
             let control = app.control.clone();
-            applied(detached(async move { control.apply_forma(&principal, apply).await }).await?)
+            applied(
+                detached(async move { control.apply_forma_deciding(&principal, apply, &decisions).await })
+                    .await?,
+            )
         }
     }
 }
@@ -250,17 +281,22 @@ fn extract_report(report: Report) -> wire::ExtractReport {
     }
 }
 
-async fn apply_plan(app: &App, principal: Principal, body: wire::FormaCommand) -> Answer {
+async fn apply_plan(
+    app: &App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    decisions: Decisions,
+) -> Answer {
     let request = control::ApplyPlanFile {
         project_id: body.project_id.map(ProjectId::from),
         text: body.plan.unwrap_or_default(),
         simulate: body.simulate,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.apply_plan_file(&principal, request).await }).await?)
+    applied(detached(async move { control.apply_plan_file(&principal, request, &decisions).await }).await?)
 }
 
-async fn destroy(app: &App, principal: Principal, body: wire::FormaCommand) -> Answer {
+async fn destroy(app: &App, principal: Principal, body: wire::FormaCommand, decisions: Decisions) -> Answer {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let what = match (body.forma, body.query, body.plan) {
@@ -276,7 +312,10 @@ async fn destroy(app: &App, principal: Principal, body: wire::FormaCommand) -> A
         plan_hash: views::plan_hash(body.plan_hash)?,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.destroy_forma(&principal, &destroy).await }).await?)
+    applied(
+        detached(async move { control.destroy_forma_deciding(&principal, &destroy, &decisions).await })
+            .await?,
+    )
 }
 
 async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {

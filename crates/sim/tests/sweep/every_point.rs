@@ -27,6 +27,15 @@ fn told(swept: &Swept) -> String {
     text
 }
 
+#[test]
+fn a_type_without_lookup_or_token_under_every_error_code() {
+    for code in formwork_model::OperationErrorCode::ALL {
+        for times in [1, 2] {
+            well(&scenarios::blind_refused(code.to_owned(), times));
+        }
+    }
+}
+
 macro_rules! swept {
     ($($(#[$attribute:meta])* $test:ident: $scenario:expr;)+) => {
         $($(#[$attribute])* #[test]
@@ -53,6 +62,7 @@ swept! {
     objects_that_are_kept: scenarios::retained();
     an_object_that_vanished: scenarios::vanished();
     objects_that_cannot_be_found: scenarios::blind();
+    a_create_that_takes_effect_during_an_outage: scenarios::made_during_an_outage();
     a_cancel: scenarios::canceled(false);
     a_forced_cancel: scenarios::canceled(true);
     secrets_that_change: scenarios::secrets();

@@ -159,7 +159,7 @@ pub(crate) fn patience() -> Scenario {
         .with(Declared::new("b", Backend::Slow).uses("a"));
     Scenario::new("patience", vec![deploy(stack.clone()), deploy(stack.emptied())])
         .trouble(fails("a", IntentKind::Create, 2, Trouble::Refused(OperationErrorCode::Throttling)))
-        .trouble(fails("b", IntentKind::Create, 1, Trouble::Denied(OperationErrorCode::ServiceUnavailable)))
+        .trouble(fails("b", IntentKind::Create, 1, Trouble::Denied(OperationErrorCode::InternalFailure)))
         .trouble(fails("b", IntentKind::Delete, 1, Trouble::Refused(OperationErrorCode::NotStabilized)))
 }
 
@@ -189,6 +189,34 @@ pub(crate) fn blind() -> Scenario {
         .with(Declared::new("b", Backend::Handler).uses("a"));
     let second = changed(&first, "a", |a| a.size = 4);
     Scenario::new("blind", vec![deploy(first), deploy(second)]).may_end_otherwise()
+}
+
+/// A type with no lookup and no token, whose create, update and delete each fail with a code `times` times.
+pub(crate) fn blind_refused(code: OperationErrorCode, times: u32) -> Scenario {
+    let first = Declaration::new("refused")
+        .with(Declared::new("a", Backend::Blind))
+        .with(Declared::new("b", Backend::Blind).uses("a"));
+    let second = changed(&first, "b", |b| b.size = 4);
+    let beats = [&first, &first, &second, &second.emptied(), &second].map(|it| deploy(it.clone())).into();
+    let refused = |kind| fails("b", kind, times, Trouble::Refused(code));
+    let scenario =
+        Scenario::new(code.as_str(), beats).trouble(refused(IntentKind::Create)).may_end_otherwise();
+    // From an update or a delete, `NOT_FOUND` would be a lie about its object.
+    if code == OperationErrorCode::NotFound {
+        return scenario;
+    }
+    scenario.trouble(refused(IntentKind::Update)).trouble(refused(IntentKind::Delete))
+}
+
+/// A create takes effect although its plugin says that the provider is unavailable. The lookup finds the object.
+pub(crate) fn made_during_an_outage() -> Scenario {
+    let stack = Declaration::new("outage").with(Declared::new("a", Backend::Tagged));
+    Scenario::new("made during an outage", vec![deploy(stack)]).trouble(fails(
+        "a",
+        IntentKind::Create,
+        1,
+        Trouble::Denied(OperationErrorCode::ServiceUnavailable),
+    ))
 }
 
 /// Someone cancels half-way; someone else forces it.

@@ -267,7 +267,7 @@ impl Directory {
         match rustix::fs::fsync(&self.descriptor) {
             // Some file systems can't.
             Ok(()) | Err(Errno::INVAL) => Ok(()),
-            Err(errno) => Err(Fault::system(errno, format_args!("flush `{}`", self.path))),
+            Err(errno) => Err(Fault::system(errno, format_args!("flush `{}`", self.path)).after_effect()),
         }
     }
 

@@ -133,7 +133,7 @@ impl Directory {
         let made = self.enter(name).and_then(|made| made.set(attributes));
         if let Err(fault) = made {
             // It is empty, and ours.
-            self.remove_directory(name)?;
+            self.remove_directory(name).map_err(Fault::after_effect)?;
             return Err(fault);
         }
         self.flush()

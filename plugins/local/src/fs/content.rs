@@ -131,9 +131,9 @@ impl<'a> Spellings<'a> {
         }
         write()?;
         if !content.needs_note() {
-            return self.forget(path);
+            return self.forget(path).map_err(Fault::after_effect);
         }
-        if discloses { self.note(path, content.spelling) } else { Ok(()) }
+        if discloses { self.note(path, content.spelling).map_err(Fault::after_effect) } else { Ok(()) }
     }
 
     fn note(&self, path: &FilePath, spelling: Spelling) -> Result<(), Fault> {

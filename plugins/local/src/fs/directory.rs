@@ -82,7 +82,7 @@ impl LocalType for DirectoryType {
         attributes.mode.get_or_insert(MODE);
         let parent = into_directory(site.root.parent_of(&path))?;
         parent.make_directory(path.name(), attributes)?;
-        Self::object(&parent.enter(path.name())?)
+        parent.enter(path.name()).and_then(|made| Self::object(&made)).map_err(Fault::after_effect)
     }
 
     fn read(&self, site: &Site, id: &str, _: View<'_>) -> Result<Option<Json>, Fault> {

@@ -85,7 +85,7 @@ impl LocalType for FileType {
         }
         Spellings::new(&site.root)
             .around(&path, &content, || parent.make_file(path.name(), content.bytes.expose(), attributes))?;
-        Self::object(site, &path, properties)
+        Self::object(site, &path, properties).map_err(Fault::after_effect)
     }
 
     fn read(&self, site: &Site, id: &str, view: View<'_>) -> Result<Option<Json>, Fault> {

@@ -72,6 +72,7 @@ async fn change(
         simulate: approval.simulate,
         plan_out: None,
         yes: approval.yes,
+        decisions: &crate::args::FormaDecisions::default(),
         output: &scope.output,
         layout: crate::args::Layout::Summary,
         confirm: None,

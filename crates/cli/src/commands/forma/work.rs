@@ -1,9 +1,9 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
 use super::{answered, plan_file, print};
-use crate::args::{self, Consumer, FormaOutput, Layout};
+use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::CommandError;
-use crate::commands::deploy::follow;
+use crate::commands::deploy::{follow, unknown_outcomes};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::Next;
@@ -34,6 +34,7 @@ pub(super) struct Work<'a> {
     pub(super) route: Route,
     /// How the plan is shown.
     pub(super) shown: plan::Options<'a>,
+    pub(super) decisions: &'a FormaDecisions,
     pub(super) output: &'a FormaOutput,
     pub(super) layout: Layout,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
@@ -98,7 +99,7 @@ impl Work<'_> {
             }
             return Ok(Exit::Done);
         };
-        if let Some(exit) = follow(session, operation, Some(self.next())).await? {
+        if let Some(exit) = follow(session, operation, Some(self.next(&request))).await? {
             return Ok(exit);
         }
         if !machine && self.layout == Layout::Detailed {
@@ -112,6 +113,7 @@ impl Work<'_> {
         Ok(ended(session, operation.status == OperationStatus::Succeeded, failure))
     }
 
+    /// Sends the request with the user's decisions.
     async fn submit(
         &self,
         session: &Session,
@@ -125,11 +127,17 @@ impl Work<'_> {
             return super::asked(session, formwork_api::HttpMethod::Post, path, &[], Some(&body), drawn)
                 .await;
         }
-        submit(session, request, drawn).await
+        let FormaDecisions { adopt, discard } = self.decisions;
+        let Some(outcomes) = unknown_outcomes(adopt, discard, "LABEL=ID")? else {
+            return submit(session, request, drawn).await;
+        };
+        let (client, outcomes) = (session.client().clone().with_timeout(None), outcomes.to_string());
+        answered(client.submit_command_with_query(request, &[("unknown_outcomes", &outcomes)]).await, drawn)
     }
 
-    fn next(&self) -> Next<'_> {
-        self.again.as_deref().map_or(Next::Same, Next::Command)
+    fn next(&self, request: &FormaCommand) -> Next<'_> {
+        let next = if request.plan.is_some() { Next::Replan } else { Next::Command };
+        self.again.as_deref().map_or(Next::Same, next)
     }
 
     /// Whether the person agrees.

@@ -1,6 +1,7 @@
 //! Progress on stderr: live on a terminal, one line per event elsewhere.
 
 mod screen;
+mod unknown_outcome;
 
 use crate::args;
 use crate::ui::style::Styles;
@@ -39,6 +40,8 @@ pub(crate) struct Progress {
     active: IndexMap<String, Active>,
     counts: Counts,
     failures: Vec<String>,
+    /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
+    unknown: Vec<String>,
     ticker: tokio::time::Interval,
 }
 
@@ -64,6 +67,8 @@ struct Active {
 pub(crate) enum Next<'a> {
     /// Run this.
     Command(&'a str),
+    /// Run this, which writes a plan file, and apply that.
+    Replan(&'a str),
     /// Run what was run: to repeat it here would show what may be secret.
     Same,
 }
@@ -97,6 +102,7 @@ impl Progress {
             active: IndexMap::new(),
             counts: Counts::default(),
             failures: Vec::new(),
+            unknown: Vec::new(),
             ticker,
         }
     }
@@ -191,6 +197,7 @@ impl Progress {
                 );
                 self.marked("✗", self.style.error, &format!("{subject}{took}  {}", clean(&why)));
                 self.failures.push(subject.to_owned());
+                self.unknown.extend(event.error.as_ref().and_then(unknown_outcome::name));
             }
         }
     }
@@ -254,10 +261,14 @@ impl Progress {
         if !self.failures.is_empty() {
             self.say(&Line::plain(format!("  failed: {}", self.failures.join(", "))));
         }
-        if let Some(next) = next {
+        if let Some(next) = next.filter(|_| !self.unknown.is_empty()) {
+            for line in unknown_outcome::advice(&self.unknown, next) {
+                self.say(&Line::plain(clean(&line)));
+            }
+        } else if let Some(next) = next {
             let cause = if canceled { "" } else { "fix the cause, then " };
             let next = match next {
-                Next::Command(command) => format!("`{command}`"),
+                Next::Command(command) | Next::Replan(command) => format!("`{command}`"),
                 Next::Same => "run the same command again".to_owned(),
             };
             self.say(&Line::plain(format!("  next: {cause}{next}")));

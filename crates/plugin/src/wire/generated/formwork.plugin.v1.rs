@@ -101,6 +101,29 @@ pub struct TypeCapabilities {
     #[prost(string, repeated, tag = "15")]
     pub credential_outputs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
+/// Asks for the bounds on a type's calls.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CallLimitsRequest {
+    /// The type.
+    #[prost(string, tag = "1")]
+    pub resource_type: ::prost::alloc::string::String,
+}
+/// The bounds on a type's calls. The default of each field is in parentheses.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct CallLimits {
+    /// How many times a call is attempted while it fails with a retriable code, at most 100 (6).
+    #[prost(uint32, optional, tag = "1")]
+    pub max_attempts: ::core::option::Option<u32>,
+    /// How long a call that answered `IN_PROGRESS` is polled, in milliseconds, at most 7 days (30 minutes). The pause
+    /// between polls grows from 0.5 s to 20 s.
+    #[prost(uint64, optional, tag = "2")]
+    pub poll_limit_millis: ::core::option::Option<u64>,
+    /// How long a call can still take effect after it was cut off, in milliseconds (until its deadline): after Formwork
+    /// or the plugin died, or after the plugin reported an unknown outcome. Recovery waits this long before it looks at
+    /// the provider.
+    #[prost(uint64, optional, tag = "3")]
+    pub orphan_millis: ::core::option::Option<u64>,
+}
 /// How an object is found whose create was never answered. Not set: it can't be; a person decides.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LookupRule {
@@ -568,10 +591,12 @@ pub struct ProgressResult {
     /// What to ask for the status with, when it is in progress.
     #[prost(string, optional, tag = "3")]
     pub request_id: ::core::option::Option<::prost::alloc::string::String>,
-    /// The object. On a failed create: the object that was left behind.
+    /// The object. A successful create may leave it out if the schema's `identifier` finds it in the properties. On a
+    /// failed create: the object that was left behind.
     #[prost(string, optional, tag = "4")]
     pub native_id: ::core::option::Option<::prost::alloc::string::String>,
-    /// The object's properties after the call, as JSON; secrets left out.
+    /// The object's properties after the call, as JSON; secrets left out. If a successful create or update has none,
+    /// Formwork reads the object.
     #[prost(bytes = "vec", optional, tag = "5")]
     pub resource_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
     /// What went wrong.
@@ -1047,7 +1072,19 @@ impl OperationStatus {
         }
     }
 }
-/// What a provider says went wrong.
+/// What a provider says went wrong. The code decides whether a call is repeated.
+///
+/// `THROTTLING`, `SERVICE_UNAVAILABLE` and `NOT_STABILIZED` are retried, for creates and updates too, with pauses that
+/// double from 0.2 s to 20 s, up to `CallLimits.max_attempts`. A type with `RETRY_RULE_NEVER` is not retried. Only
+/// `THROTTLING` also slows the other calls of the namespace.
+///
+/// When `Create` answers one of these three codes without a native id, the plugin promises that nothing was created.
+/// Formwork still uses the type's lookup or token first. A plugin that cannot be sure, as after a time-out or a broken
+/// connection, must answer `INTERNAL_FAILURE` or a `CallFailure`. Such a create has an unknown outcome, like one that
+/// was never answered, and is sent again only under a token or after a lookup found nothing.
+///
+/// From `Status`, `THROTTLING` and `SERVICE_UNAVAILABLE` may concern the poll, so the poll is repeated. An accepted
+/// create that ends in `SERVICE_UNAVAILABLE` or `NOT_STABILIZED` and never named an object has an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum OperationErrorCode {
@@ -1055,7 +1092,8 @@ pub enum OperationErrorCode {
     Unspecified = 0,
     /// The resource does not exist.
     NotFound = 1,
-    /// The resource already exists (create).
+    /// The resource already exists (create). A native id in this or an earlier answer does not make it ours. After an
+    /// attempt of unknown outcome, only a token or a lookup can; otherwise the outcome stays unknown.
     AlreadyExists = 2,
     /// The parameters are invalid.
     InvalidRequest = 3,
@@ -1063,11 +1101,11 @@ pub enum OperationErrorCode {
     AccessDenied = 4,
     /// Rate limited by the provider. The call had no effect.
     Throttling = 5,
-    /// A temporary outage of the provider.
+    /// A temporary outage of the provider. A create without a native id made nothing.
     ServiceUnavailable = 6,
     /// Unexpected. Whether the call had an effect is not known.
     InternalFailure = 7,
-    /// The resource is not yet ready.
+    /// The resource is not yet ready, or busy with another change. A create without a native id made nothing.
     NotStabilized = 8,
 }
 impl OperationErrorCode {
@@ -1254,6 +1292,28 @@ pub mod plugin_client {
             let mut req = request.into_request();
             req.extensions_mut()
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Announce"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// Returns the bounds on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
+        pub async fn get_call_limits(
+            &mut self,
+            request: impl tonic::IntoRequest<super::CallLimitsRequest>,
+        ) -> std::result::Result<tonic::Response<super::CallLimits>, tonic::Status> {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/formwork.plugin.v1.Plugin/GetCallLimits",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "GetCallLimits"));
             self.inner.unary(req, path, codec).await
         }
         /// Makes an object. A repeated `CallContext.token` is the same call again.
@@ -1517,6 +1577,13 @@ pub mod plugin_server {
         ) -> std::result::Result<tonic::Response<super::Announcement>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
+        /// Returns the bounds on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
+        async fn get_call_limits(
+            &self,
+            request: tonic::Request<super::CallLimitsRequest>,
+        ) -> std::result::Result<tonic::Response<super::CallLimits>, tonic::Status> {
+            Err(tonic::Status::unimplemented("Not yet implemented"))
+        }
         /// Makes an object. A repeated `CallContext.token` is the same call again.
         async fn create(
             &self,
@@ -1716,6 +1783,49 @@ pub mod plugin_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = AnnounceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/formwork.plugin.v1.Plugin/GetCallLimits" => {
+                    #[allow(non_camel_case_types)]
+                    struct GetCallLimitsSvc<T: Plugin>(pub Arc<T>);
+                    impl<T: Plugin> tonic::server::UnaryService<super::CallLimitsRequest>
+                    for GetCallLimitsSvc<T> {
+                        type Response = super::CallLimits;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CallLimitsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Plugin>::get_call_limits(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetCallLimitsSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -1,0 +1,50 @@
+//! What to run after a create whose outcome is unknown.
+
+use super::Next;
+use crate::commands::shell_word;
+use formwork_api::ErrorDetail;
+
+/// The name that `--adopt` and `--discard` take, if this is the error of a create of unknown outcome.
+pub(super) fn name(error: &ErrorDetail) -> Option<String> {
+    error.meta.as_ref()?.get("unknown_outcome")?.as_str().map(str::to_owned)
+}
+
+/// The lines that give the commands that resolve these creates.
+pub(super) fn advice(names: &[String], next: Next<'_>) -> Vec<String> {
+    let flags = |flag: &str, value: &str| {
+        let flags = names.iter().map(|name| format!("--{flag} {}{value}", shell_word(name)));
+        flags.collect::<Vec<_>>().join(" ")
+    };
+    let command = |flags: String| match next {
+        Next::Command(command) => format!("`{command} {flags}`"),
+        Next::Replan(command) => format!("`{command}`, then apply that plan with `{flags}`"),
+        Next::Same => format!("run the same command with `{flags}`"),
+    };
+    let (exists, missing, mix) = match names {
+        [_] => ("if it exists", "if it does not", ""),
+        _ => ("if they exist", "if they do not", " (the two flags can be mixed)"),
+    };
+    vec![
+        format!("  next: look for `{}` at the provider{mix}", names.join("`, `")),
+        format!("    {exists}: {}", command(flags("adopt", "=ID"))),
+        format!("    {missing}: {}", command(flags("discard", ""))),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_unknown_create_is_named_as_one_word() {
+        let names = ["a".to_owned(), "web/my db".to_owned()];
+        assert_eq!(
+            advice(&names, Next::Same),
+            [
+                "  next: look for `a`, `web/my db` at the provider (the two flags can be mixed)",
+                "    if they exist: run the same command with `--adopt a=ID --adopt 'web/my db'=ID`",
+                "    if they do not: run the same command with `--discard a --discard 'web/my db'`",
+            ]
+        );
+    }
+}

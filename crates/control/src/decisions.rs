@@ -1,0 +1,74 @@
+//! `--adopt` and `--discard`: which step of a plan each of a user's decisions is about.
+
+use crate::{ControlError, Decisions};
+use formwork_engine_core::decision_names;
+use formwork_model::{Action, IntentKind, NativeId, Plan, Row, RowRef, Step, StepId};
+use std::collections::BTreeMap;
+
+/// Checks that each decision names one unknown outcome of a plan, for a request that only simulates.
+///
+/// # Errors
+/// `VALIDATION_FAILED`.
+pub fn check_decisions(plan: &Plan, decisions: &Decisions) -> Result<(), ControlError> {
+    decisions.keys().try_for_each(|name| named_step(plan, name, |_| true).map(drop))
+}
+
+/// The `resolve` steps that decisions are about, each with the object to adopt, or `None` to discard.
+///
+/// # Errors
+/// `VALIDATION_FAILED` if a name fits no create of unknown outcome, or several.
+pub(crate) fn decided_steps(
+    plan: &Plan,
+    rows: &[Row],
+    decisions: &Decisions,
+) -> Result<BTreeMap<StepId, Option<NativeId>>, ControlError> {
+    let mut steps = BTreeMap::new();
+    for (name, adopt) in decisions {
+        let step = named_step(plan, name, |step| is_create(&step.row, rows))?;
+        if steps.insert(step.id, adopt.clone()).is_some() {
+            return Err(ControlError::validation(format!("'{}' is decided twice.", step.label)));
+        }
+    }
+    Ok(steps)
+}
+
+/// The objects that decisions ask a `resolve` step to adopt.
+pub(crate) fn adopted_by<'d>(
+    plan: &Plan,
+    step: &Step,
+    decisions: &'d Decisions,
+) -> impl Iterator<Item = &'d NativeId> + use<'d> {
+    decision_names(plan, step).into_iter().filter_map(|name| decisions.get(&name)?.as_ref())
+}
+
+fn named_step<'p>(
+    plan: &'p Plan,
+    name: &str,
+    is_decidable: impl Fn(&Step) -> bool,
+) -> Result<&'p Step, ControlError> {
+    let open = plan.steps.iter().filter(|step| step.action == Action::Resolve && is_decidable(step));
+    let named: Vec<_> = open.filter(|step| decision_names(plan, step).iter().any(|it| it == name)).collect();
+    match named[..] {
+        [step] => Ok(step),
+        [] => Err(ControlError::validation(format!(
+            "Nothing is to be decided about '{name}': it has no create whose outcome is unknown."
+        ))),
+        _ => {
+            let full_name = |step: &&Step| {
+                let [.., full] = decision_names(plan, step);
+                full
+            };
+            let names: Vec<String> = named.iter().map(full_name).collect();
+            Err(ControlError::validation(format!(
+                "'{name}' names several creates whose outcome is unknown. Use one of: {}.",
+                names.join(", ")
+            )))
+        }
+    }
+}
+
+fn is_create(row: &RowRef, rows: &[Row]) -> bool {
+    let RowRef::Existing(id) = row else { return false };
+    let intent = rows.iter().find(|row| row.id == *id).and_then(|row| row.intent.as_ref());
+    intent.is_some_and(|intent| intent.kind == IntentKind::Create)
+}

@@ -1,0 +1,84 @@
+//! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the bounds on retries and polls.
+
+use crate::doubt::findable;
+use crate::facts::Key;
+use crate::live::State;
+use crate::operation::Operation;
+use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
+use formwork_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
+
+impl Operation {
+    /// Sets the bounds of a type's calls. They are not journaled: the driver sets them again after a replay.
+    pub fn set_type_limits(&mut self, type_name: TypeName, limits: TypeLimits) {
+        self.type_limits.insert(type_name, limits);
+    }
+
+    pub(crate) fn type_limits(&self, key: Key) -> TypeLimits {
+        let called = self.intent(key).map(|intent| &intent.type_name);
+        let type_name = called.or_else(|| self.step(key.step).map(|step| &step.type_name));
+        type_name.and_then(|name| self.type_limits.get(name)).copied().unwrap_or_default()
+    }
+
+    /// How many attempts a step's call gets.
+    pub(crate) fn attempts(&self, key: Key) -> u32 {
+        self.type_limits(key).attempts.unwrap_or(self.limits.attempts)
+    }
+
+    /// How long a step's unfinished call is polled, in milliseconds.
+    pub(crate) fn poll_limit(&self, key: Key) -> u64 {
+        self.type_limits(key).poll_millis.unwrap_or(self.limits.poll_most_millis)
+    }
+
+    /// Whether the type's retry rule lets a failed call be repeated.
+    pub(crate) fn retries(&self, key: Key) -> bool {
+        self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode)
+    }
+
+    /// The provider is unavailable or not ready.
+    pub(crate) fn on_transient(&mut self, now: Timestamp, key: Key, failure: Failure) {
+        if self.kind(key) != IntentKind::Create {
+            return self.repeat_change(now, key, failure);
+        }
+        let in_doubt = self.resolves(key) || self.facts.track(key).is_some_and(|track| track.in_doubt);
+        if in_doubt || !self.intent(key).is_some_and(findable) {
+            return self.not_made(now, key, self.retries(key), false, failure);
+        }
+        // The lookup is not journaled: after a crash during it, the create counts as unanswered.
+        let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        self.set_live(now, key, State::CheckPause(Box::new(failure)));
+        let timer = Timer { key: TimerKey::Resolve(key.step, IntentKind::Create), at: now.plus(settle) };
+        self.out.then.push(Act::SetTimer(timer));
+    }
+
+    /// Whether a create that the provider says made nothing is being looked up all the same.
+    pub(crate) fn is_checking(&self, key: Key) -> bool {
+        matches!(self.state(key), Some(State::CheckPause(_) | State::Checking(_)))
+    }
+
+    /// Takes the result of that lookup. Only the object itself outweighs the provider's answer: during an outage the
+    /// lookup fails too.
+    pub(crate) fn on_checked(&mut self, now: Timestamp, key: Key, found: Found, failure: Failure) {
+        match found {
+            Found::One { native_id, properties } => {
+                self.settle_present(now, key, native_id, Some(properties));
+            }
+            Found::Nothing | Found::Unsure { .. } | Found::Failed { .. } => {
+                self.not_made(now, key, self.retries(key), false, failure);
+            }
+        }
+    }
+
+    /// Repeats an update or a delete that may have had some effect. If no attempt succeeds, the object is uncertain.
+    pub(crate) fn repeat_change(&mut self, now: Timestamp, key: Key, failure: Failure) {
+        let has_token = self.intent(key).is_some_and(|intent| intent.lookup == Lookup::Token);
+        if has_token || self.resolves(key) {
+            return self.doubt(now, key, failure, true);
+        }
+        if !self.retries(key) || !self.may_try_again(key) || self.is_stopped(key) {
+            return self.end_in_doubt(now, key, failure);
+        }
+        let failures = self.facts.track(key).map_or(0, |track| track.retries + track.doubts);
+        let at = now.plus(backoff::pause(&self.limits, self.seed, key, failures));
+        self.put_off(now, key, at, failure, true, "waiting for the next attempt");
+    }
+}

@@ -1,0 +1,73 @@
+//! The read that follows a successful create or update whose answer has no properties. Without it, references to what
+//! the provider assigns could not be resolved.
+
+use crate::answer::Shown;
+use crate::ask::{Asking, Until};
+use crate::calls::Calls;
+use crate::fill::without_secrets;
+use crate::rate::Share;
+use formwork_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
+use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
+use std::time::Duration;
+
+/// The pauses before further reads of an object that is not visible yet.
+const PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1_500)];
+
+/// How the object of a call can be read.
+pub(crate) struct ReadBack {
+    type_name: TypeName,
+    /// The object, if it was known before the answer.
+    native_id: Option<NativeId>,
+    /// What an update sent. A create has no prior state.
+    prior: Option<Stored>,
+    settle_millis: u64,
+    timeout_millis: u64,
+}
+
+impl ReadBack {
+    /// How to read the object of a row's open call; `None` for a delete, and for a type that cannot be read.
+    pub(crate) fn of(row: &Row, plan: &Plan) -> Option<Self> {
+        let intent = row.intent.as_ref()?;
+        let capabilities = &plan.types.get(&intent.type_name)?.capabilities;
+        let writes = matches!(intent.kind, IntentKind::Create | IntentKind::Update);
+        (writes && capabilities.read).then(|| Self {
+            type_name: intent.type_name.clone(),
+            native_id: intent.native_id.clone(),
+            prior: (intent.kind == IntentKind::Update).then(|| intent.sent.clone()),
+            settle_millis: capabilities.settle_millis,
+            timeout_millis: capabilities.timeout_millis,
+        })
+    }
+
+    /// Reads the object. `None` if that fails: the call has succeeded all the same.
+    pub(crate) async fn read(
+        self,
+        calls: &Calls,
+        plugin: &dyn ResourcePlugin,
+        (context, target_config): (CallContext, Secret<Json>),
+        answered: Option<NativeId>,
+    ) -> Option<Shown> {
+        let request = ReadRequest {
+            resource_type: self.type_name,
+            native_id: answered.or(self.native_id)?,
+            target_config,
+            redact_sensitive: true,
+            prior_properties: self.prior.as_ref().map(without_secrets),
+        };
+        let asking = Asking {
+            plugin,
+            rates: &calls.rates,
+            clock: &*calls.clock,
+            context: CallContext { token: None, fence: None, ..context },
+            until: Until::Each(self.timeout_millis),
+            share: Share::Whole,
+        };
+        for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
+            tokio::time::sleep(pause).await;
+            if let Some(shown) = asking.read(&request).await.ok()? {
+                return Some(shown);
+            }
+        }
+        None
+    }
+}
