@@ -10,6 +10,8 @@
 //!   metadata of its packages hash to;
 //! - `cargo xtask blackbox [--sequences N] [--seed FIRST] [--jobs N] [--shrink] [--keep-going] [--show]` plays random
 //!   sequences of commands, kills and failures against release builds;
+//! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
+//!   checks that the same command finishes each;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
 //!   of them breaks a law;
 //! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
@@ -20,6 +22,7 @@ mod blackbox;
 mod docs;
 mod formae;
 mod metamorphic;
+mod pg_sweep;
 mod platform;
 mod protocol;
 mod semver;
@@ -47,7 +50,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | bench [pkl] [--write] | blackbox | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | bench [pkl] [--write] | blackbox | pg-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -65,6 +68,7 @@ fn main() -> ExitCode {
         ["blackbox", rest @ ..] => blackbox::run(rest),
         ["metamorphic", rest @ ..] => metamorphic::run(rest),
         ["semver", rest @ ..] => semver::run(rest),
+        ["pg-sweep", rest @ ..] => pg_sweep::run(rest),
         ["mutants", rest @ ..] => mutants(rest),
         ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),
         _ => Err(TaskError::Usage),

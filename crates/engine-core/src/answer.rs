@@ -96,6 +96,9 @@ impl Operation {
                 self.end_in_doubt(now, key, failure_of(answer));
             }
             Class::Ambiguous => {
+                if matches!(answer, Answer::Lost { .. } | Answer::Failure { .. }) {
+                    self.cut_off(now, key);
+                }
                 let answered = !matches!(answer, Answer::Lost { .. } | Answer::Deadline);
                 self.doubt(now, key, failure_of(answer), answered);
             }
@@ -255,7 +258,10 @@ impl Operation {
         let Some(intent) = self.intent(key) else { return };
         match (intent.kind, native_id.or_else(|| intent.native_id.clone())) {
             (IntentKind::Create | IntentKind::Update, Some(native_id)) => {
-                self.settle_present(now, key, native_id, properties);
+                match properties.as_ref().and_then(|answered| self.unremoved(key, &native_id, answered)) {
+                    Some(failure) => self.settle(now, key, Outcome::Uncertain { failure }),
+                    None => self.settle_present(now, key, native_id, properties),
+                }
             }
             (_, Some(_)) => {
                 let Some(native_id) = intent.native_id.clone() else { return };

@@ -229,6 +229,8 @@ pub struct LookupCall {
     pub lookup: Lookup,
     /// What was sent.
     pub sent: Stored,
+    /// How its type's properties compare.
+    pub schema: Option<Arc<Schema>>,
     /// What a list is told of the object that it is part of.
     pub list_parameters: ListParameters,
     /// The object that the row has, if it was gone before the call: what bears its id now came after,

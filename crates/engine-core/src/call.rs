@@ -170,7 +170,7 @@ impl Operation {
     }
 
     /// Which fields the declaration of a step owns.
-    fn ownership(&self, step: &Step) -> Ownership {
+    pub(crate) fn ownership(&self, step: &Step) -> Ownership {
         let stack = self.plan.stacks.iter().find(|stack| stack.id == step.stack);
         stack.map_or(Ownership::default(), |stack| stack.ownership)
     }

@@ -34,6 +34,7 @@ impl Operation {
         let resolve_at = match intent.kind {
             _ if again => soon,
             IntentKind::Create if findable(intent) && track.doubts < self.limits.lookups => landed,
+            IntentKind::Update if !answered && self.can_review(key) => landed,
             // Nothing can be found out, but what its object refers to must not go before it can no
             // longer come.
             _ if may_land => landed,
@@ -45,7 +46,7 @@ impl Operation {
         self.put_in_doubt(now, key, resolve_at, failure);
     }
 
-    fn put_in_doubt(&mut self, now: Timestamp, key: Key, resolve_at: Timestamp, failure: Failure) {
+    pub(crate) fn put_in_doubt(&mut self, now: Timestamp, key: Key, resolve_at: Timestamp, failure: Failure) {
         let number = self.facts.track(key).map_or(0, |track| track.attempt);
         let number = number.max(self.intent(key).map_or(0, |intent| intent.attempt));
         let attempt = Attempt { step: key.step, kind: self.kind(key), number };
@@ -115,6 +116,8 @@ impl Operation {
             self.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(intent) && self.may_look(key) {
             self.find(now, key, State::Finding);
+        } else if self.can_review(key) {
+            self.review(now, key);
         } else {
             let failure = self.last_failure(key);
             self.end_in_doubt(now, key, failure);
@@ -143,6 +146,7 @@ impl Operation {
             },
             list_parameters: self.list_parameters(intent),
             sent: intent.sent.clone(),
+            schema: self.pinned(&intent.type_name).map(|pinned| Arc::clone(&pinned.schema)),
             gone: current.map(|object| object.native_id.clone()),
             deadline: now.plus(timeout),
         };

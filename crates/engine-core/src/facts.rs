@@ -216,8 +216,9 @@ impl Facts {
             Entry::Intent { intent, .. } => {
                 let Some(track) = self.begin(Key::of(intent.step, intent.kind), entry.at) else { return };
                 track.phase = Phase::Calling;
+                // The same attempt again only has an earlier deadline.
+                track.calls += u32::from(track.calls == 0 || track.attempt != intent.attempt);
                 track.attempt = intent.attempt;
-                track.calls += 1;
                 track.not_after = intent.not_after;
                 track.acts_on.clone_from(&intent.native_id);
             }

@@ -20,6 +20,7 @@ mod finish;
 mod fold;
 mod input;
 mod inputs;
+mod interrupted;
 mod limits;
 mod live;
 mod operation;
@@ -31,6 +32,7 @@ mod spec;
 mod step;
 mod stop;
 mod undo;
+mod unremoved;
 mod waiting;
 
 pub use batch::{

@@ -32,6 +32,8 @@ pub(crate) enum State {
     CheckPause(Box<Failure>),
     /// That lookup is under way.
     Checking(Box<Failure>),
+    /// The object of an unanswered update is being read.
+    Reviewing,
     /// The next attempt is due later.
     Backoff,
     /// An unknown outcome can be looked for later.

@@ -30,6 +30,8 @@ pub struct Operation {
     pub(crate) key: InstanceKey,
     pub(crate) limits: Limits,
     pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
+    /// Whether the process that ran the operation before this one is known to be dead.
+    pub(crate) caller_died: bool,
     pub(crate) seed: u64,
     pub(crate) minted: Vec<RowId>,
     pub(crate) rows: IndexMap<RowId, Row>,
@@ -91,6 +93,7 @@ impl Operation {
             key: spec.key,
             limits: spec.limits,
             type_limits: BTreeMap::new(),
+            caller_died: false,
             seed: spec.seed,
             minted: spec.minted,
             rows: spec.rows.into_iter().map(|row| (row.id.clone(), row)).collect(),
@@ -248,6 +251,9 @@ impl Operation {
         let kind = self.kind(key);
         let (state, timer, at) = match track.phase {
             Phase::Calling => {
+                if self.caller_died {
+                    self.cut_off(now, key);
+                }
                 let failure = Failure::new(
                     formwork_model::WireCode::OutcomeUnknown,
                     "The process ended before the answer came.",

@@ -15,6 +15,9 @@ use std::sync::Arc;
 impl Operation {
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
         let key = Key::forward(step);
+        if matches!(self.state(key), Some(State::Reviewing)) {
+            return self.on_reviewed(now, key, answer);
+        }
         if !matches!(self.state(key), Some(State::Reading(_))) {
             return;
         }

@@ -1,5 +1,6 @@
 //! What is known, and what is not, once a call may have had an effect.
 
+mod interrupted;
 mod retries;
 mod support;
 

@@ -216,7 +216,7 @@ impl Calls {
                 let shown = read_back.read(self, &*plugin, (context, target_config), native_id.clone()).await;
                 *properties = shown.map(|shown| shown.concealed(secrecy));
             }
-            (Answer::InProgress { .. } | Answer::Failure { .. }, _) => {
+            (Answer::InProgress { .. } | Answer::Failure { .. } | Answer::Lost { unsent: false, .. }, _) => {
                 self.limits.fetch(&*plugin, &type_name).await;
             }
             _ => {}

@@ -67,7 +67,10 @@ pub(crate) enum Beginning {
     /// The operation has just begun.
     Start,
     /// It was recovered from its journal.
-    Resume,
+    Resume {
+        /// Whether the process that ran it is known to be dead.
+        caller_died: bool,
+    },
 }
 
 /// Why a driver stopped.
@@ -160,7 +163,10 @@ impl Driver {
         let now = self.shared.clock.now();
         let mut batch = match self.beginning {
             Beginning::Start => self.operation.start(now),
-            Beginning::Resume => {
+            Beginning::Resume { caller_died } => {
+                if caller_died {
+                    self.operation.note_caller_died();
+                }
                 for (row, failure) in &ends.refused {
                     self.operation.refuse(row.clone(), failure.clone());
                 }

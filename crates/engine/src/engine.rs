@@ -106,7 +106,9 @@ impl Engine {
             taken => taken?,
         };
         let TakenOver::Taken(guard) = taken else { return Ok(None) };
-        match load(shared, id, guard, asked_at).await {
+        // Calls of this process's own earlier attempt may still be running.
+        let caller_died = dead.is_some_and(|dead| *dead != options.owner);
+        match load(shared, id, guard, asked_at, caller_died).await {
             Ok((driver, plan)) => {
                 tracing::info!(operation = %id, "recovered");
                 Ok(Some(spawn(shared, Seat::force(shared, id.clone()), plan, driver)))

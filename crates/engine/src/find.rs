@@ -12,9 +12,10 @@ use crate::rate::Share;
 use crate::targets::Place;
 use formwork_engine_core::{Found, ListParameters, LookupCall};
 use formwork_model::{
-    Failure, InstanceKey, Json, Lookup, NativeId, Path, Secret, Stored, StoredLeaf, UniqueValue, digest_of,
-    same,
+    Failure, InstanceKey, Json, Lookup, NativeId, Path, Schema, Secret, Segment, Stored, StoredLeaf,
+    UniqueValue, digest_of, same,
 };
+use formwork_planner::is_seen_as;
 use formwork_plugin::{ListRequest, ReadRequest, ResourcePlugin};
 use futures_util::StreamExt as _;
 use futures_util::stream;
@@ -123,7 +124,7 @@ impl Search<'_> {
 
     /// Whether a match is ours.
     fn judge(&self, native_id: NativeId, properties: Stored) -> Found {
-        let is_sent = holds(&properties, &self.call.sent, &self.calls.key);
+        let is_sent = shows_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
         if self.owned.by_its_own.contains(&native_id) && !is_sent {
             // The object that is to be replaced still bears the name that the call was to give to another one.
             return Found::Nothing;
@@ -191,6 +192,21 @@ fn has(properties: &Stored, path: &Path, value: &UniqueValue, key: &InstanceKey)
     }
 }
 
+/// Whether an object is what was sent, compared as its type's hints say: sets in any order, JSON text in any layout, and
+/// write-only properties not at all.
+fn shows_sent(schema: Option<&Schema>, found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
+    let (Some(schema), Some(members)) = (schema, sent.members()) else { return holds(found, sent, key) };
+    let differing = members.into_iter().filter(|(name, wanted)| {
+        let Some(property) = schema.property(name) else { return true };
+        match (found.child(&Segment::Key(name.clone())), property.within.as_deref()) {
+            (None, _) => !property.hint.write_only,
+            (Some(there), Some(within)) => !is_seen_as(&property.hint, within, wanted, &there),
+            (Some(_), None) => true,
+        }
+    });
+    holds(found, &Stored::object(differing.collect()), key)
+}
+
 /// Whether all that was sent can be read back. A secret that is not read back says nothing, and a clear value that is
 /// also somebody's secret is read back as one.
 fn holds(found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
@@ -238,6 +254,22 @@ mod tests {
         ));
         assert!(!holds(&found(json!({"name": "a", "size": {"cpu": 2}})), &sent, &key()));
         assert!(!holds(&found(json!({"name": "a"})), &sent, &key()));
+    }
+
+    #[test]
+    fn the_order_of_a_set_and_a_write_only_property_do_not_matter() {
+        use formwork_model::{Kind, NestedKey, PropertySchema};
+        let hint = NestedKey::plain().hint.clone();
+        let set = PropertySchema { hint, within: Some(Box::default()), ..PropertySchema::new(Kind::Any, "") };
+        let mut template = set.clone();
+        template.hint.write_only = true;
+        let properties = [("zones".into(), set), ("template".into(), template)].into_iter().collect();
+        let schema = Schema { type_name: "thing".into(), doc: "".into(), properties };
+        let sent = Stored::Plain(json!({"zones": ["b", "a"], "template": "t"}));
+        let shows = |found| shows_sent(Some(&schema), &Stored::Plain(found), &sent, &key());
+        assert!(shows(json!({"zones": ["a", "b"]})));
+        assert!(!shows(json!({"zones": ["a", "c"]})));
+        assert!(!shows(json!({})));
     }
 
     #[test]

@@ -54,6 +54,7 @@ pub(crate) async fn load(
     id: &OperationId,
     guard: LeaseGuard,
     asked_at: Timestamp,
+    caller_died: bool,
 ) -> Result<(Driver, Arc<Plan>), LoadError> {
     let unreadable = |source| LoadError::Unreadable { operation: id.clone(), source };
     let stored = |error| match error {
@@ -93,7 +94,7 @@ pub(crate) async fn load(
         keeping,
         guard,
         asked_at,
-        beginning: Beginning::Resume,
+        beginning: Beginning::Resume { caller_died },
     };
     Ok((Driver::new(shared, parts), plan))
 }

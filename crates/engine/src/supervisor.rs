@@ -77,7 +77,7 @@ async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience)
         let taken =
             shared.store.take_over(id, &options.owner, Some(&options.owner), options.lease_millis).await;
         match taken {
-            Ok(TakenOver::Taken(guard)) => match load(shared, id, guard, asked_at).await {
+            Ok(TakenOver::Taken(guard)) => match load(shared, id, guard, asked_at, false).await {
                 Ok((driver, _)) => return Ok(driver),
                 Err(LoadError::Store(error)) => tracing::warn!(%error, "the operation can't be loaded yet"),
                 Err(error) => {

@@ -11,9 +11,9 @@ use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeName, WireCode};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest, ListResult,
-    MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem, ReadRequest,
-    ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
+    CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
+    ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem,
+    ReadRequest, ReadResult, ResourcePlugin, Scope, ScopeRequest, UpdateRequest, ValidateRequest,
 };
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -38,6 +38,10 @@ static TYPES: [(&str, &dyn LocalType); 7] = [
 
 /// How many objects, by their ids, can be changed side by side.
 const LOCKS: usize = 64;
+
+/// How long a call goes on once it is cut off, in milliseconds: the process ends with its host, and each write is a few
+/// system calls.
+const ORPHAN_MILLIS: u64 = 2_000;
 
 /// What tells the time.
 type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
@@ -127,6 +131,10 @@ impl ResourcePlugin for LocalPlugin {
         TYPES.iter().map(described).collect()
     }
 
+    async fn call_limits(&self, _: &TypeName) -> CallLimits {
+        CallLimits::default().with_orphan_millis(ORPHAN_MILLIS)
+    }
+
     /// What a file system keeps for itself is nobody's, and the root is the target's: it is listed for what is in it,
     /// and could never be deleted.
     fn discovery_filters(&self) -> Vec<MatchFilter> {
@@ -169,16 +177,24 @@ impl ResourcePlugin for LocalPlugin {
     ) -> Result<ProgressResult, PluginError> {
         let CreateRequest { resource_type, properties, target_config, .. } = request;
         let token = context.token;
-        let act = move |found: &dyn LocalType, site: &Site| found.create(site, properties.expose(), token);
+        let act = move |found: &dyn LocalType, site: &Site| {
+            let created = found.create(site, properties.expose(), token);
+            created.inspect(|object| site.root.remove_leftovers(&object.native_id))
+        };
         let outcome = self.at(&resource_type, target_config, act).await?;
         Ok(progress(Operation::Create, outcome))
     }
 
-    async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
+    async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let ReadRequest { resource_type, native_id, target_config, redact_sensitive, prior_properties } =
             request;
         let id = native_id.clone();
+        // Recovery may need nothing but a read. A plan's read changes nothing.
+        let in_operation = context.operation.is_some();
         let act = move |found: &dyn LocalType, site: &Site| {
+            if in_operation {
+                site.root.remove_leftovers(id.as_str());
+            }
             let view = View { redact: redact_sensitive, prior: prior_properties.as_ref() };
             found.read(site, id.as_str(), view)
         };
@@ -194,6 +210,7 @@ impl ResourcePlugin for LocalPlugin {
         let changing = self.changing.clone();
         let act = move |found: &dyn LocalType, site: &Site| {
             let _alone = alone(&changing, &native_id);
+            site.root.remove_leftovers(native_id.as_str());
             found.update(site, native_id.as_str(), desired_properties.expose())
         };
         let outcome = self.at(&resource_type, target_config, act).await?;
@@ -205,6 +222,7 @@ impl ResourcePlugin for LocalPlugin {
         let (id, changing) = (native_id.clone(), self.changing.clone());
         let act = move |found: &dyn LocalType, site: &Site| {
             let _alone = alone(&changing, &id);
+            site.root.remove_leftovers(id.as_str());
             found.delete(site, id.as_str())
         };
         Ok(match self.at(&resource_type, target_config, act).await? {

@@ -13,10 +13,10 @@ use crate::target::Target;
 use async_trait::async_trait;
 use formwork_model::{Json, Secret, WireCode};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest, ListResult,
-    MatchFilter, Operation, OperationErrorCode, PluginError, PluginType, ProgressResult, RateLimitConfig,
-    RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope, ScopeRequest,
-    UpdateRequest,
+    CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
+    ListResult, MatchFilter, Operation, OperationErrorCode, PluginError, PluginType, ProgressResult,
+    RateLimitConfig, RateLimitScope, ReadRequest, ReadResult, ResourcePlugin, Review, ReviewRequest, Scope,
+    ScopeRequest, UpdateRequest,
 };
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -24,6 +24,11 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The first segment of the types.
 const NAMESPACE: &str = "POSTGRES";
+
+/// How long a call goes on once it is cut off, in milliseconds: the server rolls back the transaction of a closed
+/// connection, so only a commit that is on its way can still take effect. A read of a database waits by itself for a
+/// statement that runs outside a transaction.
+const ORPHAN_MILLIS: u64 = 2_000;
 
 /// How many calls per second a server gets.
 const CALLS_PER_SECOND: u32 = 100;
@@ -141,6 +146,10 @@ impl ResourcePlugin for PostgresPlugin {
         let of =
             |kind: &&dyn Kind| PluginType { name: kind.name().into(), capabilities: kind.capabilities() };
         KINDS.iter().map(of).collect()
+    }
+
+    async fn call_limits(&self, _: &formwork_model::TypeName) -> CallLimits {
+        CallLimits::default().with_orphan_millis(ORPHAN_MILLIS)
     }
 
     fn rate_limit(&self) -> RateLimitConfig {

@@ -349,11 +349,23 @@ impl Run {
 
     /// A new process, on the first entries of the journal.
     pub fn recovered(world: &World, run: &Self, entries: usize, provider: Provider) -> Self {
+        Self::recovered_with(world, run, entries, provider, |_| {})
+    }
+
+    /// The same, with what the driver tells the operation before it resumes.
+    pub fn recovered_with(
+        world: &World,
+        run: &Self,
+        entries: usize,
+        provider: Provider,
+        tell: impl FnOnce(&mut Operation),
+    ) -> Self {
         let journal = run.journal[..entries].to_vec();
         let rows = fold_all(&run.base, &journal, run.operation.plan(), &world.spec().minted);
         let mut spec = world.spec();
         spec.rows = rows.values().cloned().collect();
-        let operation = Operation::replay(spec, &journal).expect("the journal replays");
+        let mut operation = Operation::replay(spec, &journal).expect("the journal replays");
+        tell(&mut operation);
         assert_eq!(operation.next_sequence(), entries as u64);
         let now = journal.last().map_or(run.now, |entry| entry.at).plus(5);
         let mut recovered = Self::with(operation, journal, rows, now, provider);

@@ -31,6 +31,8 @@ pub enum Reply {
     NamedThenFail(&'static str, OperationErrorCode),
     /// It has its effect, and says that it failed.
     EffectThenFail(OperationErrorCode),
+    /// An update changes nothing, and succeeds.
+    Ignored,
     /// An update makes another object.
     Another(&'static str),
     /// No answer comes at all.
@@ -99,6 +101,10 @@ impl Provider {
                 self.objects.insert(id.to_owned(), json!({ "name": call.label }));
                 self.accept(&token, 1, refusal(code, None));
                 Some(Answer::InProgress { request_id: token, native_id: Some(id.into()) })
+            }
+            Some(Reply::Ignored) => {
+                let CallKind::Update { prior, .. } = &call.kind else { panic!("an update") };
+                Some(Answer::Success { native_id: None, properties: Some(prior.clone()) })
             }
             Some(Reply::Lost) => Some(lost(false)),
             Some(Reply::Unsent) => Some(lost(true)),

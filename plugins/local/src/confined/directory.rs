@@ -225,16 +225,20 @@ impl Directory {
     /// Removes what an earlier process left unfinished; says whether there was any.
     pub(crate) fn sweep(&self) -> Result<bool, Fault> {
         let mut left = Vec::new();
-        self.for_each_name(&mut |name, _| {
+        self.for_each_name(&mut |name, kind| {
             if is_temporary(&name) {
-                left.push(name);
+                left.push((name, kind));
             }
         })?;
-        left.iter().try_for_each(|name| self.unlink(name))?;
+        left.iter().try_for_each(|(name, kind)| self.remove_temporary(name, *kind))?;
         Ok(!left.is_empty())
     }
 
-    fn for_each_name(&self, visit: &mut dyn FnMut(String, Kind)) -> Result<(), Fault> {
+    pub(super) fn remove_temporary(&self, name: &str, kind: Kind) -> Result<(), Fault> {
+        if kind == Kind::Directory { self.remove_directory(name) } else { self.unlink(name) }
+    }
+
+    pub(super) fn for_each_name(&self, visit: &mut dyn FnMut(String, Kind)) -> Result<(), Fault> {
         let failed = |errno| Fault::system(errno, format_args!("list `{}`", self.path));
         let listing = Dir::read_from(&self.descriptor).map_err(failed)?;
         for (count, entry) in listing.enumerate() {

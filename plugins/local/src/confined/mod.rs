@@ -6,6 +6,7 @@
 //! else in this crate reaches files through a [`Directory`].
 
 mod directory;
+mod leftovers;
 mod path;
 mod walk;
 mod write;

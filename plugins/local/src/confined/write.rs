@@ -1,10 +1,10 @@
 //! Making and changing: each shows whole or not at all, and is durable when it returns.
 
 use super::directory::{Attributes, Directory};
-use super::path::TEMPORARY;
+use super::leftovers::temporary_name;
 use crate::fault::Fault;
 use rustix::fd::OwnedFd;
-use rustix::fs::{AtFlags, Mode, OFlags};
+use rustix::fs::{AtFlags, FlockOperation, Mode, OFlags, RenameFlags};
 use rustix::io::Errno;
 use std::fs::File;
 use std::io::Write as _;
@@ -14,12 +14,14 @@ struct Unfinished<'a> {
     directory: &'a Directory,
     name: String,
     is_renamed: bool,
+    /// The open file, whose lock tells other processes that it is no leftover.
+    locked: Option<OwnedFd>,
 }
 
 impl Drop for Unfinished<'_> {
     fn drop(&mut self) {
         if !self.is_renamed {
-            // What stays is swept when its directory is removed.
+            // What stays is removed by the next process.
             let _ = rustix::fs::unlinkat(&self.directory.descriptor, &self.name, AtFlags::empty());
         }
     }
@@ -27,9 +29,7 @@ impl Drop for Unfinished<'_> {
 
 impl<'a> Unfinished<'a> {
     fn new(directory: &'a Directory) -> Self {
-        let (begin, end) = TEMPORARY;
-        let random = u64::from_ne_bytes(formwork_secret::random_bytes());
-        Self { directory, name: format!("{begin}{random:016x}{end}"), is_renamed: false }
+        Self { directory, name: temporary_name(), is_renamed: false, locked: None }
     }
 
     /// A file with this content.
@@ -40,17 +40,20 @@ impl<'a> Unfinished<'a> {
         shown: &str,
     ) -> Result<Self, Fault> {
         let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        let unfinished = Self::new(directory);
+        let mut unfinished = Self::new(directory);
         let failed = |errno| directory.fault(errno, "write", shown);
         // Nobody else reads it before its mode is set.
         let private = Mode::from_raw_mode(0o600);
         let descriptor = rustix::fs::openat(&directory.descriptor, &unfinished.name, flags, private);
         let mut file = File::from(descriptor.map_err(failed)?);
+        // On a file system without locks, its age protects it.
+        let _ = rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive);
         let failed_io = |error| Fault::io(&error, format_args!("write `{}`", directory.path.within(shown)));
         file.write_all(content).map_err(failed_io)?;
         let descriptor = OwnedFd::from(file);
         attributes.apply(&descriptor).map_err(failed)?;
         rustix::fs::fsync(&descriptor).map_err(failed)?;
+        unfinished.locked = Some(descriptor);
         Ok(unfinished)
     }
 
@@ -121,11 +124,27 @@ impl Directory {
         Unfinished::symlink(self, target, name)?.replace(name)
     }
 
-    /// Makes a directory. It is only its owner's until it has its mode.
+    /// Makes a directory. It gets its name only once it has its attributes, so that a killed process leaves none that
+    /// is half made.
     ///
     /// # Errors
     /// `ALREADY_EXISTS` if something has the name.
     pub(crate) fn make_directory(&self, name: &str, attributes: Attributes) -> Result<(), Fault> {
+        self.ensure_free(name)?;
+        let (temporary, descriptor) = (temporary_name(), &self.descriptor);
+        let rename =
+            || rustix::fs::renameat_with(descriptor, &temporary, descriptor, name, RenameFlags::NOREPLACE);
+        if self.make_directory_in_place(&temporary, attributes).is_ok() && rename().is_ok() {
+            return self.flush();
+        }
+        // Not every file system can rename without replacing. Any other failure recurs, under the right name.
+        let _ = self.remove_directory(&temporary);
+        self.make_directory_in_place(name, attributes)?;
+        self.flush()
+    }
+
+    /// Makes a directory that is only its owner's until it has its mode.
+    fn make_directory_in_place(&self, name: &str, attributes: Attributes) -> Result<(), Fault> {
         match rustix::fs::mkdirat(&self.descriptor, name, Mode::from_raw_mode(0o700)) {
             Ok(()) => {}
             Err(errno) => return Err(self.taken(errno, "make", name)),
@@ -136,7 +155,7 @@ impl Directory {
             self.remove_directory(name).map_err(Fault::after_effect)?;
             return Err(fault);
         }
-        self.flush()
+        Ok(())
     }
 
     /// Whether a name is free, asked before anything is written: the answer that counts comes later.

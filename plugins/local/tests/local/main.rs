@@ -6,6 +6,7 @@ mod attacks;
 mod conformance;
 mod files;
 mod kept;
+mod leftovers;
 mod listing;
 mod privileges;
 mod process;

@@ -1,0 +1,129 @@
+//! Calls that were cut off: when they are over, and what became of an update.
+
+use crate::facts::{Key, Phase};
+use crate::inputs::{Prepared, as_planned};
+use crate::live::{Errand, State};
+use crate::operation::Operation;
+use crate::{Act, ReadAnswer, ReadCall, backoff};
+use formwork_model::{
+    Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
+};
+use formwork_planner::{Comparison, Verdict, diff};
+use std::sync::Arc;
+
+impl Operation {
+    /// Notes that the process that ran the operation before is dead, so that its calls are cut off. Given between
+    /// [`replay`](Self::replay) and [`resume`](Self::resume).
+    pub fn note_caller_died(&mut self) {
+        self.caller_died = true;
+    }
+
+    /// The current call was cut off. If its type says how long such a call can go on, its intent is journaled again
+    /// with that earlier deadline, which lookups and decisions then wait for.
+    pub(crate) fn cut_off(&mut self, now: Timestamp, key: Key) {
+        let Some(millis) = self.type_limits(key).orphan_millis else { return };
+        let Some(track) = self.facts.track(key).filter(|track| track.phase == Phase::Calling) else { return };
+        let (Some(intent), Some(row)) = (self.intent(key), self.row_of(key.step)) else { return };
+        let not_after = now.plus(millis).max(track.may_land_until);
+        if not_after < intent.not_after && !self.resolves(key) {
+            let intent = Box::new(OpenIntent { not_after, ..intent.clone() });
+            self.record(now, Entry::Intent { row: row.id.clone(), intent });
+        }
+    }
+
+    /// Whether a read can tell what became of a step's unanswered update.
+    pub(crate) fn can_review(&self, key: Key) -> bool {
+        let updates = !key.undo && self.step(key.step).is_some_and(|step| step.action == Action::Update);
+        let capabilities = self.called_capabilities(key);
+        updates && capabilities.is_some_and(|found| found.read && found.replacement == Replacement::Declared)
+    }
+
+    /// Reads the object of an update that can no longer take effect. What was sent is the prior state, so that the
+    /// provider spells the values as the update's answer would have.
+    pub(crate) fn review(&mut self, now: Timestamp, key: Key) {
+        let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
+        let call = self.intent(key).and_then(|intent| {
+            Some(ReadCall {
+                step: key.step,
+                type_name: intent.type_name.clone(),
+                target: intent.target.clone(),
+                native_id: intent.native_id.clone()?,
+                prior: Some(intent.sent.clone()),
+                deadline: now.plus(timeout),
+            })
+        });
+        let Some(call) = call else { return self.stay_uncertain(now, key) };
+        self.set_live(now, key, State::Reviewing);
+        self.out.then.push(Act::Read(call));
+    }
+
+    pub(crate) fn on_reviewed(&mut self, now: Timestamp, key: Key, answer: ReadAnswer) {
+        self.take_live(key);
+        let doubts = self.facts.track(key).map_or(0, |track| track.doubts);
+        match answer {
+            ReadAnswer::Present { properties, .. } => self.finish_update(now, key, properties),
+            ReadAnswer::Failed { .. } if doubts < self.limits.lookups => {
+                let at = now.plus(backoff::pause(&self.limits, self.seed, key, doubts));
+                self.put_in_doubt(now, key, at, self.last_failure(key));
+            }
+            ReadAnswer::Gone | ReadAnswer::Failed { .. } => self.stay_uncertain(now, key),
+        }
+    }
+
+    /// Records an update that took effect, and sends one again that did not, or only in part. A change that the plan
+    /// does not have is someone else's, and is left to the next plan.
+    fn finish_update(&mut self, now: Timestamp, key: Key, seen: Stored) {
+        let plan = Arc::clone(&self.plan);
+        let Some(step) = plan.step(key.step) else { return };
+        let current = self.row_of(key.step).and_then(|row| row.current.clone());
+        let (Some(object), Ok(prepared)) = (current, self.prepare(step)) else {
+            return self.stay_uncertain(now, key);
+        };
+        let may_resend = self.retries(key) && self.may_try_again(key) && !self.is_stopped(key);
+        let native_id = object.native_id.clone();
+        match self.remaining_change(step, object, &prepared, &seen) {
+            Some(Verdict::NoOp | Verdict::Record) => self.settle_present(now, key, native_id, Some(seen)),
+            Some(Verdict::Update { patch })
+                if may_resend && patch.iter().all(|it| is_own(step, &prepared, it)) =>
+            {
+                self.request_permit(now, key, Errand::Send(Prepared { observed: Some(seen), ..prepared }));
+            }
+            _ => self.stay_uncertain(now, key),
+        }
+    }
+
+    /// What the change rule says of an object that an update may have changed.
+    fn remaining_change(
+        &self,
+        step: &Step,
+        object: Object,
+        prepared: &Prepared,
+        seen: &Stored,
+    ) -> Option<Verdict> {
+        let pinned = self.pinned(&step.type_name)?;
+        Some(diff(&Comparison {
+            schema: &pinned.schema,
+            capabilities: &pinned.capabilities,
+            ownership: self.ownership(step),
+            desired: &as_planned(prepared),
+            object: Some(&Object { certainty: Certainty::Uncertain, ..object }),
+            observed: Some(seen),
+        }))
+    }
+
+    fn stay_uncertain(&mut self, now: Timestamp, key: Key) {
+        self.end_in_doubt(now, key, self.last_failure(key));
+    }
+}
+
+/// Whether a remaining change is the step's own: it comes from the declaration, the plan showed it, or it is a secret,
+/// which no read can confirm.
+fn is_own(step: &Step, prepared: &Prepared, change: &PatchOp) -> bool {
+    let planned =
+        matches!(&step.patch, Patch::Final(planned) if planned.iter().any(|it| it.path == change.path));
+    let mut secret = false;
+    prepared
+        .sent
+        .for_each_leaf(&mut |path, leaf| secret |= leaf.digest().is_some() && change.path.contains(path));
+    !change.drift || planned || secret
+}

@@ -1,0 +1,137 @@
+//! An update that reports success while its answer still has a list element that it was to remove. Taken as the new
+//! baseline, that element would never show in a plan or as drift again.
+
+use crate::facts::Key;
+use crate::operation::Operation;
+use formwork_model::{
+    Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,
+};
+
+impl Operation {
+    /// The failure of an update that answered with these properties, if it left an element that it was to remove.
+    pub(crate) fn unremoved(&self, key: Key, native_id: &NativeId, answered: &Stored) -> Option<Failure> {
+        let step = self.step(key.step).filter(|step| step.action == Action::Update)?;
+        let object = self.row_of(key.step)?.current.as_ref().filter(|it| it.native_id == *native_id)?;
+        if self.ownership(step) == Ownership::Additive {
+            return None;
+        }
+        let schema = &self.pinned(&step.type_name)?.schema;
+        let (desired, answered) = (self.intent(key)?.sent.comparable(), answered.comparable());
+        let (sent, echo) = (object.sent.comparable(), object.echo.comparable());
+        let seen = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
+        let states = States { sent: &sent, echo: &echo, seen: &seen, desired: &desired, answered: &answered };
+        let path = schema.properties.iter().find_map(|(name, property)| {
+            states.member(name).unremoved(
+                Path::root().key(name.clone()),
+                &property.hint,
+                property.within.as_deref(),
+            )
+        })?;
+        let message = format!(
+            "The provider reported success, but `{}.{path}` still has an element that the update was to remove.",
+            step.label
+        );
+        Some(Failure::new(WireCode::Unknown, message))
+    }
+}
+
+/// One value before and after an update; null where it is absent.
+#[derive(Clone, Copy)]
+struct States<'a> {
+    /// What the write before sent.
+    sent: &'a Json,
+    /// What the provider answered to it.
+    echo: &'a Json,
+    /// What the plan saw.
+    seen: &'a Json,
+    desired: &'a Json,
+    answered: &'a Json,
+}
+
+impl States<'_> {
+    fn member(self, name: &str) -> Self {
+        let Self { sent, echo, seen, desired, answered } = self;
+        Self {
+            sent: &sent[name],
+            echo: &echo[name],
+            seen: &seen[name],
+            desired: &desired[name],
+            answered: &answered[name],
+        }
+    }
+
+    /// The path of the first declared list, at or below this value, that kept an element.
+    fn unremoved(self, path: Path, hint: &FieldHint, within: Option<&NestedHints>) -> Option<Path> {
+        match self.desired {
+            // The provider may add elements of its own to a list that it has a default for.
+            Json::Array(_) => (!hint.has_provider_default && self.kept_an_element()).then_some(path),
+            Json::Object(members) => members.keys().find_map(|name| {
+                let key = within.map_or(formwork_model::NestedKey::plain(), |within| within.key(name));
+                self.member(name).unremoved(path.key(name.as_str()), &key.hint, Some(&key.within))
+            }),
+            _ => None,
+        }
+    }
+
+    fn kept_an_element(self) -> bool {
+        let [sent, echo, seen, desired, answered] =
+            [self.sent, self.echo, self.seen, self.desired, self.answered].map(elements);
+        let among = |element: &Json, list: &[Json]| list.iter().any(|other| covers(element, other));
+        // An element that is only spelled differently, or that the provider has always added, is not a surplus.
+        let has_surplus =
+            answered.len().saturating_sub(desired.len()) > echo.len().saturating_sub(sent.len());
+        has_surplus
+            && answered.iter().any(|element| {
+                let was_added_outside = || among(element, seen) && !among(element, echo);
+                !among(element, desired) && (among(element, sent) || was_added_outside())
+            })
+    }
+}
+
+fn elements(value: &Json) -> &[Json] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// Whether an answered element is another one, but for members that the provider filled in.
+fn covers(answered: &Json, other: &Json) -> bool {
+    match (answered, other) {
+        (Json::Object(_), Json::Object(members)) => {
+            members.iter().all(|(name, member)| covers(&answered[name], member))
+        }
+        _ => same(answered, other),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// Judges `[sent, echo, seen, desired, answered]`.
+    fn kept(states: &Json) -> bool {
+        States {
+            sent: &states[0],
+            echo: &states[1],
+            seen: &states[2],
+            desired: &states[3],
+            answered: &states[4],
+        }
+        .kept_an_element()
+    }
+
+    #[test]
+    fn an_element_that_was_to_go_and_is_still_there_is_found() {
+        assert!(kept(&json!([["a", "b"], ["a", "b"], ["a", "b"], ["a"], ["a", "b"]])), "no longer declared");
+        assert!(kept(&json!([[], [], ["admins"], [], ["admins"]])), "added outside");
+        let filled = json!([{"id": 1, "mode": "auto"}]);
+        assert!(kept(&json!([[{"id": 1}], filled, filled, [], filled])), "with a default filled in");
+    }
+
+    #[test]
+    fn spellings_and_the_providers_own_elements_are_not() {
+        assert!(!kept(&json!([["a", "b"], ["a", "b"], ["a", "b"], ["a"], ["a"]])), "removed");
+        assert!(!kept(&json!([["integer"], ["integer"], ["integer"], ["int"], ["integer"]])), "respelled");
+        assert!(!kept(&json!([["a"], ["a", "own"], ["a", "own"], ["b"], ["b", "own"]])), "always added");
+        assert!(!kept(&json!([["a"], ["a"], ["a"], ["b"], ["b", "own"]])), "added now");
+    }
+}
