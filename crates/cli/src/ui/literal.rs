@@ -98,7 +98,7 @@ pub(super) fn key(encoded: &str) -> String {
 }
 
 /// A name, quoted unless it is a plain word.
-pub(super) fn name(name: &str) -> String {
+pub(crate) fn name(name: &str) -> String {
     let is_word = name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_')
         && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-./".contains(letter));
     if is_word { name.to_owned() } else { quoted(name) }

@@ -24,9 +24,9 @@ pub(super) enum Tone {
 
 /// One line of a difference, with its indentation.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Line {
+pub(crate) struct Line {
     pub(super) tone: Tone,
-    pub(super) text: String,
+    pub(crate) text: String,
 }
 
 /// A named value before and after.
@@ -41,12 +41,12 @@ pub(super) struct Entry<'a> {
 }
 
 /// The width of the column that holds these names.
-pub(super) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
+pub(crate) fn name_width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     names.map(columns).filter(|width| *width <= NAME_WIDTH).max().unwrap_or(0)
 }
 
 /// The lines of a property of a new resource.
-pub(super) fn created(name: &str, value: &Value, indent: usize, width: usize) -> Vec<Line> {
+pub(crate) fn created(name: &str, value: &Value, indent: usize, width: usize) -> Vec<Line> {
     let mut lines = Lines::default();
     lines.all(Tone::Plain, indent, "", block(&padded(name, width), value, WIDTH.saturating_sub(indent)));
     lines.0
