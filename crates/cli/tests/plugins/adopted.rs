@@ -47,7 +47,7 @@ fn what_somebody_else_made_is_taken_over_without_a_change() {
     let apply =
         |more: &[&str]| home.run(&[&["apply", "shop/main.pkl", "--mode", "reconcile"], more].concat()).ok();
     let plan = told(&apply(&["--simulate"]));
-    assert!(plan.contains(" to adopt ") && !plan.contains("to update"), "{plan}");
+    assert!(plan.contains(" 15 to adopt") && !plan.contains("to update"), "{plan}");
     apply(&["--yes"]);
     assert_eq!(server.ask("shop", STATE), before, "taking over changes nothing");
     let again = told(&apply(&["--yes"]));
@@ -58,7 +58,7 @@ fn what_somebody_else_made_is_taken_over_without_a_change() {
     let text = fs::read_to_string(&main).expect("there");
     fs::write(&main, text.replace("connectionLimit = 20", "connectionLimit = 25")).expect("written");
     let changed = told(&apply(&["--yes"]));
-    assert!(changed.contains("Plan   1 to update · 14 unchanged"), "{changed}");
+    assert!(changed.contains("   1 to update · 14 unchanged"), "{changed}");
     let limit = "SELECT rolconnlimit::text FROM pg_roles WHERE rolname = 'shop_app'";
     assert_eq!(server.ask("postgres", limit), "25");
 }

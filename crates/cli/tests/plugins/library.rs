@@ -36,7 +36,7 @@ fn a_library_is_applied_changed_and_destroyed() {
 
     // A name stays what it is, so that what refers to it has nothing to follow.
     let changed = apply(&home, server, &["--connections", "30"]).ok();
-    assert!(changed.stderr.contains("Plan   1 to update · "), "{}", changed.stderr);
+    assert!(changed.stderr.contains("   1 to update · "), "{}", changed.stderr);
     assert!(!changed.stderr.contains("replace"), "{}", changed.stderr);
     let limit = "SELECT rolconnlimit::text FROM pg_roles WHERE rolname = 'library_app'";
     assert_eq!(server.ask("postgres", limit), "30");

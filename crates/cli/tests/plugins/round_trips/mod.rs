@@ -80,7 +80,7 @@ fn found_comes_back(home: &Home, seed: u64, (module, config): (&str, &str), stat
     home.run(&["discover"]).ok();
     extract(home, &["found"]);
     let told = apply(home, "found/main.pkl");
-    assert!(told.contains(&format!("  {found} to adopt  ")), "{found}: {told}");
+    assert!(told.contains(&format!("  {found} to adopt")), "{found}: {told}");
     assert_eq!(state(), before, "{told}");
     assert_unchanged(home, "found/main.pkl", &[]);
     applied_comes_back(home, seed);
