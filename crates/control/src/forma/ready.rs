@@ -273,7 +273,7 @@ impl Control {
             key: &self.key,
             incomplete: false,
         })
-        .map_err(|found| super::safeguards::unplannable(&found))
+        .map_err(|found| safeguards::unplannable(&found))
     }
 
     /// Loads the rows of the stacks that should exist and of those that they refer to, and looks at the objects of
