@@ -33,6 +33,10 @@ pub struct ChangeDetails {
     /// Whether a `delete` only removes the resource from the state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_object: bool,
+    /// Of an `update` that only moves or renames the resource in the state: its old `stack`, `label` and `target`,
+    /// where they change.
+    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    pub moved_from: std::collections::BTreeMap<String, String>,
     /// The plugin's warnings about the change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,

@@ -25,9 +25,12 @@ impl Control {
     }
 }
 
-/// The rows whose objects a plan takes away for good.
+/// The rows whose objects a plan takes away for good, or moves to another target.
 pub(crate) fn leaving(plan: &Plan) -> BTreeSet<&RowId> {
-    let leaves = |step: &'_ Step| matches!(step.action, Action::Delete { replacing: false } | Action::Forget);
+    let leaves = |step: &'_ Step| {
+        matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
+            || step.move_source().is_some_and(|source| source.target.is_some())
+    };
     let rows = plan.steps.iter().filter(|step| leaves(step)).filter_map(|step| match &step.row {
         RowRef::Existing(row) => Some(row),
         RowRef::New(_) => None,

@@ -89,9 +89,16 @@ impl Control {
         let registry = Arc::new(registry(&platform, &custom, served, &clock)?);
         let catalog = Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared));
         let reader = store.reader();
-        let hooks = Arc::new(Finisher { reader: reader.clone() });
-        let engine =
-            Engine::new(store.clone(), registry.clone(), key.clone(), clock.clone(), hooks, options.engine);
+        let hooks = Arc::new(Finisher { reader: reader.clone(), engine: OnceLock::new() });
+        let engine = Engine::new(
+            store.clone(),
+            registry.clone(),
+            key.clone(),
+            clock.clone(),
+            hooks.clone(),
+            options.engine,
+        );
+        let _ = hooks.engine.set(Arc::downgrade(&engine));
         let control = Self {
             store,
             logins: Logins::new(&key),

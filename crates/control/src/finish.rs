@@ -3,15 +3,17 @@
 use crate::forma;
 use crate::formation::{Deployed, FormationDoc, FormationStatus, Pending, forget_revisions, keep_revision};
 use async_trait::async_trait;
-use formwork_engine::{Ending, Hooks};
+use formwork_engine::{Ending, Engine, Hooks};
 use formwork_engine_core::resolve_outputs;
 use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, StackId};
 use formwork_store::{ObjectWrite, Reader, StoreError};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 
-/// Closes formation records. Also runs on recovery, so it depends on nothing but the store.
+/// Closes formation records. Also runs on recovery, so it depends on nothing that the request knew.
 pub(crate) struct Finisher {
     pub(crate) reader: Arc<dyn Reader>,
+    /// The engine that calls this, to ask for the scopes of targets.
+    pub(crate) engine: OnceLock<Weak<Engine>>,
 }
 
 #[async_trait]
@@ -41,6 +43,9 @@ impl Hooks for Finisher {
         }
         writes.extend(adopted(ending));
         writes.extend(forma::target_records(&*self.reader, ending).await?);
+        if let Some(engine) = self.engine.get().and_then(Weak::upgrade) {
+            writes.extend(crate::scopes::scope_records(&*self.reader, &engine, ending).await?);
+        }
         Ok(writes)
     }
 }

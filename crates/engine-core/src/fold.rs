@@ -246,12 +246,23 @@ impl Settled<'_> {
         row.label = self.step.label.clone();
         row.position = self.step.position;
         if matches!(self.step.action, Action::Rename { .. }) {
-            return;
+            return self.move_row(row);
         }
         row.type_name = self.step.type_name.clone();
-        row.metadata.clone_from(&self.step.metadata);
+        row.declare_metadata(self.step.metadata.clone());
         row.references.clear();
         add_references(row, self.step, self.minted);
+    }
+
+    /// Moves the row to the step's stack and target, if the step is a move.
+    fn move_row(&self, row: &mut Row) {
+        let Some(source) = self.step.move_source() else { return };
+        row.stack = self.step.stack.clone();
+        if let Some(old) = source.target {
+            row.retarget(old, &self.step.target);
+            row.references.clear();
+            add_references(row, self.step, self.minted);
+        }
     }
 }
 

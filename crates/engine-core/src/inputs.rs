@@ -243,7 +243,7 @@ impl Resolver<'_, '_> {
         if *visibility != Visibility::Opaque && sealed.is_none() {
             return None;
         }
-        let whole = digest_part(&object.echo, &path).unwrap_or_else(|| object.secret_mark(self.key, &path));
+        let whole = digest_part(&object.echo, &path).or_else(|| row.secret_mark(self.key, &path))?;
         let digest = json.as_ref().map_or(whole, |part| digest_of_part(self.key, whole, part));
         let output = SecretOutput {
             label: row.label.clone(),

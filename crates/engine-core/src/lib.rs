@@ -12,6 +12,7 @@ mod batch;
 mod call;
 mod classify;
 mod decision;
+mod delete_guard;
 mod doubt;
 mod draft;
 mod events;

@@ -5,7 +5,7 @@ use crate::facts::{Facts, Key, Phase};
 use crate::fold::fold;
 use crate::live::{Live, State};
 use crate::schedule::{Consequence, Layout, Place, Schedule};
-use crate::undo::StackUndo;
+use crate::undo::Rollback;
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
@@ -50,7 +50,7 @@ pub struct Operation {
     pub(crate) queued: FxHashMap<RowId, Vec<StepId>>,
     /// Stacks in which nothing starts any more.
     pub(crate) stopped: Vec<bool>,
-    pub(crate) undoing: Vec<StackUndo>,
+    pub(crate) undoing: Rollback,
     /// What a person decided beforehand about effects of earlier operations.
     pub(crate) decisions: FxHashMap<StepId, Option<(NativeId, Stored)>>,
     /// Rows that the store does not let go, and why.
@@ -106,7 +106,7 @@ impl Operation {
             stopped: vec![false; stacks],
             decisions: FxHashMap::default(),
             refused: FxHashMap::default(),
-            undoing: std::iter::repeat_with(StackUndo::default).take(stacks).collect(),
+            undoing: Rollback::default(),
             out: Draft::default(),
             stacks: spec.plan.stacks.iter().map(|stack| stack.id.clone()).collect(),
             plan: spec.plan,

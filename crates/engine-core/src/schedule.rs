@@ -1,6 +1,7 @@
 //! Which step may begin: in-degree counters, waves, serial lanes and ready sets, O(V+E) over a whole
 //! operation. Volatile: rebuilt from the facts.
 
+use crate::delete_guard::DeleteGuard;
 use formwork_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeSet, VecDeque};
@@ -100,11 +101,21 @@ impl Layout {
         self.serial[step.index()]
     }
 
-    /// The stacks that a failed step stops: its own and those that wait for it, where a failure
-    /// rolls back.
+    /// The stacks that a failed step stops: all that roll back, if the step or one that waits for it is in one of them.
     pub(crate) fn stops(&self, step: StepId) -> BTreeSet<usize> {
-        let others = self.dependents(step).map(|dependent| self.stack_of(dependent));
-        std::iter::once(self.stack_of(step)).chain(others).filter(|at| self.stacks[*at].rolls_back).collect()
+        let mut affected = std::iter::once(step).chain(self.dependents(step));
+        let is_due = affected.any(|step| self.stacks[self.stack_of(step)].rolls_back);
+        self.rolling_back().filter(|_| is_due).collect()
+    }
+
+    /// The stacks that roll back after a failure. They stop together and are undone as one graph.
+    pub(crate) fn rolling_back(&self) -> impl Iterator<Item = usize> + '_ {
+        (0..self.stacks.len()).filter(|at| self.stacks[*at].rolls_back)
+    }
+
+    /// Whether a step is in a stack that rolls back.
+    pub(crate) fn rolls_back(&self, step: StepId) -> bool {
+        self.stacks[self.stack_of(step)].rolls_back
     }
 }
 
@@ -179,6 +190,7 @@ pub(crate) struct Schedule {
     pub(crate) blocked: VecDeque<Blocked>,
     /// How many steps are not done.
     pub(crate) open: usize,
+    pub(crate) delete_guard: DeleteGuard,
     instantly: Vec<bool>,
     cursor: usize,
 }
@@ -214,6 +226,7 @@ impl Schedule {
             ready: BTreeSet::new(),
             blocked: VecDeque::new(),
             open: plan.steps.len(),
+            delete_guard: DeleteGuard::new(plan),
             instantly: plan.steps.iter().map(|step| instantly(&step.action)).collect(),
             cursor: 0,
         }
@@ -295,6 +308,9 @@ impl Schedule {
             self.advance_lane(layout, stack, wave);
         }
         self.open_waves(layout, stack);
+        for delete in self.delete_guard.done(step, consequence.pass) {
+            self.try_queue(layout, delete);
+        }
         if !consequence.pass {
             self.blocked.push_back(Blocked::Dependents(step));
             return;
@@ -350,6 +366,9 @@ impl Schedule {
         }
         if layout.serial[at] && layout.stacks[stack].waves[wave].serial.get(gate.lanes[wave]) != Some(&step.0)
         {
+            return;
+        }
+        if self.delete_guard.holds_back(step) {
             return;
         }
         self.places[at] = Place::Queued;

@@ -144,7 +144,7 @@ impl Operation {
             return Ok((prepared, Some(object)));
         }
         let object = self.object_of(step, row)?;
-        if let Some(failure) = self.held_up(step) {
+        if let Some(failure) = self.held_up(step).or_else(|| self.blocked_by_create(step)) {
             return Err(Outcome::Skipped { failure });
         }
         if let Some(intent) = row.intent.as_ref().filter(|intent| !self.is_own(step, intent)) {

@@ -46,7 +46,7 @@ impl Operation {
     pub(crate) fn stops(&self, step: Option<StepId>) -> BTreeSet<usize> {
         match step {
             Some(step) => self.layout.stops(step),
-            None => (0..self.layout.stacks.len()).filter(|at| self.layout.stacks[*at].rolls_back).collect(),
+            None => self.layout.rolling_back().collect(),
         }
     }
 

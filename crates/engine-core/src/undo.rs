@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 /// Newest first.
 type Newest = BTreeSet<(Reverse<u32>, StepId)>;
 
-/// The undos of one stack.
+/// The undos of all stacks that roll back.
 #[derive(Debug, Default)]
-pub(crate) struct StackUndo {
+pub(crate) struct Rollback {
     stage: Stage,
     /// For each step that began, how many of its dependents are not undone yet.
     waiting: FxHashMap<StepId, u32>,
@@ -40,86 +40,73 @@ enum Stage {
 impl Operation {
     /// Whether something is to be undone or will be.
     pub(crate) fn undo_is_open(&self) -> bool {
-        (0..self.undoing.len()).any(|stack| {
-            let undo = &self.undoing[stack];
-            self.will_undo(stack)
-                && (undo.stage == Stage::Before || !undo.ready.is_empty() || !undo.ready_serial.is_empty())
-        })
+        let undo = &self.undoing;
+        self.will_undo()
+            && (undo.stage == Stage::Before || !undo.ready.is_empty() || !undo.ready_serial.is_empty())
     }
 
-    fn will_undo(&self, stack: usize) -> bool {
-        self.stopped[stack] && self.layout.stacks[stack].rolls_back && self.facts.canceled != Some(true)
+    fn will_undo(&self) -> bool {
+        self.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
+            && self.facts.canceled != Some(true)
     }
 
     /// Begins an undo that may begin.
     pub(crate) fn advance_undo(&mut self, now: Timestamp) -> bool {
-        for stack in 0..self.undoing.len() {
-            if !self.will_undo(stack) {
-                continue;
-            }
-            if self.undoing[stack].stage == Stage::Before {
-                if !self.is_drained(stack) {
-                    continue;
-                }
-                self.plan_undo(now, stack);
-                return true;
-            }
-            if let Some(step) = self.next_undo(stack) {
-                self.undo(now, stack, step);
-                return true;
-            }
+        if !self.will_undo() {
+            return false;
         }
-        false
+        if self.undoing.stage == Stage::Before {
+            let is_drained = self.is_drained();
+            if is_drained {
+                self.plan_undo(now);
+            }
+            return is_drained;
+        }
+        let Some(step) = self.next_undo() else { return false };
+        self.undo(now, step);
+        true
     }
 
-    /// Whether nothing of a stack is in flight, and nothing of another that builds on it.
-    fn is_drained(&self, stack: usize) -> bool {
-        if self.schedule.begun_in(stack) > 0 {
+    /// Whether nothing is in flight in the stacks that roll back, and nothing of another that builds on them.
+    fn is_drained(&self) -> bool {
+        if self.layout.rolling_back().any(|stack| self.schedule.begun_in(stack) > 0) {
             return false;
         }
         if self.layout.stacks.len() == 1 {
             return true;
         }
         let builds_on = |key: &Key| {
-            let step = self.step(key.step);
-            step.is_some_and(|step| {
-                step.after_steps
-                    .iter()
-                    .any(|on| self.step(*on).is_some() && self.layout.stack_of(*on) == stack)
-            })
+            let mut before = self.step(key.step).into_iter().flat_map(|step| &step.after_steps);
+            before.any(|on| self.step(*on).is_some() && self.layout.rolls_back(*on))
         };
         !self.live.keys().chain(&self.again).any(|key| !key.undo && builds_on(key))
     }
 
     /// Finds out what waits for what: a step is undone after all steps that build on it, directly
     /// or through steps that have nothing to undo.
-    fn plan_undo(&mut self, now: Timestamp, stack: usize) {
-        if self.facts.canceled.is_some()
-            && !self.facts.rollbacks.iter().any(|(step, _)| self.stops(*step).contains(&stack))
-        {
+    fn plan_undo(&mut self, now: Timestamp) {
+        if self.facts.canceled.is_some() && self.facts.rollbacks.is_empty() {
             let failure = crate::stop::canceled();
             self.record(now, formwork_model::Entry::RollbackStarted { step: None, failure });
         }
-        self.undoing[stack].stage = Stage::Undoing;
-        let began: Vec<StepId> = self.layout.stacks[stack]
-            .waves
-            .iter()
+        self.undoing.stage = Stage::Undoing;
+        let began: Vec<StepId> = (self.layout.rolling_back())
+            .flat_map(|stack| &self.layout.stacks[stack].waves)
             .flat_map(|wave| wave.steps.iter().map(|at| StepId(*at)))
             .filter(|step| self.took_part(*step))
             .collect();
         let mut free = Vec::new();
         for step in &began {
             let dependents = self.layout.dependents(*step);
-            let count = dependents
-                .filter(|other| self.layout.stack_of(*other) == stack && self.took_part(*other))
-                .count();
+            let count =
+                dependents.filter(|other| self.layout.rolls_back(*other) && self.took_part(*other)).count();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
-            self.undoing[stack].waiting.insert(*step, count);
+            self.undoing.waiting.insert(*step, count);
             if count == 0 {
                 free.push(*step);
             }
         }
-        self.free(stack, free);
+        self.free(free);
     }
 
     fn took_part(&self, step: StepId) -> bool {
@@ -128,34 +115,34 @@ impl Operation {
     }
 
     /// Makes steps ready to be undone, and, where there is nothing to undo, what they build on.
-    fn free(&mut self, stack: usize, mut free: Vec<StepId>) {
+    fn free(&mut self, mut free: Vec<StepId>) {
         while let Some(step) = free.pop() {
             if !self.needs_undo(step) {
-                free.extend(self.count_down(stack, step));
+                free.extend(self.count_down(step));
                 continue;
             }
             // An earlier process may have left it under way.
             if self.facts.track(Key { step, undo: true }).is_some_and(crate::facts::Track::is_open) {
-                self.undoing[stack].serial_busy |= self.layout.is_serial(step);
+                self.undoing.serial_busy |= self.layout.is_serial(step);
                 continue;
             }
             let order = self.facts.steps[step.index()].forward.ending().map_or(0, |ending| ending.order);
-            let undo = &mut self.undoing[stack];
+            let undo = &mut self.undoing;
             let ready = if self.layout.is_serial(step) { &mut undo.ready_serial } else { &mut undo.ready };
             ready.insert((Reverse(order), step));
         }
     }
 
     /// What a step builds on, as far as nothing else that is not undone builds on it too.
-    fn count_down(&mut self, stack: usize, step: StepId) -> Vec<StepId> {
-        let holder = self.holder(stack, step);
+    fn count_down(&mut self, step: StepId) -> Vec<StepId> {
+        let holder = self.holder(step);
         let Some(planned) = self.plan.step(step) else { return Vec::new() };
         // What stands keeps what it refers to, not all that it was to come after.
         let stands = holder == Some(step) && self.undo_ending(step).is_none();
         let keeps =
             |on: StepId| !stands || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row));
         let kept: Vec<bool> = planned.after_steps.iter().map(|on| keeps(*on)).collect();
-        let StackUndo { waiting, held, counted, .. } = &mut self.undoing[stack];
+        let Rollback { waiting, held, counted, .. } = &mut self.undoing;
         let again = !counted.insert(step);
         let mut freed = Vec::new();
         for (on, kept) in planned.after_steps.iter().zip(kept) {
@@ -177,11 +164,11 @@ impl Operation {
 
     /// On whose account what a step builds on must stay: its own, if its undo came to nothing, or
     /// that of a step that builds on it, if it had nothing to undo.
-    fn holder(&self, stack: usize, step: StepId) -> Option<StepId> {
+    fn holder(&self, step: StepId) -> Option<StepId> {
         if let Some(ending) = self.undo_ending(step) {
             return (!ending.how.is_success()).then_some(step);
         }
-        let held = self.undoing[stack].held.get(&step).copied();
+        let held = self.undoing.held.get(&step).copied();
         held.or_else(|| self.may_refer(step).then_some(step))
     }
 
@@ -213,9 +200,9 @@ impl Operation {
         self.facts.steps.get(step.index())?.forward.ending()?.made.clone()
     }
 
-    fn next_undo(&mut self, stack: usize) -> Option<StepId> {
+    fn next_undo(&mut self) -> Option<StepId> {
         let slot_free = self.slot_free();
-        let undo = &mut self.undoing[stack];
+        let undo = &mut self.undoing;
         if !slot_free {
             return None;
         }
@@ -227,7 +214,7 @@ impl Operation {
         undo.ready.pop_first().map(|(_, step)| step)
     }
 
-    fn undo(&mut self, now: Timestamp, stack: usize, step: StepId) {
+    fn undo(&mut self, now: Timestamp, step: StepId) {
         let key = Key { step, undo: true };
         let (Some(planned), Some(native_id)) = (self.step(step), self.made_by(step)) else { return };
         if planned.undo == Undo::KeepRetained {
@@ -243,7 +230,7 @@ impl Operation {
             self.settle(now, key, outcome);
             return;
         }
-        if let Some(failure) = self.why_held(stack, step) {
+        if let Some(failure) = self.why_held(step) {
             self.settle(now, key, Outcome::Skipped { failure });
             return;
         }
@@ -251,14 +238,14 @@ impl Operation {
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
-        self.undoing[stack].serial_busy |= self.layout.is_serial(step);
+        self.undoing.serial_busy |= self.layout.is_serial(step);
         self.request_permit(now, key, Errand::Delete(native_id));
     }
 
     /// Why an object must stay: what builds on it could not be undone, and must not be left without
     /// what it refers to. The reason names the failure at the root of it.
-    fn why_held(&self, stack: usize, step: StepId) -> Option<Failure> {
-        let holder = *self.undoing[stack].held.get(&step)?;
+    fn why_held(&self, step: StepId) -> Option<Failure> {
+        let holder = *self.undoing.held.get(&step)?;
         if self.undo_ending(holder).is_none() {
             let label = self.step(holder).map_or("", |holder| holder.label.as_str());
             let message = if self.is_unknown(holder) {
@@ -289,7 +276,7 @@ impl Operation {
                 || self.facts.steps[other.index()].forward.ending().is_some_and(|end| end.made.is_some());
             let stays = !self.stopped[self.layout.stack_of(*other)]
                 || self.undo_ending(*other).is_some_and(|ending| !ending.how.is_success());
-            stays && made()
+            stays && made() || self.still_refers(*other, step)
         });
         if let Some(user) = user.and_then(|user| self.step(user)) {
             let message = format!("`{}` of another stack builds on it.", user.label);
@@ -301,21 +288,28 @@ impl Operation {
         Some(Failure::new(WireCode::OutcomeUnknown, message))
     }
 
+    /// Whether a step of another stack left its row referring to the row of `step`, as a move to a new target does.
+    fn still_refers(&self, other: StepId, step: StepId) -> bool {
+        let Some((referrer, row)) = self.row_of(other).zip(self.row_of(step)) else { return false };
+        self.layout.stack_of(other) != self.layout.stack_of(step)
+            && self.took_part(other)
+            && referrer.is_live()
+            && referrer.references.contains(&row.id)
+    }
+
     /// An undo is over, well or not: others go on.
     pub(crate) fn undone(&mut self, step: StepId) {
-        let stack = self.layout.stack_of(step);
         if self.layout.is_serial(step) {
-            self.undoing[stack].serial_busy = false;
+            self.undoing.serial_busy = false;
         }
-        let freed = self.count_down(stack, step);
-        self.free(stack, freed);
+        let freed = self.count_down(step);
+        self.free(freed);
     }
 
     /// A step turned out otherwise after all: what it made is undone with the rest.
     pub(crate) fn settled_again(&mut self, step: StepId) {
-        let stack = self.layout.stack_of(step);
-        if self.undoing[stack].stage == Stage::Undoing && self.needs_undo(step) {
-            self.free(stack, vec![step]);
+        if self.undoing.stage == Stage::Undoing && self.layout.rolls_back(step) && self.needs_undo(step) {
+            self.free(vec![step]);
         }
     }
 }

@@ -533,7 +533,7 @@ fn what_was_undone_is_made_anew_though_the_same_is_sent() {
 }
 
 #[test]
-fn one_operation_on_two_stacks_rolls_back_only_the_failed_one() {
+fn one_operation_on_two_stacks_rolls_back_both() {
     let mut world = World::new();
     world.stacks.push(("form_2".into(), OnFailure::RollBack));
     world.create("a", &[]);
@@ -541,7 +541,7 @@ fn one_operation_on_two_stacks_rolls_back_only_the_failed_one() {
     world.create("other", &[]).stack = "form_2".into();
     world.create("later", &[2]).stack = "form_2".into();
     let run = world.run(Provider::default().on("bad", "create", &[Reply::Fail(Code::InvalidRequest)]));
-    assert_eq!(run.provider.objects.keys().collect::<Vec<_>>(), ["later-1", "other-1"]);
+    assert!(run.provider.objects.is_empty());
     assert_eq!(run.status().0, OperationStatus::Failed);
 }
 

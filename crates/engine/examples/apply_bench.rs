@@ -126,6 +126,7 @@ fn request(plan: Plan) -> BeginRequest {
         requires: Vec::new(),
         audit: Vec::new(),
         decisions: BTreeMap::new(),
+        elsewhere: BTreeMap::new(),
     }
 }
 

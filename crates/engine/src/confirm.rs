@@ -33,7 +33,9 @@ impl Observer {
             return confirmed;
         }
         let providers = self.providers(&request.project, &request.actor);
-        let configs = self.configs(&providers, &request.rows, &request.targets).await;
+        let configs = self
+            .configs(&providers, &request.rows, &request.targets, &formwork_model::SecretSlots::new())
+            .await;
         for ((stack, target, type_name), batch) in batches {
             let Some(Ok(config)) = configs.get(&(stack.clone(), target.clone())) else { continue };
             let Some(rules) = request.types.get(type_name) else { continue };

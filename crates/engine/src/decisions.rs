@@ -35,7 +35,7 @@ pub(crate) async fn read(
             read.push((id, None));
             continue;
         };
-        let mut others = rows.iter().filter(|other| other.id != row.id);
+        let mut others = rows.iter().filter(|other| other.id != row.id && other.target() == row.target());
         if others.any(|other| other.has(&intent.type_name, &native_id)) {
             return Err(BeginError::NotAdoptable { step: id, failure: Some(taken()) });
         }
@@ -93,12 +93,23 @@ pub(crate) fn events(
 }
 
 /// What the operation will take over: what was decided, and what its plan adopts.
-pub(crate) fn claims(plan: &Plan, rows: &[Row], minted: &[RowId], decisions: &[Decision]) -> Vec<Claim> {
+pub(crate) fn claims(
+    plan: &Plan,
+    rows: &[Row],
+    minted: &[RowId],
+    decisions: &[Decision],
+    elsewhere: &BTreeMap<StepId, Vec<RowId>>,
+) -> Vec<Claim> {
+    let claim = |step: StepId, row: &RowId, native_id: &NativeId, type_name: TypeName| Claim {
+        row: row.clone(),
+        object: OwnedObject { native_id: native_id.clone(), type_name },
+        elsewhere: elsewhere.get(&step).cloned().unwrap_or_default(),
+    };
     let decided = decisions.iter().filter_map(|(id, adopt)| {
         let (native_id, _) = adopt.as_ref()?;
         let (_, row) = subject(plan, rows, *id)?;
         let type_name = row.intent.as_ref().map(|intent| intent.type_name.clone())?;
-        Some(claim(row.id.clone(), native_id, type_name))
+        Some(claim(*id, &row.id, native_id, type_name))
     });
     let planned = plan.steps.iter().filter_map(|step| {
         let Action::Adopt { native_id } = &step.action else { return None };
@@ -106,13 +117,9 @@ pub(crate) fn claims(plan: &Plan, rows: &[Row], minted: &[RowId], decisions: &[D
             RowRef::Existing(id) => id,
             RowRef::New(number) => minted.get(*number as usize)?,
         };
-        Some(claim(row.clone(), native_id, step.type_name.clone()))
+        Some(claim(step.id, row, native_id, step.type_name.clone()))
     });
     decided.chain(planned).collect()
-}
-
-fn claim(row: RowId, native_id: &NativeId, type_name: TypeName) -> Claim {
-    Claim { row, object: OwnedObject { native_id: native_id.clone(), type_name } }
 }
 
 /// The refusal of a claim, by the step that made it.

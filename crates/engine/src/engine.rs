@@ -10,14 +10,15 @@ use crate::shared::{Seat, Shared};
 use crate::slots::{Keeping, seal_all};
 use crate::supervisor::supervise;
 use crate::{
-    BeginError, BeginRequest, CancelOutcome, Clock, EngineOptions, Hooks, ObserveRequest, OperationHandle,
-    Registry,
+    BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, ObserveRequest,
+    OperationHandle, Registry,
 };
 use formwork_engine_core::{Input, Operation, OperationSpec};
 use formwork_model::{
-    Entry, InstanceKey, Observation, OperationId, OperationRecord, OperationStatus, OwnerId, Plan, RowId,
+    ActorId, Entry, Failure, InstanceKey, Observation, OperationId, OperationRecord, OperationStatus,
+    OwnerId, Plan, ProjectId, RowId, SecretSlots, TargetRev,
 };
-use formwork_plugin::CallContext;
+use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
 use formwork_store::{Begin, Begun, LeaseHolder, OpenOperation, Store, StoreError, TakenOver};
 use std::collections::BTreeMap;
@@ -148,7 +149,34 @@ impl Engine {
     /// that can't be read are left out; a missing plugin or a failed read is
     /// [`Observation::Failed`].
     pub async fn observe(&self, request: ObserveRequest) -> BTreeMap<RowId, Observation> {
-        self.observer().observe(request).await
+        self.observer().observe(request, &SecretSlots::new()).await
+    }
+
+    /// Looks for the rows' objects at an endpoint, whichever target they are on.
+    pub async fn observe_at(
+        &self,
+        mut request: ObserveRequest,
+        endpoint: &Endpoint,
+    ) -> BTreeMap<RowId, Observation> {
+        let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
+        for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
+            object.target = target.clone();
+        }
+        request.targets = vec![endpoint.row.clone()];
+        self.observer().observe(request, &endpoint.secrets).await
+    }
+
+    /// The scope of a target; empty if its plugin cannot tell or is not installed.
+    ///
+    /// # Errors
+    /// The target cannot be reached, or a secret in its configuration is not available.
+    pub async fn scope(
+        &self,
+        project: &ProjectId,
+        actor: &ActorId,
+        target: &Endpoint,
+    ) -> Result<Scope, Failure> {
+        self.observer().scope(project, actor, target).await
     }
 
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
@@ -220,13 +248,14 @@ async fn begin(
         requires,
         audit,
         decisions,
+        elsewhere,
     } = request;
     let now = shared.clock.now();
     let context =
         CallContext { trace: trace.clone(), ..CallContext::observing(project.clone(), actor.clone(), now) };
     let decisions = decisions::read(&observer(&shared), &plan, &rows, &context, decisions).await?;
     let now = shared.clock.now();
-    let claims = decisions::claims(&plan, &rows, &minted, &decisions);
+    let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, (&id, &actor, now));
     let claiming = minted.clone();
     let keeping = Keeping::of(&rows);

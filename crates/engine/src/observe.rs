@@ -63,10 +63,14 @@ fn unasked(row: &Row, failure: Failure) -> Observation {
 type Configs = BTreeMap<(StackId, TargetRev), Result<Config, Failure>>;
 
 impl Observer {
-    /// Looks at the rows' current objects.
-    pub(crate) async fn observe(&self, request: ObserveRequest) -> BTreeMap<RowId, Observation> {
+    /// Looks at the rows' current objects. `known` has the secrets of targets that are not stored yet.
+    pub(crate) async fn observe(
+        &self,
+        request: ObserveRequest,
+        known: &SecretSlots,
+    ) -> BTreeMap<RowId, Observation> {
         let ObserveRequest { project, actor, trace, rows, targets, types, share } = request;
-        let configs = self.configs(&self.providers(&project, &actor), &rows, &targets).await;
+        let configs = self.configs(&self.providers(&project, &actor), &rows, &targets, known).await;
         let readable = rows.into_iter().filter_map(|row| {
             let object = row.current.clone()?;
             let capabilities = types.get(&object.type_name).map(|rules| rules.capabilities().clone());
@@ -218,7 +222,13 @@ impl Observer {
     }
 
     /// The configuration of every target that objects live at, once each.
-    pub(crate) async fn configs(&self, providers: &Providers<'_>, rows: &[Row], targets: &[Row]) -> Configs {
+    pub(crate) async fn configs(
+        &self,
+        providers: &Providers<'_>,
+        rows: &[Row],
+        targets: &[Row],
+        known: &SecretSlots,
+    ) -> Configs {
         let mut configs = Configs::new();
         for row in rows {
             let Some(target) = row.current.as_ref().map(|object| &object.target) else { continue };
@@ -228,7 +238,7 @@ impl Observer {
             }
             let declared = target_row(targets.iter(), &row.stack, &target.name);
             let place = Place::new(target, declared);
-            let config = place.config(providers, &SecretSlots::new()).await;
+            let config = place.config(providers, known).await;
             configs.insert(key, config);
         }
         configs

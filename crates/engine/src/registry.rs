@@ -85,6 +85,12 @@ impl Registry {
         self.plugins.read().unwrap_or_else(PoisonError::into_inner).get(type_name).cloned()
     }
 
+    /// The plugin that serves the first type of a namespace.
+    pub(crate) fn plugin_of_namespace(&self, namespace: &str) -> Option<Arc<dyn ResourcePlugin>> {
+        let plugins = self.plugins.read().unwrap_or_else(PoisonError::into_inner);
+        plugins.values().find(|plugin| plugin.namespace().eq_ignore_ascii_case(namespace)).cloned()
+    }
+
     /// Waits until a type is served, or the time is over.
     pub(crate) async fn arrival(&self, type_name: &TypeName, within: Duration) {
         let mut grown = self.grown.subscribe();

@@ -39,6 +39,8 @@ pub struct BeginRequest {
     /// What a person decided about effects of earlier operations that can't be found out: for a
     /// `resolve` step of the plan the object to adopt, or `None` if there is none.
     pub decisions: BTreeMap<StepId, Option<NativeId>>,
+    /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
+    pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
 }
 
 /// Why an operation did not begin; nothing is stored then.

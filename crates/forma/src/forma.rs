@@ -52,6 +52,9 @@ pub struct Selection {
     pub only: Vec<String>,
     /// These are replaced even if nothing changed.
     pub replace: Vec<String>,
+    /// Targets, by label, whose objects the user says are at the address that is declared now.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub readdress: Vec<String>,
 }
 
 impl Forma {

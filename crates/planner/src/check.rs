@@ -153,6 +153,8 @@ struct Checker<'p> {
     existing: FxHashSet<&'p formwork_model::RowId>,
     /// Labels whose base says that there is no row.
     absent: FxHashSet<(&'p StackId, &'p formwork_model::Label)>,
+    /// Rows that move to another stack or target.
+    moved: FxHashSet<&'p RowRef>,
     /// Rows that a `Resolve` came for.
     resolved: FxHashSet<&'p RowRef>,
     /// The deletion that came for a replacement of a row.
@@ -178,6 +180,12 @@ impl<'p> Checker<'p> {
             existing: plan.bases.iter().filter_map(|base| base.row.as_ref()).map(|(id, _)| id).collect(),
             absent: (plan.bases.iter().filter(|base| base.row.is_none()))
                 .map(|base| (&base.stack, &base.label))
+                .collect(),
+            moved: plan
+                .steps
+                .iter()
+                .filter(|step| step.move_source().is_some())
+                .map(|step| &step.row)
                 .collect(),
             resolved: FxHashSet::default(),
             deleted: FxHashMap::default(),
@@ -365,12 +373,18 @@ impl<'p> Checker<'p> {
 
     fn base(&mut self, index: usize, base: &BaseRow) {
         let fits = self.plan.step(base.step).is_some_and(|step| {
-            step.stack == base.stack
-                && match (&step.row, &base.row) {
-                    (RowRef::Existing(id), Some((base, _))) => id == base,
-                    (RowRef::New(_), None) => step.label == base.label,
-                    _ => false,
+            let is_own = step.stack == base.stack;
+            match (&step.row, &base.row) {
+                (RowRef::Existing(id), Some((row, _))) => {
+                    id == row
+                        && (is_own || self.moved.contains(&step.row) && self.stacks.contains_key(&base.stack))
                 }
+                (RowRef::Existing(_), None) => {
+                    is_own && step.label == base.label && self.moved.contains(&step.row)
+                }
+                (RowRef::New(_), None) => is_own && step.label == base.label,
+                (RowRef::New(_), Some(_)) => false,
+            }
         });
         if !fits {
             self.faults.push(PlanFault::StrayBase { index, step: base.step });

@@ -12,6 +12,7 @@
 mod change;
 mod check;
 mod graph;
+mod moves;
 mod planning;
 mod request;
 mod secrecy;
@@ -19,6 +20,7 @@ mod secrecy;
 pub use change::{Comparison, Verdict, diff, drift, is_same, is_seen_as, unabsorbed};
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
+pub use moves::{Move, MoveFacts, possible_moves, referred_value};
 pub use planning::request_replacement;
-pub use request::{Import, Imports, KnownStacks, PlanRequest, Planning, plan};
+pub use request::{Import, ImportKey, Imports, KnownStacks, PlanRequest, Planning, plan};
 pub use secrecy::{is_write_only, secret_paths};

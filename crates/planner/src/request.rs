@@ -1,5 +1,6 @@
 //! What a plan is made from, and what is made.
 
+use crate::MoveFacts;
 use formwork_model::{
     Catalog, Certainty, Desired, Diagnostics, InstanceKey, NativeId, Object, Observation, OperationKind,
     Plan, ResourceDesired, Row, RowId, SecretSlots, StackId, StackKey, Stored, TargetName, TargetRev,
@@ -21,6 +22,8 @@ pub struct PlanRequest<'a> {
     pub known: &'a KnownStacks,
     /// Rows that go although their stacks keep what they do not declare: they refer to what goes.
     pub going: &'a BTreeSet<RowId>,
+    /// Which rows may move to another stack or target.
+    pub moves: &'a MoveFacts,
     /// What was seen of them.
     pub observations: &'a BTreeMap<RowId, Observation>,
     /// What was found of the objects that declarations import.
@@ -37,8 +40,32 @@ pub struct PlanRequest<'a> {
 /// Stacks that a request only refers to, by name.
 pub type KnownStacks = BTreeMap<StackKey, StackId>;
 
-/// What was found of each object that a declaration imports, by its type and id.
-pub type Imports = BTreeMap<(TypeName, NativeId), Import>;
+/// What was found of each object that a declaration imports.
+pub type Imports = BTreeMap<ImportKey, Import>;
+
+/// An object to import. The same id on two targets may name two objects.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ImportKey {
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its id.
+    pub native_id: NativeId,
+    /// Its target; `None` for a type without targets.
+    pub target: Option<TargetName>,
+}
+
+impl ImportKey {
+    /// The object with this id, of a resource's type and on its target.
+    pub fn new(resource: &ResourceDesired, native_id: &NativeId) -> Self {
+        let ResourceDesired { type_name, target, .. } = resource;
+        Self { type_name: type_name.clone(), native_id: native_id.clone(), target: target.clone() }
+    }
+
+    /// The object that a resource imports, if it imports one.
+    pub fn of(resource: &ResourceDesired) -> Option<Self> {
+        Some(Self::new(resource, resource.import.as_ref()?))
+    }
+}
 
 /// What was found of an object that a declaration imports.
 #[derive(Clone, Debug)]

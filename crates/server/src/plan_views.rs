@@ -52,6 +52,8 @@ fn change_details(change: &control::PlanChange) -> wire::ChangeDetails {
     view.properties = details.properties.as_ref().map(|all| all.iter().map(property).collect());
     view.settings = details.settings.iter().map(property).collect();
     view.keeps_object = details.keeps_object;
+    view.moved_from =
+        details.moved_from.iter().map(|(what, old)| ((*what).to_owned(), old.clone())).collect();
     view.warnings.clone_from(&details.warnings);
     view
 }

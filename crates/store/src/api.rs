@@ -134,6 +134,8 @@ pub struct Claim {
     pub row: RowId,
     /// The object.
     pub object: OwnedObject,
+    /// Rows whose object of the same type and id is in another scope, and so is another object.
+    pub elsewhere: Vec<RowId>,
 }
 
 /// An object at a provider, as rows are found by it: those that have it now, those that had it and

@@ -1,6 +1,8 @@
 //! The store in PostgreSQL keeps the contract.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod migration;
+
 use async_trait::async_trait;
 use formwork_store::contract::World;
 use formwork_store::testing::TestPostgres;
@@ -66,6 +68,19 @@ async fn two_processes_can_make_the_schema_at_once() {
     let Some(address) = fresh_database().await else { return };
     let (first, second, third) = tokio::join!(open(&address), open(&address), open(&address));
     assert!(first.is_ok() && second.is_ok() && third.is_ok());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_store_of_format_3_opens_whole_and_becomes_format_4() {
+    let Some(address) = fresh_database().await else { return };
+    let dump = migration::format_3("TEXT COLLATE \"C\"", "", "BIGINT PRIMARY KEY");
+    tamper(&address, format!("CREATE SCHEMA formwork; SET search_path TO formwork; {dump}")).await;
+    migration::assert_whole(&open(&address).await.unwrap()).await;
+    tamper(
+        &address,
+        "DO $$ BEGIN ASSERT (SELECT value FROM formwork.meta WHERE key = 'format') = '4'; END $$",
+    )
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

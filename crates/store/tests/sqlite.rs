@@ -1,6 +1,8 @@
 //! The store in SQLite keeps the contract, and its file is what it should be.
 #![expect(clippy::unwrap_used, reason = "tests")]
 
+mod migration;
+
 use async_trait::async_trait;
 use formwork_model::{Json, Timestamp};
 use formwork_store::contract::{World, given};
@@ -123,8 +125,20 @@ fn a_newer_format_is_refused_and_left_alone() {
         SqliteStore::open(file.path(), &file.options).map(drop),
         SqliteStore::open_read_only(file.path(), &file.options).map(drop),
     ] {
-        assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 3 })), "{refused:?}");
+        assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 4 })), "{refused:?}");
     }
+}
+
+#[tokio::test]
+async fn a_store_of_format_3_opens_whole_and_becomes_format_4() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("store.db");
+    tamper(&path, &migration::format_3("TEXT", " WITHOUT ROWID", "INTEGER PRIMARY KEY"));
+    migration::assert_whole(&SqliteStore::open(&path, &SqliteOptions::default()).unwrap()).await;
+    let connection = rusqlite::Connection::open(&path).unwrap();
+    let format: String =
+        connection.query_row("SELECT value FROM meta WHERE key = 'format'", [], |row| row.get(0)).unwrap();
+    assert_eq!(format, "4");
 }
 
 #[tokio::test]

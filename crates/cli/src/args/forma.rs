@@ -91,6 +91,9 @@ pub(crate) struct FormaApply {
     /// Apply only this resource and what it depends on (repeatable)
     #[arg(long, value_name = "LABEL", conflicts_with = "plan")]
     pub(crate) only: Vec<String>,
+    /// Keep the resources of this target although its address changed; each must be found there (repeatable)
+    #[arg(long, value_name = "TARGET", conflicts_with = "plan")]
+    pub(crate) readdress: Vec<String>,
     /// Show what would be done and write the plan to a file, for `--plan`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,

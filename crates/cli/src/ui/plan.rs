@@ -24,11 +24,12 @@ const PLACE_COLUMN: usize = 61;
 const INDENT: usize = 6;
 
 /// Each action with its symbol and its words in the summary.
-const ACTIONS: [(&str, &str, &str); 9] = [
+const ACTIONS: [(&str, &str, &str); 10] = [
     ("create", "+", "to create"),
     ("adopt", "«", "to adopt"),
     ("update", "~", "to update"),
     ("replace", "±", "to replace"),
+    ("move", ">", "to move"),
     ("delete", "-", "to delete"),
     ("forget", "-", "to forget"),
     ("replace-cleanup", "-", "to clean up"),
@@ -67,6 +68,7 @@ impl Change<'_> {
     fn action(&self) -> &str {
         match self.field("action") {
             "no-op" if !self.details.settings.is_empty() => "update",
+            "update" if !self.details.moved_from.is_empty() => "move",
             "delete" if self.details.keeps_object => "forget",
             action => action,
         }
@@ -75,6 +77,18 @@ impl Change<'_> {
     /// Its stack; targets are in none.
     fn stack(&self) -> Option<&str> {
         self.json["stack"].as_str().filter(|stack| *stack != TARGET_STACK)
+    }
+
+    /// Where a move comes from, in words.
+    fn origin(&self) -> String {
+        let old = |what: &&str| Some(format!("{what} {}", self.details.moved_from.get(*what)?));
+        let mut text = ["stack", "label", "target"].iter().filter_map(old).collect::<Vec<_>>().join(", ");
+        if let Some(new) =
+            self.details.target.as_ref().filter(|_| self.details.moved_from.contains_key("target"))
+        {
+            let _ = write!(text, " to {new}");
+        }
+        text
     }
 
     /// The properties that it sets. An older agent sends only `diff`, and so does a create without placeholders.
@@ -183,6 +197,12 @@ impl Page<'_> {
         let mut title = format!("{}  {}", change.field("resource_type"), change.field("logical_id"));
         if let Some(stack) = change.stack().filter(|_| self.names_stacks) {
             let _ = write!(title, "   in stack {stack}");
+        }
+        if action == "move" {
+            let _ = write!(title, "   from {}; nothing changes at the provider", change.origin());
+            self.title(action, &title, None);
+            self.is_spaced = false;
+            return;
         }
         if let Some(target) =
             change.details.target.as_ref().filter(|_| !matches!(action, "create" | "update"))

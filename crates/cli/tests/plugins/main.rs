@@ -18,6 +18,7 @@ mod library;
 mod masks;
 mod matrix;
 mod mixed;
+mod moves;
 mod patches;
 mod plan_files;
 mod plan_text;

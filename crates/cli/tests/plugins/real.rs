@@ -257,7 +257,7 @@ fn a_plan_shows_what_is_there_and_what_looks_renamed() {
 
     forma("home", "index.html");
     let renamed = apply(&["--simulate"]).ok().stderr;
-    assert!(renamed.contains("looks-renamed") && renamed.contains("alias = \"index\""), "{renamed}");
+    assert!(renamed.contains("from label index") && !renamed.contains("to delete"), "{renamed}");
     forma("home", "home.html");
     let another = apply(&["--simulate"]).ok().stderr;
     assert!(!another.contains("looks-renamed") && another.contains("(stack site)"), "{another}");

@@ -1,14 +1,12 @@
 //! Applying a forma.
 
-use super::begin::CarryingOut;
+use super::begin::{CarryingOut, labels_of};
 use super::drift::demand_no_drift;
 use super::reach::demand_asked_for;
 use super::ready::{ReadyForma, stack_labels, stack_question};
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal};
 use formwork_forma::Forma;
-use formwork_model::{
-    Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, TARGET_STACK, WireCode,
-};
+use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, WireCode};
 use std::sync::Arc;
 
 /// What applying takes of each stack.
@@ -96,8 +94,9 @@ impl Control {
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
-        let ReadyForma { ready, records, drift, beyond } = made;
-        for label in beyond.iter().map(|it| it.stack.as_str()).filter(|label| *label != TARGET_STACK) {
+        let ReadyForma { ready, records, drift, .. } = made;
+        // Cascades reach other stacks, and moves take rows out of them.
+        for label in labels_of(&ready.plan).difference(&labels) {
             Self::demand(p, &stack_question(APPLY, &project, label))?;
         }
         let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;

@@ -1,13 +1,13 @@
 //! Rows as they were declared, for what has no forma at hand: extract, policies, cascades and patches.
 //!
-//! A reference to what was renamed since it was sent has the old label, and only the row knows what it means.
+//! A reference to what was renamed or moved since it was sent has the old label and stack, and only the row knows what it means.
 
 use crate::{Control, ControlError};
 use formwork_forma::extract::write::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma::{Annotations, stack_id};
 use formwork_model::{
     Expr, ExprLeaf, Handling, Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Row,
-    RowId, TargetRev, Visibility,
+    RowId, StackKey, TargetRev, Visibility,
 };
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -53,7 +53,7 @@ impl Control {
             import: None,
             depends_on: Vec::new(),
             deletion_policy: object.deletion_policy,
-            metadata: row.metadata.clone(),
+            metadata: row.declared_metadata(),
             properties_path: path.key("properties"),
             path,
             handling: Handling { follows: Some(row.id.clone()), ..Handling::default() },
@@ -75,8 +75,23 @@ impl Control {
         }
         let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
         let declared = Annotations::of_row(row).restored(&object.sent, project);
+        let mut is_outdated = false;
+        declared.for_each_leaf(&mut |_, leaf| {
+            each_reference(&mut leaf.clone(), |reference, _| {
+                is_outdated |= !is_current(reference, &referred)
+            });
+        });
+        if !is_outdated {
+            return Ok(declared);
+        }
+        let mut named = Vec::new();
+        for row in referred {
+            named.push((StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?), row));
+        }
         let Ok(current) = declared.try_map(&mut |_, leaf| {
-            Ok::<_, Infallible>(Some(Observed::Leaf(relabelled(leaf.clone(), &referred))))
+            let mut leaf = leaf.clone();
+            each_reference(&mut leaf, |reference, gave| relabel(reference, gave, &named));
+            Ok::<_, Infallible>(Some(Observed::Leaf(leaf)))
         });
         Ok(current.unwrap_or_default())
     }
@@ -102,36 +117,52 @@ pub(super) fn expression(value: &Observed) -> Expr {
     declared.unwrap_or_else(Expr::empty_object)
 }
 
-fn relabelled(mut leaf: ObservedLeaf, referred: &[&Row]) -> ObservedLeaf {
-    match &mut leaf {
-        ObservedLeaf::Reference { to, gave } => relabel(to, gave.as_ref(), referred),
+/// Visits the references of a leaf, each with the value that it gave if that is known.
+fn each_reference(leaf: &mut ObservedLeaf, mut visit: impl FnMut(&mut Ref, Option<&Json>)) {
+    match leaf {
+        ObservedLeaf::Reference { to, gave } => visit(to, gave.as_ref()),
         ObservedLeaf::Template { parts, .. } => {
             for part in parts {
                 if let ObservedPart::Reference(to) = part {
-                    relabel(to, None, referred);
+                    visit(to, None);
                 }
             }
         }
         ObservedLeaf::Secret | ObservedLeaf::Once(_) => {}
     }
-    leaf
 }
 
-/// Where none of the rows has a reference's label, gives it that of the only one that it can mean.
-fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[&Row]) {
+/// Whether one of the rows has the stack and label that a reference names.
+fn is_current(reference: &Ref, referred: &[&Row]) -> bool {
+    let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
+        return true;
+    };
+    let stack = stack_id(&stack.project, &stack.name);
+    referred.iter().any(|row| row.stack == stack && row.type_name == *type_name && row.label == *label)
+}
+
+/// Where none of the rows has a reference's stack and label, gives it those of the only row that it can mean.
+fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(StackKey, &Row)]) {
     let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &mut reference.to
     else {
         return;
     };
-    let stack = stack_id(&stack.project, &stack.name);
-    let alike = || referred.iter().filter(|row| row.stack == stack && row.type_name == *type_name);
-    if alike().any(|row| row.label == *label) {
+    let alike = || referred.iter().filter(|(_, row)| row.type_name == *type_name);
+    if alike().any(|(key, row)| key == stack && row.label == *label) {
         return;
     }
-    let mut meant = alike().filter(|row| gave.is_none() || gives(row, &reference.path).as_ref() == gave);
-    if let (Some(row), None) = (meant.next(), meant.next()) {
-        label.clone_from(&row.label);
+    let fitting =
+        || alike().filter(|(_, row)| gave.is_none() || gives(row, &reference.path).as_ref() == gave);
+    let meant = only(fitting().filter(|(_, row)| row.label == *label))
+        .or_else(|| only(fitting().filter(|(key, _)| key == stack)))
+        .or_else(|| only(fitting()));
+    if let Some((key, row)) = meant {
+        (*stack, *label) = (key.clone(), row.label.clone());
     }
+}
+
+fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    items.next().filter(|_| items.next().is_none())
 }
 
 fn gives(row: &Row, part: &RefPath) -> Option<Json> {

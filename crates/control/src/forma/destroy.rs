@@ -288,6 +288,7 @@ impl Control {
             rows: &rows,
             known: &known,
             going: doomed,
+            moves: &formwork_planner::MoveFacts::default(),
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),
             catalog: &*self.catalog,

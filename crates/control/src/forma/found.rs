@@ -3,13 +3,14 @@
 use super::acting::acting;
 use super::ready::{Making, stack_question};
 use super::reap::Reaped;
+use crate::scopes::{Location, ScopeSource, Scopes};
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discovered, Undiscovered};
 use formwork_model::{
     Action, Generation, Json, Label, NativeId, Path, Plan, ProjectId, ResourceDesired, Row, RowId, RowRef,
     StackId, Stored, TARGET_TYPE, TargetName, Timestamp, TypeName, sha256_hex, target_stack,
 };
-use formwork_planner::Import;
+use formwork_planner::{Import, ImportKey};
 use formwork_store::{
     DomainTx, Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
@@ -153,14 +154,14 @@ impl Control {
             complete.remove(&left_out.type_name);
             all.left_out.push((target.label.to_string(), left_out));
         }
-        let mut docs = Vec::new();
-        for found in discoveries.found {
-            if complete.contains(&found.type_name)
-                && self.owners(&found.type_name, &found.native_id).await?.is_empty()
-            {
-                docs.push(FoundDoc::of(target, found));
+        let (mut docs, mut scopes) = (Vec::new(), Scopes::new(self, ScopeSource::Plugins));
+        for doc in discoveries.found.into_iter().map(|found| FoundDoc::of(target, found)) {
+            if complete.contains(&doc.type_name) && doc.is_unmanaged(project, &mut scopes).await? {
+                docs.push(doc);
             }
         }
+        // Listings of what was found call no plugin, and need the scopes that decided it.
+        scopes.record().await?;
         all.found.extend(docs.iter().map(FoundDoc::shown));
         self.keep_found(project, target, complete, &docs).await
     }
@@ -241,10 +242,11 @@ impl Control {
         if created.is_empty() || !self.has_found(&project).await? {
             return Ok(false);
         }
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
-                    resource.import = self.found_as(&project, resource).await?;
+                    resource.import = self.found_as(&project, resource, &mut scopes).await?;
                     resource.handling.found = resource.import.is_some();
                 }
             }
@@ -252,8 +254,7 @@ impl Control {
         making.imports = self.imports(p, desired, &making.rows).await?;
         // What is gone since is not there to be adopted.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
-            let Some(native_id) = resource.import.clone() else { continue };
-            let key = (resource.type_name.clone(), native_id);
+            let Some(key) = ImportKey::of(resource) else { continue };
             if matches!(making.imports.get(&key), Some(Import::Gone(_))) {
                 making.imports.remove(&key);
                 resource.import = None;
@@ -286,6 +287,7 @@ impl Control {
         &self,
         project: &ProjectId,
         resource: &ResourceDesired,
+        scopes: &mut Scopes<'_>,
     ) -> Result<Option<NativeId>, ControlError> {
         let Some(target) = &resource.target else { return Ok(None) };
         let names = std::iter::once(&resource.label).chain(&resource.alias);
@@ -294,7 +296,7 @@ impl Control {
                 let key = key_at(key, target, &resource.type_name, name.as_str());
                 let record = self.reader.find_object(Some(project), FOUND, &key).await?;
                 let Some(doc) = record.as_ref().and_then(FoundDoc::read) else { continue };
-                if self.owners(&doc.type_name, &doc.native_id).await?.is_empty() {
+                if doc.is_unmanaged(project, scopes).await? {
                     return Ok(Some(doc.native_id));
                 }
             }
@@ -312,6 +314,16 @@ impl FoundDoc {
             label: found.label,
             properties: found.properties,
         }
+    }
+
+    /// Whether no row has the object.
+    pub(super) async fn is_unmanaged(
+        &self,
+        project: &ProjectId,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<bool, ControlError> {
+        let location = Location { project, stack: &target_stack(project), target: &self.target };
+        Ok(scopes.owners(location, &self.type_name, &self.native_id).await?.is_empty())
     }
 
     /// The document of a record; `None` if it is of an unknown shape, as good as none.

@@ -162,6 +162,9 @@ impl Control {
         seen: Reachability,
     ) -> Result<(), ControlError> {
         let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else { return Ok(()) };
+        if seen == Reachability::Reachable {
+            self.record_missing_scope(project, target).await?;
+        }
         let (id, project, patience) = (record_id(&target.id), project.clone(), patience(target));
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let before = tx.get(&id)?.and_then(Samples::read);

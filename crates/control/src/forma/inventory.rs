@@ -5,6 +5,7 @@ use super::health::TargetHealth;
 use super::ready::stack_question;
 use super::stacks::StackRecord;
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, TARGETS, truth};
+use crate::scopes::{ScopeSource, Scopes};
 use crate::{Control, ControlError, Principal};
 use formwork_forma::extract::write::UNMANAGED;
 use formwork_model::{Json, NativeId, Path, ProjectId, Row, TargetName, Timestamp, TypeName, target_stack};
@@ -287,8 +288,9 @@ impl Control {
         if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
             return Ok(unmanaged);
         }
+        let mut scopes = Scopes::new(self, ScopeSource::Records);
         for doc in self.found_docs(project).await? {
-            if query.passes(&doc) && self.owners(&doc.type_name, &doc.native_id).await?.is_empty() {
+            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 unmanaged.push(doc);
             }
         }

@@ -18,6 +18,7 @@ mod graph;
 mod health;
 mod inventory;
 mod judged;
+mod moves;
 pub(crate) mod outputs;
 mod patch;
 mod policies;

@@ -4,12 +4,12 @@
 use super::declared::{Rows, expression};
 use super::ready::Making;
 use crate::{Control, ControlError};
-use formwork_forma::Annotations;
+use formwork_forma::{Annotations, stack_id};
 use formwork_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Observation, Ownership, ResourceDesired, Row,
     Segment, Stored,
 };
-use formwork_planner::Import;
+use formwork_planner::{Import, ImportKey};
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,16 +18,21 @@ impl Control {
     /// Completes the patched resources that have an object, or, once there are imports, those that adopt one. What is
     /// filled in may refer to stacks that are not loaded yet. Answers with a warning for each change by hand that is kept.
     pub(super) async fn complete_patch(&self, making: &mut Making) -> Result<Vec<Diagnostic>, ControlError> {
-        let Making { desired, rows, observed, imports, .. } = making;
+        let Making { desired, rows, observed, imports, relocations, .. } = making;
         let (mut known, mut warnings) = (Rows::new(), Vec::new());
         let mut own = BTreeMap::new();
         for row in rows.iter().filter(|row| row.current.is_some() && imports.is_empty()) {
             own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
         }
+        for moved in relocations.moves.iter().filter(|_| imports.is_empty()) {
+            let stack = stack_id(&desired.project, &moved.stack.name);
+            let row = rows.iter().find(|row| row.id == moved.row && row.current.is_some());
+            own.extend(row.map(|row| ((stack, row.type_name.clone(), moved.label.clone()), row)));
+        }
         for stack in desired.stacks.iter_mut().filter(|stack| stack.ownership == Ownership::Additive) {
             for resource in &mut stack.resources {
                 let type_name = resource.type_name.clone();
-                let row = match resource.import.clone().and_then(|id| imports.get(&(type_name.clone(), id))) {
+                let row = match ImportKey::of(resource).and_then(|key| imports.get(&key)) {
                     Some(Import::Free(row)) => Some(&**row),
                     _ => (std::iter::once(&resource.label).chain(&resource.alias)).find_map(|label| {
                         own.get(&(stack.id.clone(), type_name.clone(), label.clone())).copied()

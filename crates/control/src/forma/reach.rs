@@ -187,7 +187,11 @@ impl Control {
             for key in fixed.iter().filter(|_| !standing.is_empty()).filter_map(last_key) {
                 let path = target.path.key("Config").key(key.clone());
                 let place = forma.source_map.place(&path);
-                found.push(cannot_move(target.label.as_str(), key, (path, place), &standing));
+                let hint = format!(
+                    "if the same objects are at the new address, pass `--readdress {}`; otherwise declare another target",
+                    target.label
+                );
+                found.push(cannot_move(target.label.as_str(), key, (path, place), &standing).hint(hint));
             }
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
@@ -234,7 +238,7 @@ impl Control {
         Ok(doc.map(|doc| StackKey::new(desired.project.clone(), doc.label)))
     }
 
-    async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
+    pub(super) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
         if is_target_stack(stack) {
             return Ok(TARGET_STACK.to_owned());
         }

@@ -4,10 +4,11 @@ use super::reach::{Beyond, Named, Reach};
 use super::reap::Reaped;
 use super::settings::{self, SettingChange};
 use super::stacks::{Known, RecordChanges};
-use super::targets::mark;
+use super::targets::{mark, still_becoming};
 use super::{safeguards, selection};
 use crate::authorise::Question;
 use crate::formation::Ready;
+use crate::relocation::Relocations;
 use crate::{
     ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift,
 };
@@ -62,6 +63,7 @@ pub(super) struct Making {
     pub(super) observed: BTreeMap<RowId, Observation>,
     pub(super) imports: Imports,
     pub(super) reach: Reach,
+    pub(super) relocations: Relocations,
 }
 
 impl Making {
@@ -73,6 +75,7 @@ impl Making {
             observed: BTreeMap::new(),
             imports: Imports::new(),
             reach: Reach::default(),
+            relocations: Relocations::default(),
         }
     }
 }
@@ -198,7 +201,9 @@ impl Control {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
         let mut making = Making::new(desired);
+        self.allow_moves(p, request, &stacks, &mut making).await?;
         self.load(p, &mut making).await?;
+        let becoming = still_becoming(becoming, &making.desired);
         kept.extend(safeguards::inherit(request, &stacks, &mut making)?);
         if request.mode == Mode::Patch {
             kept.extend(self.complete_patch(&mut making).await?);
@@ -228,6 +233,7 @@ impl Control {
         settings::attach(&mut plan, settings);
         kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
+        kept.extend(self.managed_elsewhere(&plan).await?);
         let drift = self.drift_under(&plan, &rows, &observed);
         let beyond = self.beyond(&plan, &named).await?;
         let hash = plan.hash();
@@ -267,6 +273,7 @@ impl Control {
             rows: &making.rows,
             known: &making.known,
             going: &making.reach.going,
+            moves: &making.relocations.facts,
             observations: &making.observed,
             imports: &making.imports,
             catalog: &*self.catalog,
@@ -290,6 +297,10 @@ impl Control {
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
+        self.relocate(p, &mut making.desired, (&rows, &known), &mut making.relocations, &mut making.observed)
+            .await?;
+        let desired = &making.desired;
+        let moved: BTreeSet<&RowId> = making.relocations.moves.iter().map(|it| &it.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
             .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))
             .map(|stack| &stack.id)
@@ -297,7 +308,8 @@ impl Control {
         let reaped =
             Reaped::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
         let to_see = |row: &&Row| {
-            let may_change = declares.contains(&row.stack) || making.reach.has(&row.id);
+            let may_change =
+                declares.contains(&row.stack) || making.reach.has(&row.id) || moved.contains(&row.id);
             may_change
                 && self.can_be_read(row)
                 && !reaped.hides(row)

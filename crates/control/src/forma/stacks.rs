@@ -272,13 +272,15 @@ pub(crate) async fn emptied(
     stack: &StackId,
     ending: &Ending<'_>,
 ) -> Result<Option<ObjectWrite>, StoreError> {
+    // A row may have moved out, or not have moved in.
+    let remains = |row: &Row| row.is_live() && row.stack == *stack;
     let planned = ending.plan.steps.iter().filter(|step| step.stack == *stack);
-    if planned.filter_map(|step| (ending.rows)(&step.row)).any(Row::is_live) {
+    if planned.filter_map(|step| (ending.rows)(&step.row)).any(remains) {
         return Ok(None);
     }
     for row in reader.rows(stack).await? {
         let as_left = (ending.rows)(&RowRef::Existing(row.id.clone()));
-        if as_left.unwrap_or(&row).is_live() {
+        if remains(as_left.unwrap_or(&row)) {
             return Ok(None);
         }
     }

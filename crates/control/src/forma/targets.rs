@@ -18,7 +18,7 @@ pub(super) type Becoming = BTreeMap<String, Vec<Path>>;
 
 impl Control {
     /// The rows that live at a target, in whichever stack.
-    pub(super) async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
+    pub(crate) async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
         let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
         let mut rows = Vec::new();
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
@@ -101,6 +101,15 @@ pub(super) fn mark(desired: &mut Desired, becoming: &Becoming) {
     for target in targets.flat_map(|stack| &mut stack.resources) {
         target.handling.fixed = becoming.get(target.label.as_str()).cloned().unwrap_or_default();
     }
+}
+
+/// Drops the targets that turned out to change only their address.
+pub(super) fn still_becoming(mut becoming: Becoming, desired: &Desired) -> Becoming {
+    let targets = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id));
+    for target in targets.flat_map(|stack| &stack.resources).filter(|it| it.handling.fixed.is_empty()) {
+        becoming.remove(target.label.as_str());
+    }
+    becoming
 }
 
 fn another_namespace(forma: &Forma, target: &Target, before: &str) -> Diagnostic {

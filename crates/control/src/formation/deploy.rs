@@ -245,6 +245,7 @@ impl Control {
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
         }
+        let elsewhere = self.owners_elsewhere(&plan, &minted, &decided).await?;
         let request = BeginRequest {
             id: operation.clone(),
             kind,
@@ -259,6 +260,7 @@ impl Control {
             requires: vec![project.to_string()],
             audit: permitted.records(stack.as_str(), &detail),
             decisions: decided,
+            elsewhere,
         };
         match self.engine.begin(request).await {
             Ok(_) => Ok(Deploy { formation: stack, operation }),

@@ -40,6 +40,7 @@ impl Control {
             rows: &rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
+            moves: &formwork_planner::MoveFacts::default(),
             observations: &BTreeMap::new(),
             imports: &BTreeMap::new(),
             catalog: &*self.catalog,

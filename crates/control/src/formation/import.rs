@@ -1,20 +1,30 @@
 //! Imports: finding the objects that declarations are to take over, and asking whether the caller may.
 
+use crate::scopes::{Location, ScopeSource, Scopes};
 use crate::{Control, ControlError, Principal};
 use formwork_model::{
     Certainty, Desired, Matching, NativeId, Object, Observation, ProjectId, ResourceDesired, Row, RowId,
-    StackId, Stored, TARGET_TYPE, TargetRev, TypeName,
+    StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
 };
-use formwork_planner::{Import, Imports};
+use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use std::collections::BTreeMap;
 
 /// A declaration that is to take over an object, and the row of its label if there is one already.
+#[derive(Clone)]
 struct Wanted<'a> {
     stack: &'a StackId,
     resource: &'a ResourceDesired,
     native_id: &'a NativeId,
     row: Option<&'a Row>,
+    /// Empty for a type without targets.
+    target: TargetName,
+}
+
+impl Wanted<'_> {
+    fn location<'a>(&'a self, project: &'a ProjectId) -> Location<'a> {
+        Location { project, stack: self.stack, target: &self.target }
+    }
 }
 
 impl Control {
@@ -31,12 +41,22 @@ impl Control {
     ) -> Result<Imports, ControlError> {
         let mut imports = Imports::new();
         let mut free: BTreeMap<RowId, Wanted<'_>> = BTreeMap::new();
-        for wanted in wanted(desired, rows) {
-            let type_name = &wanted.resource.type_name;
-            match self.why_not(p, &desired.project, &wanted, rows).await? {
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        let mut earlier: BTreeMap<_, Vec<Wanted<'_>>> = BTreeMap::new();
+        for wanted in wanted(desired, rows).collect::<Vec<_>>() {
+            let (project, type_name) = (&desired.project, &wanted.resource.type_name);
+            let mut why = self.why_not(p, project, &wanted, rows, &mut scopes).await?;
+            let twins = earlier.entry((type_name, wanted.native_id)).or_default();
+            // Several on one target may name one object, which is the planner's to refuse.
+            for twin in twins.iter().filter(|twin| twin.target != wanted.target) {
+                if !scopes.differ(twin.location(project), wanted.location(project)).await? {
+                    why = Some(format!("is declared to be the same object as `{}`", twin.resource.label));
+                }
+            }
+            twins.push(wanted.clone());
+            match why {
                 Some(why) => _ = imports.insert(key(&wanted), Import::Refused(why)),
-                // Several may name one object, which is the planner's to refuse.
-                None => _ = free.insert(RowId::from(format!("{type_name}/{}", wanted.native_id)), wanted),
+                None => _ = free.insert(RowId::from(format!("{:?}", key(&wanted))), wanted),
             }
         }
         if free.is_empty() {
@@ -68,6 +88,7 @@ impl Control {
         project: &ProjectId,
         wanted: &Wanted<'_>,
         rows: &[Row],
+        scopes: &mut Scopes<'_>,
     ) -> Result<Option<String>, ControlError> {
         let type_name = &wanted.resource.type_name;
         if Platform::srn_type(type_name).is_some() {
@@ -78,9 +99,11 @@ impl Control {
                 return Ok(Some(names_nothing(wanted)));
             }
         }
-        let owners = self.owners(type_name, wanted.native_id).await?;
-        // What the own stack has, the planner sees.
-        let other = owners.iter().find(|owner| rows.iter().all(|row| row.id != owner.id));
+        let owners = scopes.owners(wanted.location(project), type_name, wanted.native_id).await?;
+        // What the request's own rows have on the same target, the planner sees.
+        let is_seen =
+            |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
+        let other = owners.iter().find(|owner| !is_seen(owner));
         Ok(other.map(|owner| format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)))
     }
 }
@@ -98,12 +121,13 @@ fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = Wan
         let of_label = || rows.iter().filter(is_its);
         let row = of_label().find(|row| row.is_live()).or_else(|| of_label().next());
         let has_one = row.is_some_and(|row| row.current.is_some());
-        (!has_one).then_some(Wanted { stack: &stack.id, resource, native_id, row })
+        let target = resource.target.clone().unwrap_or_else(|| "".into());
+        (!has_one).then_some(Wanted { stack: &stack.id, resource, native_id, row, target })
     })
 }
 
-fn key(wanted: &Wanted<'_>) -> (TypeName, NativeId) {
-    (wanted.resource.type_name.clone(), wanted.native_id.clone())
+fn key(wanted: &Wanted<'_>) -> ImportKey {
+    ImportKey::new(wanted.resource, wanted.native_id)
 }
 
 fn names_nothing(wanted: &Wanted<'_>) -> String {
@@ -113,8 +137,7 @@ fn names_nothing(wanted: &Wanted<'_>) -> String {
 /// A row that stands for the object, to look at it.
 fn to_be(id: &RowId, wanted: &Wanted<'_>) -> Row {
     let Wanted { stack, resource, native_id, .. } = *wanted;
-    let named = |name| TargetRev { name, revision: 0 };
-    let target = resource.target.clone().map(named).unwrap_or_default();
+    let target = TargetRev { name: wanted.target.clone(), revision: 0 };
     let object = Object {
         native_id: native_id.clone(),
         type_name: resource.type_name.clone(),

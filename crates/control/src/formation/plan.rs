@@ -266,10 +266,7 @@ impl Control {
             None => Vec::new(),
         };
         self.mark_becoming(&mut desired, &rows);
-        let observed = match readying.observe {
-            ObservePolicy::Live => self.observe(readying.principal, readying.project, &rows, &rows).await?,
-            ObservePolicy::Off => BTreeMap::new(),
-        };
+        let (moves, observed) = self.observe_formation(readying, &mut desired, &rows).await?;
         let imports = self.imports(readying.principal, &desired, &rows).await?;
         let kind = if readying.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         let planning = plan(&PlanRequest {
@@ -278,6 +275,7 @@ impl Control {
             rows: &rows,
             known: &BTreeMap::new(),
             going: &BTreeSet::new(),
+            moves: &moves,
             observations: &observed,
             imports: &imports,
             catalog: &*self.catalog,
@@ -322,7 +320,9 @@ impl Control {
             if let Some(adoption) = changes.last_mut().filter(|last| adopts(&ready.plan, step, last)) {
                 adoption.follow(step);
                 adoption.details.follow(&ready.plan, step);
-            } else if let Some(action) = wire_action(&ready.plan, step) {
+            } else if let Some(action) =
+                wire_action(&ready.plan, step).filter(|_| !only_moves(&ready.plan, step))
+            {
                 let observed = row.and_then(|row| ready.observed.get(&row.id));
                 let details = ChangeDetails::of(&ready.plan, step, (row, observed), &label_of);
                 // Settings that are recorded ahead of an update are shown once, with the update.
@@ -413,6 +413,12 @@ impl Control {
         }
         Some(shown)
     }
+}
+
+/// Whether a step is the no-op after its row's move: the move is the resource's one change.
+fn only_moves(plan: &Plan, step: &Step) -> bool {
+    let mut before = step.after_steps.iter().filter_map(|on| plan.step(*on));
+    step.action == Action::NoOp && before.any(|on| on.row == step.row && on.move_source().is_some())
 }
 
 /// Whether a step is what follows the adoption that a change shows: all of it is one change.

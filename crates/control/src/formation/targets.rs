@@ -1,13 +1,18 @@
 //! Targets that a template declares otherwise than they are: what of it makes one another target.
 
+use super::plan::{ObservePolicy, Readying};
 use crate::becoming::{cannot_move, changed_keys, last_key, leaving};
 use crate::forma::stack_question;
+use crate::relocation::Relocations;
 use crate::{Control, ControlError, Principal};
+use formwork_engine::Share;
 use formwork_formation::Template;
 use formwork_model::{
-    Catalog as _, Desired, Diagnostics, Expr, ExprLeaf, Json, Path, Plan, ResourceDesired, Row, TARGET_TYPE,
-    is_target_stack, target_stack,
+    Catalog as _, Desired, Diagnostics, Expr, ExprLeaf, Json, Observation, Path, Plan, ResourceDesired, Row,
+    RowId, TARGET_TYPE, is_target_stack, target_stack,
 };
+use formwork_planner::{KnownStacks, MoveFacts};
+use std::collections::BTreeMap;
 
 impl Control {
     /// Notes of each declared target which keys of its configuration make it another one: those that change, and of
@@ -28,6 +33,28 @@ impl Control {
             changed.retain(|key| !self.catalog.config_may_change(&namespace, key));
             target.handling.fixed = changed.into_iter().map(|key| config_path().key(key)).collect();
         }
+    }
+
+    /// Reads a formation's objects, each at the address that it will have, and finds out which only change that.
+    ///
+    /// # Errors
+    /// As [`relocate`](Self::relocate); `RATE_LIMITED`.
+    pub(super) async fn observe_formation(
+        &self,
+        readying: &Readying<'_>,
+        desired: &mut Desired,
+        rows: &[Row],
+    ) -> Result<(MoveFacts, BTreeMap<RowId, Observation>), ControlError> {
+        let (p, mut observed) = (readying.principal, BTreeMap::new());
+        let (Some(record), ObservePolicy::Live) = (readying.existing, readying.observe) else {
+            return Ok((MoveFacts::default(), observed));
+        };
+        let may_connect = Self::may(p, &record.question("formations:UpdateFormation"));
+        let mut relocations = Relocations { may_connect, ..Relocations::default() };
+        self.relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed).await?;
+        let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
+        observed.extend(self.observe_with(p, readying.project, unseen, rows, Share::Whole).await?);
+        Ok((relocations.facts, observed))
     }
 
     /// The project's targets that a template declares too, under the same name and with the same configuration. What

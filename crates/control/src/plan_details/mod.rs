@@ -9,7 +9,7 @@ pub use properties::PropertyChange;
 use formwork_model::{
     Action, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Step, StepId, TargetName,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The details of one change.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +25,8 @@ pub struct ChangeDetails {
     pub settings: Vec<PropertyChange>,
     /// Whether a delete only removes the resource from the state.
     pub keeps_object: bool,
+    /// What a move or a rename changes, each with its old name: `stack`, `label`, `target`.
+    pub moved_from: BTreeMap<&'static str, String>,
     /// The plugin's warnings.
     pub warnings: Vec<String>,
 }
@@ -48,6 +50,7 @@ impl ChangeDetails {
             properties: properties::changes(plan, step, object, observed),
             settings: settings(step, row, label_of),
             keeps_object: step.action == Action::Forget,
+            moved_from: moved_from(step),
             warnings: Vec::new(),
         }
     }
@@ -57,6 +60,14 @@ impl ChangeDetails {
         self.steps.push(step.id);
         self.properties = properties::changes(plan, step, None, None).or(self.properties.take());
     }
+}
+
+fn moved_from(step: &Step) -> BTreeMap<&'static str, String> {
+    let Action::Rename { from } = &step.action else { return BTreeMap::new() };
+    let source = step.move_source().unwrap_or_default();
+    let label = (*from != step.label).then_some(from.as_str());
+    let old = [("stack", source.stack), ("label", label), ("target", source.target)];
+    old.into_iter().filter_map(|(what, old)| Some((what, old?.to_owned()))).collect()
 }
 
 /// The settings of a resource that a step changes.
@@ -77,7 +88,7 @@ fn settings(step: &Step, row: Option<&Row>, label_of: &dyn Fn(&RowRef) -> String
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
     changes.extend(PropertyChange::between("deletion policy", before, after));
-    let [before, after] = [&row.metadata, &step.metadata].map(|it| metadata(step, it.as_ref()));
+    let [before, after] = [&row.declared_metadata(), &step.metadata].map(|it| metadata(step, it.as_ref()));
     changes.extend(PropertyChange::between("metadata", before, after));
     // Where properties change too, they show the references.
     if step.action == Action::Record {

@@ -113,6 +113,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
         requires: Vec::new(),
         audit: Vec::new(),
         decisions: std::collections::BTreeMap::new(),
+        elsewhere: std::collections::BTreeMap::new(),
     }
 }
 

@@ -6,8 +6,8 @@
 use super::cause::{about, declaration_place};
 use super::declare::Case;
 use super::draft::{Draft, Identity};
-use super::world::Seen;
-use crate::Import;
+use super::world::{Seen, matches_target};
+use crate::{Import, ImportKey};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Guard, NativeId, OnFailure, PatchOp, Row, Undo, fingerprint,
 };
@@ -47,14 +47,17 @@ impl<'a> Draft<'_, 'a> {
         if !case.capabilities.read {
             return Err(format!("is of type `{type_name}`, whose objects cannot be read"));
         }
-        if let Some(other) = self.adopted.get(&(type_name, native_id)) {
+        let key = ImportKey::new(case.resource(), native_id);
+        if let Some(other) = self.adopted.get(&key) {
             let label = &self.world.node(*other).resource.label;
             return Err(format!("is declared to be the same object as `{label}`"));
         }
-        if let Some(owner) = self.world.request.rows.iter().find(|row| row.has(type_name, native_id)) {
+        // Whether another target leads to the same object is for the caller to say, in `imports`.
+        let owns = |row: &&Row| row.has(type_name, native_id) && matches_target(row, case.resource());
+        if let Some(owner) = self.world.request.rows.iter().find(owns) {
             return Err(format!("would take it from `{}` of the same stack", owner.label));
         }
-        match self.world.request.imports.get(&(type_name.clone(), native_id.clone())) {
+        match self.world.request.imports.get(&key) {
             Some(Import::Free(row)) => Ok(row),
             Some(Import::Gone(why) | Import::Refused(why)) => Err(why.clone()),
             None => Err("was not looked for".to_owned()),
@@ -67,7 +70,7 @@ impl<'a> Draft<'_, 'a> {
         else {
             return self.refuse_import(case, native_id, "was not looked at", None);
         };
-        self.adopted.insert((&case.resource().type_name, native_id), case.index);
+        self.adopted.insert(ImportKey::new(case.resource(), native_id), case.index);
         let mut step = self.step(case, Action::Adopt { native_id: native_id.clone() });
         step.guard = Guard::Unchanged {
             native_id: native_id.clone(),

@@ -145,7 +145,9 @@ impl Waits<'_, '_> {
             return (bond != Reason::Named || !is_leftover(referrer)).then_some(bond);
         }
         let lets_go = is_late(named) || !referrer.references.contains(&named.row);
-        (lets_go && matches!(referrer.action, Action::Update | Action::Replace)).then_some(Reason::Used)
+        let changes =
+            matches!(referrer.action, Action::Update | Action::Replace) || referrer.move_source().is_some();
+        (lets_go && changes).then_some(Reason::Used)
     }
 
     /// How closely the object that one step deletes is tied to that of another, which it refers to.

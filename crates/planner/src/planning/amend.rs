@@ -4,6 +4,7 @@ use super::cause::about;
 use super::declare::Case;
 use super::draft::{Draft, Identity};
 use formwork_model::{Action, Json, Object, Row, RowId, RowRef, same};
+use std::collections::BTreeSet;
 
 impl Draft<'_, '_> {
     /// Gives the row of a declared resource its new label. What else changes comes after.
@@ -41,7 +42,10 @@ impl Draft<'_, '_> {
         if object.deletion_policy != resource.deletion_policy {
             changed.push(format!("the deletion policy of `{label}` changed"));
         }
-        if !same_metadata(row.metadata.as_ref(), resource.metadata.as_ref()) {
+        let declared = resource.metadata.as_ref();
+        if !same_metadata(row.metadata.as_ref(), declared)
+            && !same_metadata(row.declared_metadata().as_ref(), declared)
+        {
             changed.push(format!("the metadata of `{label}` changed"));
         }
         if self.taken_from(case.index).is_none() && !self.same_references(case.index, row) {
@@ -55,6 +59,10 @@ impl Draft<'_, '_> {
 
     /// Whether the row refers to what is declared, in whatever order.
     fn same_references(&self, node: u32, row: &Row) -> bool {
+        if let Some(at) = self.world.node(node).row.filter(|at| self.world.new_target(*at).is_some()) {
+            let sorted = |references: Vec<RowRef>| BTreeSet::from_iter(references);
+            return sorted(self.references(node)) == sorted(self.references_after_move(at));
+        }
         let rows = self.world.request.rows;
         let nodes = self.links.nodes.of(node as usize);
         let others = self.links.rows.of(node as usize);

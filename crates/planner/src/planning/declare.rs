@@ -99,13 +99,18 @@ impl<'a> Draft<'_, 'a> {
         let case = Case { index, node, schema, capabilities, row, seen, adopts: false };
         self.leftovers(&case);
         self.refuse_unsaid(&case);
-        self.rename(&case);
+        if !self.add_move(&case) {
+            self.rename(&case);
+        }
         if self.adopts(&case) {
             return;
         }
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
                 Seen::Gone => self.create(&case, "was deleted outside", Some(&object.sent)),
+                _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
+                    self.compare(&case, row, object)
+                }
                 _ if moved(&case, object) || world.becomes_another(node.stack, &object.target.name) => {
                     self.move_object(&case, row, object);
                 }
@@ -190,7 +195,8 @@ impl<'a> Draft<'_, 'a> {
         }
         let amendments = if case.adopts { Vec::new() } else { self.amendments(case, row, object) };
         if verdict == Verdict::NoOp && amendments.is_empty() && !case.adopts {
-            if case.is_renamed() {
+            // A rename waits for the resource's dependencies, as this step would. A move does not.
+            if case.is_renamed() && !case.node.row.is_some_and(|at| self.world.moved.contains(&at)) {
                 return;
             }
             let step = self.step(case, Action::NoOp);

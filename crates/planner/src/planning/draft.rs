@@ -2,6 +2,7 @@
 
 use super::links::Links;
 use super::world::World;
+use crate::ImportKey;
 use formwork_model::{Action, Guard, Json, Patch, Undo};
 use formwork_model::{
     BaseRow, Cause, Condition, DeletionPolicy, Diagnostics, Digest, Label, NativeId, PinnedType, RowRef,
@@ -81,13 +82,15 @@ pub(crate) struct Draft<'w, 'a> {
     pub(crate) any_goes_first: bool,
     /// The step that settles each row's open intent.
     pub(crate) resolving: FxHashMap<usize, StepId>,
+    /// The step that moves each row that moves.
+    pub(crate) move_steps: FxHashMap<usize, StepId>,
     pub(crate) cleanups: Vec<CleanupDraft>,
     pub(crate) types: BTreeMap<TypeName, PinnedType>,
     pinned: FxHashSet<usize>,
     /// Rows that have a base already.
     based: FxHashSet<usize>,
     /// The declared resource that adopts each object.
-    pub(crate) adopted: FxHashMap<(&'a TypeName, &'a NativeId), u32>,
+    pub(crate) adopted: BTreeMap<ImportKey, u32>,
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
@@ -102,11 +105,12 @@ impl<'w, 'a> Draft<'w, 'a> {
             fates: vec![None; world.nodes.len()],
             any_goes_first: false,
             resolving: FxHashMap::default(),
+            move_steps: FxHashMap::default(),
             cleanups: Vec::new(),
             types: BTreeMap::new(),
             pinned: FxHashSet::default(),
             based: FxHashSet::default(),
-            adopted: FxHashMap::default(),
+            adopted: BTreeMap::new(),
         }
     }
 
@@ -119,14 +123,18 @@ impl<'w, 'a> Draft<'w, 'a> {
     pub(crate) fn push(&mut self, mut step: Step, row: Option<usize>) -> StepId {
         let id = self.next_id();
         step.id = id;
+        if let Some(row) = row {
+            self.follow_move(&mut step, row);
+        }
         step.after_steps.sort_unstable();
         step.after_steps.dedup();
         // What follows an adoption rests on the same row to come.
         let follows = || self.steps.last().is_some_and(|before| before.row == step.row);
         if row.map_or_else(|| !follows(), |row| self.based.insert(row)) {
             let rows = self.world.request.rows;
+            let (stack, label) =
+                (row.map_or(&step.stack, |row| &rows[row].stack).clone(), step.label.clone());
             let row = row.map(|row| (rows[row].id.clone(), rows[row].revision));
-            let (stack, label) = (step.stack.clone(), step.label.clone());
             let beside = if row.is_none() { self.world.rows_labelled(&stack, &label) } else { Vec::new() };
             self.bases.push(BaseRow { step: id, stack, label, row, beside });
         }

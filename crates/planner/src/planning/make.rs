@@ -4,6 +4,7 @@ use super::ahead::referrers_first;
 use super::draft::{Draft, Slots};
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, several, target_text};
+use super::move_step::source_stacks;
 use super::resolve::Keeping;
 use super::world::{Found, World};
 use crate::graph::unknown_reference;
@@ -65,6 +66,7 @@ fn planned_stacks(world: &World<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
             metadata: stack.metadata.as_ref().map(&mut bind),
         });
     }
+    stacks.extend(source_stacks(world));
     stacks.sort_by(|left, right| left.id.cmp(&right.id));
     stacks
 }

@@ -14,6 +14,8 @@ mod inputs;
 mod leaving;
 mod links;
 mod make;
+mod matching;
+mod move_step;
 mod previous;
 mod removal;
 mod renamed;
@@ -23,4 +25,6 @@ mod resolve;
 mod world;
 
 pub(crate) use make::make;
+pub(crate) use matching::possible_moves;
 pub use requested::request_replacement;
+pub(crate) use resolve::select_part;

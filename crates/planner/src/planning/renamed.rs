@@ -24,8 +24,7 @@ impl Draft<'_, '_> {
             .filter_map(|step| {
                 let after = step.after.as_ref()?;
                 let gone = going.get(&self.known_by(step, after)?)?;
-                (gone.stack == step.stack && self.agrees(step, after, self.sent(gone)?))
-                    .then_some((step.id, gone.id))
+                self.agrees(step, after, self.sent(gone)?).then_some((step.id, gone.id))
             })
             .collect();
         for (made, gone) in renamed {

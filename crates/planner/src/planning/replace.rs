@@ -317,7 +317,8 @@ impl<'a> Draft<'_, 'a> {
         } else {
             !handling.fixed.is_empty()
         };
-        if is_forced || self.world.becomes_another(case.node.stack, &object.target.name) {
+        let stays = case.node.row.is_none_or(|at| self.world.new_target(at).is_none());
+        if is_forced || stays && self.world.becomes_another(case.node.stack, &object.target.name) {
             return true;
         }
         match (&case.capabilities.on_immutable, handling.order) {

@@ -325,7 +325,10 @@ impl<'a> Resolver<'_, 'a> {
                 _ => return Known::Not,
             }
         }
-        Known::Secret(self.part(object.secret_mark(self.world.request.key, &path), reference))
+        let request = self.world.request;
+        let row = self.world.row_of(self.world.find(self.stack, &reference.to));
+        let mark = row.and_then(|row| row.secret_mark(request.key, &path));
+        Known::Secret(self.part(mark.unwrap_or_else(|| object.secret_mark(request.key, &path)), reference))
     }
 
     /// What the part of a secret that a reference asks for compares as.
@@ -416,12 +419,16 @@ fn descend<'v>(view: View<'v, StoredLeaf>, segments: &[Segment]) -> Option<View<
     })
 }
 
-/// A value, or a part of it where it is itself JSON, as text or as data.
 fn select(value: Json, part: Option<&Path>) -> Known {
-    let Some(part) = part else { return Known::Value(value) };
+    select_part(value, part).map_or(Known::Not, Known::Value)
+}
+
+/// A value, or a part of it where it is itself JSON, as text or as data.
+pub(crate) fn select_part(value: Json, part: Option<&Path>) -> Option<Json> {
+    let Some(part) = part else { return Some(value) };
     let whole = match &value {
         Json::String(text) => serde_json::from_str(text).ok(),
         _ => Some(value),
     };
-    whole.and_then(|whole| part.get(&whole).cloned()).map_or(Known::Not, Known::Value)
+    whole.and_then(|whole| part.get(&whole).cloned())
 }

@@ -1,14 +1,15 @@
 //! The request, indexed: declared resources and rows as integers, matched with each other.
 
+use super::matching::Unchecked;
 use crate::change::is_private;
 use crate::graph::narrow;
-use crate::{Import, PlanRequest};
+use crate::{Import, ImportKey, PlanRequest};
 use formwork_model::{
     Diagnostics, EdgeKind, Label, Matching, Mode, Object, Observation, RefTarget, ResourceDesired, Row,
     RowId, RowRef, RowStatus, Schema, StackDesired, StackId, StackKey, Stored, Suggest, TARGET_STACK,
     TARGET_TYPE, TargetName, TypeCapabilities, TypeName, TypeRules, UnknownType,
 };
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -80,13 +81,16 @@ pub(crate) enum Found {
 pub(crate) struct World<'a> {
     pub(crate) request: &'a PlanRequest<'a>,
     pub(crate) nodes: Vec<Node<'a>>,
-    /// Parallel to the request's rows: the stack of each, if it is one of the request's.
+    /// Parallel to the request's rows: the stack of each, after its move, if it is one of the request's.
     pub(crate) row_stacks: Vec<Option<usize>>,
     /// Parallel to the request's rows: the declared resource that each is matched with.
     pub(crate) row_nodes: Vec<Option<u32>>,
     /// Parallel to the request's rows.
     pub(crate) seen: Vec<Seen<'a>>,
     pub(crate) row_index: FxHashMap<&'a RowId, usize>,
+    /// The rows that move to another stack or target.
+    pub(crate) moved: FxHashSet<usize>,
+    pub(super) unchecked: Unchecked,
     types: Vec<TypeEntry>,
     type_index: FxHashMap<TypeName, usize>,
     stack_index: FxHashMap<&'a StackKey, usize>,
@@ -127,6 +131,14 @@ impl<'a> Chains<'a> {
 impl<'a> World<'a> {
     /// Indexes the request. Declared types that the catalog does not know are reported.
     pub(crate) fn new(request: &'a PlanRequest<'a>, found: &mut Diagnostics) -> Self {
+        Self::assuming(request, Unchecked::Impossible, found)
+    }
+
+    pub(super) fn assuming(
+        request: &'a PlanRequest<'a>,
+        unchecked: Unchecked,
+        found: &mut Diagnostics,
+    ) -> Self {
         let desired = request.desired;
         let stacks = || desired.stacks.iter().enumerate();
         let stack_ids: FxHashMap<_, _> = stacks().map(|(at, stack)| (&stack.id, at)).collect();
@@ -146,6 +158,8 @@ impl<'a> World<'a> {
             seen: seen(request, &row_index),
             row_stacks,
             row_index,
+            moved: FxHashSet::default(),
+            unchecked,
             types: Vec::new(),
             type_index: FxHashMap::default(),
             stack_index: known()
@@ -186,9 +200,10 @@ impl<'a> World<'a> {
             }
         }
         self.match_aliases();
-        self.name_rows();
         let labels: Vec<_> = self.nodes.iter().map(|node| Some((node.stack, &node.resource.label))).collect();
         self.labels = Chains::new(&labels);
+        self.match_moves();
+        self.name_rows();
     }
 
     /// The names that the plan has for all rows; new ones are counted.
@@ -225,6 +240,26 @@ impl<'a> World<'a> {
         let mut ids: Vec<RowId> = rows.map(|row| self.request.rows[row].id.clone()).collect();
         ids.sort_unstable();
         ids
+    }
+
+    /// The index of a stack that is declared or referred to.
+    pub(super) fn stack_named(&self, key: &StackKey) -> Option<usize> {
+        self.stack_index.get(key).copied()
+    }
+
+    /// The rows that have a label in a stack before any move.
+    pub(super) fn rows_named(&self, stack: usize, label: &str) -> impl Iterator<Item = usize> {
+        self.row_labels.of(stack, label)
+    }
+
+    /// The row of what a name refers to.
+    pub(crate) fn row_of(&self, found: Found) -> Option<&'a Row> {
+        let row = match found {
+            Found::Node(node) => self.node(node).row?,
+            Found::Row(row) => row,
+            Found::Nothing | Found::Several => return None,
+        };
+        Some(&self.request.rows[row])
     }
 
     /// Gives declared resources that have no live row the one of their alias, once all others have theirs.
@@ -338,8 +373,7 @@ impl<'a> World<'a> {
 
     /// The row of a resource as it will stand once it has the object that it imports.
     fn import_of(&self, resource: &ResourceDesired) -> Option<&'a Row> {
-        let key = (resource.type_name.clone(), resource.import.clone()?);
-        match self.request.imports.get(&key)? {
+        match self.request.imports.get(&ImportKey::of(resource)?)? {
             Import::Free(row) => Some(row),
             Import::Gone(_) | Import::Refused(_) => None,
         }
@@ -458,7 +492,7 @@ fn matches(matching: Matching, row: &Row, resource: &ResourceDesired) -> bool {
 }
 
 /// Whether a row lives where a resource is declared. A tombstone lives nowhere, so it fits any.
-fn matches_target(row: &Row, resource: &ResourceDesired) -> bool {
+pub(super) fn matches_target(row: &Row, resource: &ResourceDesired) -> bool {
     let declared = resource.target.as_ref().map_or("", TargetName::as_str);
     row.target().is_none_or(|target| target.as_str() == declared)
 }

@@ -8,7 +8,7 @@ pub mod render;
 pub mod table;
 
 use formwork_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
-use formwork_planner::{Imports, PlanRequest, Planning, check, plan};
+use formwork_planner::{Imports, MoveFacts, PlanRequest, Planning, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of all tests.
@@ -22,6 +22,7 @@ pub struct Request {
     pub desired: Desired,
     pub rows: Vec<Row>,
     pub going: BTreeSet<RowId>,
+    pub moves: MoveFacts,
     pub observations: BTreeMap<RowId, Observation>,
     pub imports: Imports,
     pub incomplete: bool,
@@ -38,6 +39,7 @@ impl Request {
             rows: &self.rows,
             known: &BTreeMap::new(),
             going: &self.going,
+            moves: &self.moves,
             observations: &self.observations,
             imports: &self.imports,
             catalog: &catalog,

@@ -10,7 +10,7 @@ use formwork_model::{
     Row, RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey, Stored,
     StoredLeaf, TargetRev, Timestamp, Tree, digest_of,
 };
-use formwork_planner::{Import, Imports};
+use formwork_planner::{Import, ImportKey, Imports, MoveFacts};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -129,7 +129,16 @@ impl Written {
         let desired = self.desired();
         let imports = self.imports(&desired, &rows);
         let going = self.going.iter().map(|label| format!("row-{label}").into()).collect();
-        Request { kind: self.kind, desired, rows, going, observations, imports, incomplete: self.incomplete }
+        Request {
+            kind: self.kind,
+            desired,
+            rows,
+            going,
+            moves: MoveFacts::default(),
+            observations,
+            imports,
+            incomplete: self.incomplete,
+        }
     }
 
     fn imports(&self, desired: &Desired, rows: &[Row]) -> Imports {
@@ -143,7 +152,7 @@ impl Written {
                     Import::free(resource, native_id, row, (stored(properties), Timestamp(0)))
                 }
             };
-            Some(((resource.type_name.clone(), native_id.clone()), import))
+            Some((ImportKey::new(resource, native_id), import))
         });
         found.collect()
     }

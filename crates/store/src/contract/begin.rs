@@ -158,7 +158,7 @@ pub async fn of_many_that_begin_at_once_exactly_one_runs(world: &dyn World) {
 }
 
 fn claiming(operation: &str, stack: &str, row: &str, native_id: &str) -> Begin {
-    let claim = Claim { row: row.into(), object: owned(native_id) };
+    let claim = Claim { row: row.into(), object: owned(native_id), elsewhere: Vec::new() };
     Begin { claims: vec![claim], ..begin(operation, &[stack]) }
 }
 
@@ -177,6 +177,17 @@ pub async fn what_another_row_has_cannot_be_claimed(world: &dyn World) {
     assert_eq!(store.reader().lease(&"b".into()).await.unwrap(), None);
     begun(&*store, claiming("again", "a", "r", "native-r")).await;
     begun(&*store, claiming("free", "b", "s", "native-x")).await;
+}
+
+/// The same id in another scope is another object.
+pub async fn an_id_that_is_owned_elsewhere_can_be_claimed(world: &dyn World) {
+    let store = world.store();
+    settle(&*store, "make", "a", vec![live("r", "a", &[])]).await;
+    settle(&*store, "wait", "b", vec![row("s", "b")]).await;
+    let mut take = claiming("take", "b", "s", "native-r");
+    take.claims[0].elsewhere = vec!["r".into()];
+    begun(&*store, take).await;
+    assert_eq!(store.reader().owners(&owned("native-r")).await.unwrap(), ["r".into(), "s".into()]);
 }
 
 /// Two that claim an object at once can't both have it.

@@ -75,8 +75,10 @@ fn has_or_takes(tables: &mut dyn Tables, row: &RowId, object: &OwnedObject) -> S
 
 /// Lets a row be found by an object that it is about to take over, until the row is written again.
 pub(super) fn claim(tables: &mut dyn Tables, claim: Claim) -> Stored<()> {
-    let Claim { row, object } = claim;
-    for owner in tables.owners(&object)?.into_iter().filter(|owner| *owner != row) {
+    let Claim { row, object, elsewhere } = claim;
+    for owner in
+        tables.owners(&object)?.into_iter().filter(|owner| *owner != row && !elsewhere.contains(owner))
+    {
         if has_or_takes(tables, &owner, &object)? {
             return Err(StoreError::Owned { row, native_id: object.native_id });
         }

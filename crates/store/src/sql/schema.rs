@@ -17,10 +17,10 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 3] = [FORMAT_1, FORMAT_2, FORMAT_3];
+const MIGRATIONS: [&[&str]; 4] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 3;
+pub(crate) const KNOWN_FORMAT: u32 = 4;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -79,6 +79,11 @@ const FORMAT_2: &[&str] = &[
 const FORMAT_3: &[&str] =
     &["CREATE TABLE project_operations (project {text}, number BIGINT, operation {text} NOT NULL, \
      PRIMARY KEY (project, number)){clustered}"];
+
+/// The tables stay as they are. Records have members that an older program would drop when it rewrites them, and plans
+/// have moves that it would recover as mere renames, so it must not open the store. The scope of a target is a record
+/// that `control` adds when it first reaches the target.
+const FORMAT_4: &[&str] = &[];
 
 /// How many records are read at a time.
 const BATCH: usize = 500;

@@ -220,8 +220,11 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         formwork_api::FormaMode::Patch => "patch",
     };
     let Evaluated { mut forma, drawn } = evaluated(file, &arguments.forma.property, "apply", mode)?;
-    forma.selection =
-        formwork_forma::Selection { only: arguments.only.clone(), replace: arguments.replace.clone() };
+    forma.selection = formwork_forma::Selection {
+        only: arguments.only.clone(),
+        replace: arguments.replace.clone(),
+        readdress: arguments.readdress.clone(),
+    };
     let request = FormaCommand {
         forma: Some(wire::write(&forma)),
         places: Some(Places::of(&forma.source_map).to_json()),

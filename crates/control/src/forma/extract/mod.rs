@@ -10,6 +10,7 @@ use super::inventory::Listed;
 use super::ready::stack_question;
 use super::speaks::of_row;
 use crate::query::{Query, RESOURCES, Searchable, truth};
+use crate::scopes::{ScopeSource, Scopes};
 use crate::{Control, ControlError, Principal};
 use formwork_forma::Annotations;
 use formwork_forma::extract::write::{
@@ -165,8 +166,9 @@ impl Control {
         query: &Query,
         material: &mut Material,
     ) -> Result<(), ControlError> {
+        let mut scopes = Scopes::new(self, ScopeSource::Records);
         for doc in self.found_docs(project).await? {
-            if query.passes(&doc) && self.owners(&doc.type_name, &doc.native_id).await?.is_empty() {
+            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 material.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
                     type_name: doc.type_name,

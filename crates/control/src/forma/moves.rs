@@ -1,0 +1,107 @@
+//! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
+
+use super::APPLY;
+use super::ready::{Making, PLAN, stack_labels, stack_question};
+use super::stacks::{Known, StackDoc};
+use crate::{ApplyForma, Control, ControlError, Principal};
+use formwork_forma::stack_id;
+use formwork_model::{
+    Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
+};
+use std::collections::BTreeSet;
+
+/// How many creates of a plan are checked for an object that another stack manages. Each takes a query.
+const MOST_CHECKED: usize = 100;
+
+impl Control {
+    /// Notes what may move. A row comes from a stack without resources in the forma only if the forma declares that
+    /// stack, or an alias names it.
+    ///
+    /// # Errors
+    /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
+    pub(super) async fn allow_moves(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+        stacks: &[Known],
+        making: &mut Making,
+    ) -> Result<(), ControlError> {
+        let Making { desired, reach, relocations, .. } = making;
+        let (project, forma) = (&desired.project, &request.forma);
+        let is_declared = |name: &&String| forma.targets.iter().any(|target| target.label.as_str() == *name);
+        if let Some(name) = forma.selection.readdress.iter().find(|name| !is_declared(name)) {
+            return Err(ControlError::validation(format!(
+                "Cannot readdress `{name}`: the forma declares no such target."
+            )));
+        }
+        relocations.readdress = forma.selection.readdress.iter().cloned().collect();
+        let mut labels = stack_labels(forma);
+        if labels.is_empty() {
+            labels.insert("*".to_owned());
+        }
+        relocations.may_connect =
+            labels.iter().all(|label| Self::may(p, &stack_question(APPLY, project, label)));
+
+        let is_empty = |stack: &&Known| desired.stacks.iter().all(|it| it.id != stack.id);
+        for stack in stacks.iter().filter(is_empty).filter(|_| request.mode == Mode::Reconcile) {
+            relocations.facts.sources.insert(stack.id.clone());
+            reach.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
+        }
+        let aliases = forma.resources.iter().filter_map(|resource| Some(resource.alias.as_ref()?.as_str()));
+        let named: BTreeSet<&str> =
+            aliases.flat_map(|alias| alias.match_indices('/').map(move |(at, _)| &alias[..at])).collect();
+        for label in named {
+            let stack = self.known_stack(project, label).await?;
+            if stack.record.is_some() {
+                Self::demand(p, &stack_question(PLAN, project, label))?;
+                relocations.names_stacks = true;
+                reach.known.insert(StackKey::new(project.clone(), label), stack.id);
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns of creates whose object a stack outside the plan manages: most likely the resource was moved from there.
+    pub(super) async fn managed_elsewhere(&self, plan: &Plan) -> Result<Vec<Diagnostic>, ControlError> {
+        let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
+        let named: Vec<_> =
+            creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MOST_CHECKED).collect();
+        let mut warnings = Vec::new();
+        for (step, native_id) in named {
+            for owner in self.owners(&step.type_name, &native_id).await? {
+                let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
+                if is_planned || owner.target() != Some(&step.target.name) {
+                    continue;
+                }
+                let record = self.reader.object(owner.stack.as_str()).await?;
+                let Some(record) = record.filter(|record| record.type_name == super::STACK) else { continue };
+                let stack = StackDoc::read(&record)?.label;
+                if stack_id(&plan.project, &stack) != owner.stack {
+                    continue;
+                }
+                let message = format!(
+                    "`{}` cannot be created: stack `{stack}` manages `{native_id}` as `{}`",
+                    step.label, owner.label
+                );
+                let path = Path::of(["resources"]).key(step.label.as_str());
+                let warning =
+                    Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(step.place.clone());
+                warnings.push(
+                    warning.hint(format!("to move it here, add `alias = \"{stack}/{}\"`", owner.label)),
+                );
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+/// The id that a create will give its object, where the declaration chooses it.
+fn chosen_id(plan: &Plan, step: &Step) -> Option<NativeId> {
+    let LookupRule::ByNativeId(path) = &plan.types.get(&step.type_name)?.capabilities.lookup else {
+        return None;
+    };
+    match step.after.as_ref()?.at(path)? {
+        Planned::Plain(Json::String(id)) => Some(id.into()),
+        _ => None,
+    }
+}

@@ -1,0 +1,323 @@
+//! Scopes of targets: an object's identity is its scope, its type and its native id.
+//!
+//! A row names its target, and the target has the scope. The last scope that a plugin reported is recorded beside the
+//! target's row, so it is still known when the address no longer answers. Objects count as different only if both
+//! scopes are known and differ.
+
+use crate::{Control, ControlError};
+use formwork_engine::{Ending, Endpoint, Engine};
+use formwork_model::{
+    Action, Failure, Json, NativeId, Plan, ProjectId, Row, RowId, RowRef, StackId, Step, StepId, TARGET_TYPE,
+    TargetName, TypeName, WireCode, target_stack,
+};
+use formwork_plugin::Scope;
+use formwork_store::{DomainTx, NewObject, ObjectWrite, Reader, StoreError};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The object type of the records.
+const SCOPE: &str = "target_scope";
+
+/// The actor that plugins see in a `scope` call.
+const ACTOR: &str = "agent:scope";
+
+/// Where an object is: a target, as a stack of a project names it.
+#[derive(Clone, Copy)]
+pub(crate) struct Location<'a> {
+    pub(crate) project: &'a ProjectId,
+    pub(crate) stack: &'a StackId,
+    pub(crate) target: &'a TargetName,
+}
+
+/// Which scopes to use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ScopeSource {
+    /// Only the recorded ones: no plugin is called.
+    Records,
+    /// Also what plugins report now.
+    Plugins,
+}
+
+/// Compares the scopes of targets for one request, and looks each up only once.
+pub(crate) struct Scopes<'a> {
+    control: &'a Control,
+    source: ScopeSource,
+    projects: BTreeMap<StackId, Option<ProjectId>>,
+    targets: BTreeMap<(StackId, TargetName), Option<Row>>,
+    scopes: BTreeMap<RowId, BTreeSet<Scope>>,
+    /// What plugins reported and the records do not have.
+    unrecorded: Vec<NewObject>,
+}
+
+impl<'a> Scopes<'a> {
+    pub(crate) fn new(control: &'a Control, source: ScopeSource) -> Self {
+        let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        Self { control, source, projects, targets, scopes, unrecorded: Vec::new() }
+    }
+
+    /// The rows, of any stack or project, that have the object with this type and id at a location.
+    pub(crate) async fn owners(
+        &mut self,
+        location: Location<'_>,
+        type_name: &TypeName,
+        native_id: &NativeId,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut owners = Vec::new();
+        for row in self.control.owners(type_name, native_id).await? {
+            if !self.is_elsewhere(location, &row, native_id).await? {
+                owners.push(row);
+            }
+        }
+        Ok(owners)
+    }
+
+    /// Whether two locations are known to be different places.
+    pub(crate) async fn differ(
+        &mut self,
+        one: Location<'_>,
+        other: Location<'_>,
+    ) -> Result<bool, ControlError> {
+        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
+            return Ok(false);
+        };
+        if first.id == second.id {
+            return Ok(false);
+        }
+        let (first, second) =
+            (self.scopes(one.project, &first).await?, self.scopes(other.project, &second).await?);
+        Ok(!first.is_empty() && !second.is_empty() && first.is_disjoint(&second))
+    }
+
+    /// The recorded scope of a target and, if plugins are asked, its present one. They differ once the server behind an
+    /// address has been rebuilt.
+    pub(crate) async fn scopes(
+        &mut self,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<BTreeSet<Scope>, ControlError> {
+        if let Some(known) = self.scopes.get(&target.id) {
+            return Ok(known.clone());
+        }
+        let mut scopes = BTreeSet::from_iter(recorded(&*self.control.reader, &target.id).await?);
+        if self.source == ScopeSource::Plugins
+            && let Some(scope) = reported(&self.control.engine, project, target).await
+            && scopes.insert(scope.clone())
+        {
+            self.unrecorded.push(record(project, &target.id, &scope));
+        }
+        self.scopes.insert(target.id.clone(), scopes.clone());
+        Ok(scopes)
+    }
+
+    /// Records what plugins reported. Planning must not call this.
+    pub(crate) async fn record(self) -> Result<(), ControlError> {
+        let records = self.unrecorded;
+        if records.is_empty() {
+            return Ok(());
+        }
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            for record in &records {
+                tx.delete(&record.id)?;
+                tx.insert(record.clone())?;
+            }
+            Ok(Json::Null)
+        });
+        self.control.store.domain(None, None, job).await?;
+        Ok(())
+    }
+
+    /// Whether every object of a row that has this id is in another scope than a location.
+    async fn is_elsewhere(
+        &mut self,
+        location: Location<'_>,
+        row: &Row,
+        native_id: &NativeId,
+    ) -> Result<bool, ControlError> {
+        if !self.projects.contains_key(&row.stack) {
+            let record = self.control.reader.object(row.stack.as_str()).await?;
+            self.projects.insert(row.stack.clone(), record.and_then(|record| record.project));
+        }
+        let Some(project) = self.projects[&row.stack].clone() else { return Ok(false) };
+        let objects = row.current.iter().chain(&row.deposed).filter(|object| object.native_id == *native_id);
+        let intent = row.intent.iter().filter(|intent| intent.native_id.as_ref() == Some(native_id));
+        let targets: Vec<_> =
+            objects.map(|it| &it.target.name).chain(intent.map(|it| &it.target.name)).collect();
+        for target in targets {
+            if !self.differ(location, Location { project: &project, stack: &row.stack, target }).await? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn target(
+        &mut self,
+        Location { project, stack, target }: Location<'_>,
+    ) -> Result<Option<Row>, ControlError> {
+        let key = (stack.clone(), target.clone());
+        if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
+            let reader = &self.control.reader;
+            // Only a formation has targets of its own.
+            let mut rows =
+                if formwork_forma::is_forma_stack(stack) { Vec::new() } else { reader.rows(stack).await? };
+            rows.extend(reader.rows(&target_stack(project)).await?);
+            let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
+            self.targets.insert(key.clone(), row);
+        }
+        Ok(self.targets.get(&key).cloned().flatten())
+    }
+}
+
+impl Control {
+    /// The scope that a plugin reports for a target now.
+    pub(crate) async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
+        self.engine.scope(project, &ACTOR.into(), target).await
+    }
+
+    /// Records the scope of a target that has none recorded, as all have after an upgrade.
+    pub(crate) async fn record_missing_scope(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<(), ControlError> {
+        if recorded(&*self.reader, &target.id).await?.is_some() {
+            return Ok(());
+        }
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        scopes.scopes(project, target).await?;
+        scopes.record().await
+    }
+
+    /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
+    pub(crate) async fn owners_elsewhere(
+        &self,
+        plan: &Plan,
+        minted: &[RowId],
+        decided: &BTreeMap<StepId, Option<NativeId>>,
+    ) -> Result<BTreeMap<StepId, Vec<RowId>>, ControlError> {
+        let mut adoptions: BTreeMap<(&TypeName, &NativeId), Vec<&Step>> = BTreeMap::new();
+        for step in &plan.steps {
+            let native_id = match &step.action {
+                Action::Adopt { native_id } => Some(native_id),
+                _ => decided.get(&step.id).and_then(Option::as_ref),
+            };
+            if let Some(native_id) = native_id {
+                adoptions.entry((&step.type_name, native_id)).or_default().push(step);
+            }
+        }
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        let mut elsewhere: BTreeMap<StepId, Vec<RowId>> = BTreeMap::new();
+        for ((type_name, native_id), steps) in &adoptions {
+            let owners = self.owners(type_name, native_id).await?;
+            for step in steps {
+                let rows = elsewhere.entry(step.id).or_default();
+                for owner in &owners {
+                    if scopes.is_elsewhere(location(plan, step), owner, native_id).await? {
+                        rows.push(owner.id.clone());
+                    }
+                }
+                for other in steps {
+                    if scopes.differ(location(plan, step), location(plan, other)).await? {
+                        rows.extend(match &other.row {
+                            RowRef::Existing(id) => Some(id.clone()),
+                            RowRef::New(number) => minted.get(*number as usize).cloned(),
+                        });
+                    }
+                }
+            }
+        }
+        Ok(elsewhere)
+    }
+}
+
+fn location<'a>(plan: &'a Plan, step: &'a Step) -> Location<'a> {
+    Location { project: &plan.project, stack: &step.stack, target: &step.target.name }
+}
+
+/// Whether a row is the existing target of this name.
+pub(crate) fn is_target_named(row: &Row, name: &str) -> bool {
+    row.type_name.as_str() == TARGET_TYPE && row.label.as_str() == name && row.current.is_some()
+}
+
+/// The scope that was last recorded for a target.
+pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Option<Scope>, StoreError> {
+    let record = reader.object(&record_id(target)).await?;
+    Ok(record.and_then(|record| record.doc["scope"].as_str().map(Scope::new)))
+}
+
+/// What an operation's end makes of the records: a target that was deleted or replaced loses its scope, and those that
+/// were used have their present one. A cancel waits for no plugin.
+pub(crate) async fn scope_records(
+    reader: &dyn Reader,
+    engine: &Engine,
+    ending: &Ending<'_>,
+) -> Result<Vec<ObjectWrite>, StoreError> {
+    let mut writes = Vec::new();
+    let (mut used, mut changed) = (BTreeSet::new(), BTreeSet::new());
+    let mut targets: BTreeMap<RowId, Row> = BTreeMap::new();
+    for step in &ending.plan.steps {
+        let Some(row) = (ending.rows)(&step.row) else { continue };
+        if row.type_name.as_str() == TARGET_TYPE {
+            targets.insert(row.id.clone(), row.clone());
+            match step.action {
+                Action::Delete { .. } | Action::Forget => {
+                    writes.push(ObjectWrite::Delete { id: record_id(&row.id) })
+                }
+                Action::Update => _ = changed.insert(row.label.as_str()),
+                _ => {}
+            }
+        } else if let Some(name) = row.current.as_ref().map(|object| object.target.name.as_str()) {
+            used.insert(name);
+            if matches!(step.action, Action::Create | Action::Replace) {
+                changed.insert(name);
+            }
+        }
+    }
+    let is_canceled = ending.failure.is_some_and(|failure| failure.code == WireCode::Canceled.as_str());
+    if is_canceled || used.iter().chain(&changed).all(|name| name.is_empty()) {
+        return Ok(writes);
+    }
+    let project = &ending.plan.project;
+    if ending.plan.stacks.iter().any(|stack| formwork_forma::is_forma_stack(&stack.id)) {
+        for row in reader.rows(&target_stack(project)).await? {
+            targets.entry(row.id.clone()).or_insert(row);
+        }
+    }
+    let mut due = Vec::new();
+    for target in targets.values().filter(|row| row.current.is_some() && !row.is_reaped()) {
+        let name = target.label.as_str();
+        if changed.contains(name) || used.contains(name) && recorded(reader, &target.id).await?.is_none() {
+            due.push(target);
+        }
+    }
+    let scopes =
+        futures_util::future::join_all(due.iter().map(|target| reported(engine, project, target))).await;
+    for (target, scope) in due.into_iter().zip(scopes) {
+        let Some(scope) = scope else { continue };
+        writes.push(ObjectWrite::Delete { id: record_id(&target.id) });
+        writes.push(ObjectWrite::Insert(record(project, &target.id, &scope)));
+    }
+    Ok(writes)
+}
+
+/// The scope that a plugin reports now, unless it is empty or the target cannot be reached.
+async fn reported(engine: &Engine, project: &ProjectId, target: &Row) -> Option<Scope> {
+    let scope = engine.scope(project, &ACTOR.into(), &target.clone().into()).await;
+    let log =
+        |failure: &Failure| tracing::debug!(target = %target.label, reason = failure.message, "no scope");
+    scope.inspect_err(log).ok().filter(|scope| !scope.is_empty())
+}
+
+fn record_id(target: &RowId) -> String {
+    format!("scp_{target}")
+}
+
+fn record(project: &ProjectId, target: &RowId, scope: &Scope) -> NewObject {
+    NewObject {
+        id: record_id(target),
+        type_name: SCOPE.to_owned(),
+        project: Some(project.clone()),
+        doc: serde_json::json!({ "scope": scope.as_str() }),
+        keys: Vec::new(),
+        links: Vec::new(),
+    }
+}

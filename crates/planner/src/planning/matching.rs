@@ -1,0 +1,291 @@
+//! Finding the row of a declared resource that has moved to another stack, label or target.
+//!
+//! A resource without a row of its own takes over a row of its type that no declaration has. The rules, in order:
+//!
+//! 1. Its `alias` names the row, as `label` or as `stack/label`.
+//! 2. It declares the id of the row's object, or the properties that are unique for its type.
+//! 3. It has the row's label, and no property that is fixed at creation differs.
+//!
+//! Only an alias takes a row that would otherwise stay. A rule that fits several rows takes none.
+
+use super::world::World;
+use crate::graph::narrow;
+use crate::moves::{in_clear, referred_value};
+use crate::{Move, PlanRequest};
+use formwork_model::{
+    Diagnostics, Expr, ExprLeaf, Json, LookupRule, Matching, Part, Path, Ref, Row, StackKey, Stored,
+    TARGET_TYPE, TargetName, TypeName, TypeRules, as_text, same,
+};
+use rustc_hash::FxHashMap;
+
+/// What to assume of a change of target that nobody has checked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unchecked {
+    Possible,
+    Impossible,
+}
+
+/// A declared value, as far as the ledger can tell it.
+enum Value {
+    Known(Json),
+    /// It comes from a resource that has no object, or whose row is not found yet.
+    New,
+    /// It cannot be compared, as a secret cannot.
+    Hidden,
+}
+
+/// What a row can be found by.
+#[derive(PartialEq, Eq, Hash)]
+enum Key {
+    Label(String),
+    Id(String),
+    Unique(String),
+}
+
+/// The rows that a declaration may take over without an alias that names their stack.
+type Candidates = FxHashMap<(TypeName, Key), Vec<usize>>;
+
+/// See [`crate::possible_moves`].
+pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
+    let world = World::assuming(request, Unchecked::Possible, &mut Diagnostics::default());
+    let moves = world.nodes.iter().filter_map(|node| {
+        let (at, resource) = (node.row?, node.resource);
+        let row = &request.rows[at];
+        let moved = world.moved.contains(&at) || row.label != resource.label;
+        moved.then(|| Move {
+            row: row.id.clone(),
+            stack: world.stack(node.stack).key.clone(),
+            label: resource.label.clone(),
+            target: world.new_target(at).cloned(),
+        })
+    });
+    moves.collect()
+}
+
+impl<'a> World<'a> {
+    /// Gives moved resources their rows, once all others have theirs, and notes which rows change stack or target.
+    pub(super) fn match_moves(&mut self) {
+        let mut open: Vec<usize> = (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect();
+        if !open.is_empty() {
+            let candidates = self.candidates();
+            open.retain(|node| !self.take(*node, self.by_alias(*node, &candidates)));
+            // A resource's id may refer to another resource that moves.
+            let mut before = usize::MAX;
+            while open.len() < before && !candidates.is_empty() {
+                before = open.len();
+                open.retain(|node| !self.take(*node, self.by_identity(*node, &candidates)));
+            }
+        }
+        for node in 0..self.nodes.len() {
+            let Some(at) = self.nodes[node].row else { continue };
+            let (row, stack) = (&self.request.rows[at], self.nodes[node].stack);
+            let changes_target = !self.is_on_target(node, row) && self.fits(node, at);
+            if changes_target || row.stack != self.stack(stack).id {
+                self.moved.insert(at);
+                self.row_stacks[at] = Some(stack);
+            }
+        }
+    }
+
+    /// The target that a row moves to, if it moves to another.
+    pub(crate) fn new_target(&self, row: usize) -> Option<&'a TargetName> {
+        let node = self.row_nodes[row].filter(|_| self.moved.contains(&row))? as usize;
+        self.nodes[node]
+            .resource
+            .target
+            .as_ref()
+            .filter(|_| !self.is_on_target(node, &self.request.rows[row]))
+    }
+
+    /// A template's resources are identified by their logical ids alone.
+    fn lacks_row(&self, node: usize) -> bool {
+        let node = &self.nodes[node];
+        !node.row.is_some_and(|row| self.request.rows[row].is_live())
+            && self.stack(node.stack).matching != Matching::Label
+            && node.resource.handling.follows.is_none()
+            && node.resource.type_name.as_str() != TARGET_TYPE
+    }
+
+    fn take(&mut self, node: usize, row: Option<usize>) -> bool {
+        let Some(row) = row else { return false };
+        if let Some(tombstone) = self.nodes[node].row.replace(row) {
+            self.row_nodes[tombstone] = None;
+        }
+        self.row_nodes[row] = Some(narrow(node));
+        true
+    }
+
+    fn candidates(&self) -> Candidates {
+        let mut candidates = Candidates::default();
+        for (at, row) in self.request.rows.iter().enumerate() {
+            let is_given_away = self.row_stacks[at].is_some_and(|stack| self.removes(stack))
+                || self.request.moves.sources.contains(&row.stack);
+            let Some(sent) = sent(row).filter(|_| is_given_away && self.row_nodes[at].is_none()) else {
+                continue;
+            };
+            let mut keys = vec![Key::Label(row.label.to_string())];
+            keys.extend(row.current.as_ref().map(|object| Key::Id(object.native_id.to_string())));
+            if let Some(rules) = self.request.catalog.get(&row.type_name) {
+                let value = |path: &Path| Some(sent.at(path).map_or(Json::Null, |it| it.comparable()));
+                keys.extend(unique_key(&*rules, value));
+            }
+            for key in keys {
+                candidates.entry((row.type_name.clone(), key)).or_default().push(at);
+            }
+        }
+        candidates
+    }
+
+    fn by_alias(&self, node: usize, candidates: &Candidates) -> Option<usize> {
+        let (stack, resource) = (self.nodes[node].stack, self.nodes[node].resource);
+        let alias = resource.alias.as_ref()?.as_str();
+        let qualified = alias.match_indices('/').filter_map(|(at, _)| {
+            let key = StackKey::new(self.request.desired.project.clone(), &alias[..at]);
+            Some((self.stack_named(&key)?, &alias[at + 1..]))
+        });
+        let mut named = std::iter::once((stack, alias)).chain(qualified);
+        let named = named.find_map(|(stack, label)| self.only(node, self.rows_named(stack, label)));
+        named
+            .or_else(|| self.only(node, found(candidates, &resource.type_name, Key::Label(alias.to_owned()))))
+    }
+
+    fn by_identity(&self, node: usize, candidates: &Candidates) -> Option<usize> {
+        let resource = self.nodes[node].resource;
+        let rules = self.kind(self.nodes[node].kind).rules.as_deref()?;
+        let find = |key| found(candidates, &resource.type_name, key);
+        if let Some(id) = &resource.import {
+            return self.only(node, find(Key::Id(id.to_string())));
+        }
+        let declared = |path: &Path| match self.declared(node, path) {
+            Value::Known(value) => Some(value),
+            Value::New | Value::Hidden => None,
+        };
+        let id = |path: &Path| Some(Key::Id(declared(path)?.as_str()?.to_owned()));
+        let chosen_id = match &rules.capabilities().lookup {
+            LookupRule::ByNativeId(path) => id(path),
+            _ => None,
+        };
+        let mut certain = unique_key(rules, declared).into_iter().chain(chosen_id);
+        certain.find_map(|key| self.only(node, find(key))).or_else(|| {
+            // An identifier may be unique only within a parent, and a label says nothing of the object.
+            let label = Key::Label(resource.label.to_string());
+            let mut likely = rules.identity().first().and_then(id).into_iter().chain([label]);
+            likely.find_map(|key| self.only(node, find(key).filter(|row| self.agrees(node, rules, *row))))
+        })
+    }
+
+    /// The only one of these rows that a resource can take. One on its own target comes before others.
+    fn only(&self, node: usize, rows: impl Iterator<Item = usize>) -> Option<usize> {
+        let free = rows.filter(|row| self.row_nodes[*row].is_none() && self.fits(node, *row));
+        let (here, elsewhere): (Vec<usize>, Vec<usize>) =
+            free.partition(|row| self.is_on_target(node, &self.request.rows[*row]));
+        match (here.as_slice(), elsewhere.as_slice()) {
+            ([only], _) | ([], [only]) => Some(*only),
+            // Checking them one by one leaves those that are in the same place.
+            ([], several) => several.iter().copied().find(|row| self.reachable(node, *row).is_none()),
+            _ => None,
+        }
+    }
+
+    /// Whether a row has an object of a resource's type that the resource's target reaches.
+    fn fits(&self, node: usize, at: usize) -> bool {
+        let (resource, row) = (self.nodes[node].resource, &self.request.rows[at]);
+        let is_typed = |name: &TypeName| *name == resource.type_name;
+        if sent(row).is_none() || !is_typed(&row.type_name) || !row.objects().all(|(name, _)| is_typed(name))
+        {
+            return false;
+        }
+        if self.is_on_target(node, row) {
+            return true;
+        }
+        let Some(old) = row.target().filter(|old| !old.as_str().is_empty()) else { return false };
+        let cannot_be_resolved = row.intent.is_some() && self.is_given_up(old);
+        resource.target.is_some()
+            && !cannot_be_resolved
+            && self.reachable(node, at).unwrap_or(self.unchecked == Unchecked::Possible)
+    }
+
+    fn reachable(&self, node: usize, row: usize) -> Option<bool> {
+        let key = (self.request.rows[row].id.clone(), self.nodes[node].resource.target.clone()?);
+        self.request.moves.reachable.get(&key).copied()
+    }
+
+    fn is_on_target(&self, node: usize, row: &Row) -> bool {
+        super::world::matches_target(row, self.nodes[node].resource)
+    }
+
+    /// Whether nothing that identifies an object, or is fixed when it is created, shows that it is another one. Only
+    /// scalars can: collections have equal values in several spellings.
+    fn agrees(&self, node: usize, rules: &dyn TypeRules, row: usize) -> bool {
+        let Some(sent) = sent(&self.request.rows[row]) else { return false };
+        let fixed = rules.schema().properties.iter().filter(|(_, property)| property.hint.create_only);
+        let mut paths = fixed.map(|(name, _)| Path::of([name])).chain(unique_paths(rules).iter().cloned());
+        let is_scalar = |value: &Json| !(value.is_null() || value.is_array() || value.is_object());
+        paths.all(|path| match (self.declared(node, &path), sent.at(&path).and_then(in_clear)) {
+            (Value::New, _) => false,
+            (Value::Known(now), Some(before)) if is_scalar(&now) && is_scalar(&before) => same(&now, &before),
+            _ => true,
+        })
+    }
+
+    /// The declared value at a path; null if there is none.
+    fn declared(&self, node: usize, path: &Path) -> Value {
+        let node = &self.nodes[node];
+        match node.resource.properties.at(path) {
+            None => Value::Known(Json::Null),
+            Some(Expr::Plain(value)) => Value::Known(value),
+            Some(Expr::Leaf(ExprLeaf::Ref(reference))) => self.referred(node.stack, &reference),
+            Some(Expr::Leaf(ExprLeaf::Template(parts))) => {
+                let mut text = String::new();
+                for part in &parts {
+                    match part {
+                        Part::Text(literal) => text.push_str(literal),
+                        Part::Secret(_) => return Value::Hidden,
+                        Part::Ref(reference) => match self.referred(node.stack, reference) {
+                            Value::Known(value) => text.push_str(&as_text(&value)),
+                            other => return other,
+                        },
+                    }
+                }
+                Value::Known(text.into())
+            }
+            Some(_) => Value::Hidden,
+        }
+    }
+
+    fn referred(&self, stack: usize, reference: &Ref) -> Value {
+        let Some(row) = self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live()) else {
+            return Value::New;
+        };
+        referred_value(row, reference).map_or(Value::Hidden, Value::Known)
+    }
+}
+
+fn found<'c>(
+    candidates: &'c Candidates,
+    type_name: &TypeName,
+    key: Key,
+) -> impl Iterator<Item = usize> + use<'c> {
+    candidates.get(&(type_name.clone(), key)).into_iter().flatten().copied()
+}
+
+/// What was sent for a row's object, or by the create that may have made one.
+fn sent(row: &Row) -> Option<&Stored> {
+    row.current.as_ref().map(|object| &object.sent).or(row.intent.as_ref().map(|intent| &intent.sent))
+}
+
+/// The properties that no two objects of a type share.
+fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
+    match &rules.capabilities().lookup {
+        LookupRule::ByNativeId(path) => std::slice::from_ref(path),
+        LookupRule::ByUnique(paths) => paths,
+        LookupRule::Token | LookupRule::None => &[],
+    }
+}
+
+/// The key of an object with these values; none if one is not known or none is set.
+fn unique_key(rules: &dyn TypeRules, value: impl Fn(&Path) -> Option<Json>) -> Option<Key> {
+    let values: Vec<Json> = unique_paths(rules).iter().map(value).collect::<Option<_>>()?;
+    let is_set = values.iter().any(|value| !value.is_null());
+    is_set.then(|| Key::Unique(Json::Array(values).to_string()))
+}

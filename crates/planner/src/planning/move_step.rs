@@ -1,0 +1,112 @@
+//! The step that moves a row to another stack or target. It calls no provider, and the row's other steps follow it.
+
+use super::cause::about;
+use super::declare::Case;
+use super::draft::{Draft, Identity};
+use super::world::{Found, World};
+use formwork_model::{
+    Action, BaseRow, Patch, PlannedStack, Row, RowRef, StackKey, Step, TARGET_TYPE, TargetName, TargetRev,
+};
+use indexmap::IndexMap;
+
+impl Draft<'_, '_> {
+    /// Adds the move of a declared resource, if it moves. It renames the row too.
+    pub(crate) fn add_move(&mut self, case: &Case<'_, '_>) -> bool {
+        let world = self.world;
+        let Some(at) = case.node.row.filter(|at| world.moved.contains(at)) else { return false };
+        let (row, resource) = (&world.request.rows[at], case.resource());
+        let stacks =
+            (stack_key(world, row).map_or("", |key| &*key.name), &*world.stack(case.node.stack).key.name);
+        let old_target = row.target().map_or("", TargetName::as_str);
+        let targets = (old_target, world.new_target(at).map_or(old_target, TargetName::as_str));
+
+        let mut step = self.step(case, Action::Rename { from: row.label.clone() });
+        // Waiting for what the resource refers to could close a cycle with a replacement that deletes first.
+        step.after_steps = self.resolving.get(&at).copied().into_iter().collect();
+        if let Some(Found::Node(target)) =
+            world.new_target(at).map(|it| world.find_target(case.node.stack, it))
+        {
+            step.after_steps.extend(self.fates[target as usize].map(|fate| fate.step));
+        }
+        step.references = self.references_after_move(at);
+        step.patch = Patch::of_move(stacks, targets);
+        let labels = (row.label.as_str(), resource.label.as_str());
+        let changed = [("stack", stacks), ("target", targets), ("label", labels)].into_iter();
+        let from: Vec<String> = changed
+            .filter(|(_, (old, new))| old != new)
+            .map(|(what, (old, _))| format!("{what} `{old}`"))
+            .collect();
+        step.cause = about(world, resource, &format!("moves from {}", from.join(", ")));
+        let (stack, label) = (step.stack.clone(), step.label.clone());
+        let id = self.settle(case, step, Identity::Stays, true);
+        self.move_steps.insert(at, id);
+        if stack != row.stack {
+            // Nobody may take the label in the new stack between the plan and its start.
+            let beside = world.rows_labelled(&stack, &label);
+            self.bases.push(BaseRow { step: id, stack, label, row: None, beside });
+        }
+        true
+    }
+
+    /// The references of a row once it has moved: its new target takes the place of the old one.
+    pub(crate) fn references_after_move(&self, at: usize) -> Vec<RowRef> {
+        let world = self.world;
+        let row = &world.request.rows[at];
+        let references = row.references.iter();
+        let (Some(new), Some(stack)) = (world.new_target(at), world.row_stacks[at]) else {
+            return references.cloned().map(RowRef::Existing).collect();
+        };
+        let is_old = |other: &Row| {
+            other.type_name.as_str() == TARGET_TYPE
+                && row.target().is_some_and(|old| old.as_str() == other.label.as_str())
+        };
+        let kept = references
+            .filter(|id| !world.row_index.get(id).is_some_and(|at| is_old(&world.request.rows[*at])));
+        let mut after: Vec<RowRef> = kept.cloned().map(RowRef::Existing).collect();
+        let target = match world.find_target(stack, new) {
+            Found::Node(node) => Some(world.node(node).name.clone()),
+            found => world.row_of(found).map(|row| RowRef::Existing(row.id.clone())),
+        };
+        after.extend(target.filter(|target| !after.contains(target)));
+        after
+    }
+
+    /// Puts a step of a row that moves into the new stack and, if it comes after the move, on the new target.
+    pub(crate) fn follow_move(&self, step: &mut Step, at: usize) {
+        let world = self.world;
+        let Some(stack) = world.row_stacks[at].filter(|_| world.moved.contains(&at)) else { return };
+        step.stack = world.stack(stack).id.clone();
+        let Some(moved) = self.move_steps.get(&at) else { return };
+        step.after_steps.push(*moved);
+        if let Some(new) = world.new_target(at)
+            && world.request.rows[at].target() == Some(&step.target.name)
+        {
+            step.target = TargetRev { name: new.clone(), revision: 0 };
+        }
+    }
+}
+
+/// The stacks that are not declared and that rows move out of. The operation must hold them too.
+pub(crate) fn source_stacks(world: &World<'_>) -> Vec<PlannedStack> {
+    let mut moved: Vec<usize> = world.moved.iter().copied().collect();
+    moved.sort_unstable();
+    let sources = world.request.known.iter().filter_map(|(key, id)| {
+        let row = moved.iter().find(|at| world.request.rows[**at].stack == *id)?;
+        let destination = world.stack(world.row_stacks[*row]?);
+        Some(PlannedStack {
+            id: id.clone(),
+            key: key.clone(),
+            on_failure: destination.on_failure,
+            ownership: destination.ownership,
+            outputs: IndexMap::new(),
+            metadata: None,
+        })
+    });
+    sources.collect()
+}
+
+/// The stack that a row is in before the plan runs.
+pub(crate) fn stack_key<'a>(world: &World<'a>, row: &Row) -> Option<&'a StackKey> {
+    let declared = world.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
+    declared.chain(world.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
+}

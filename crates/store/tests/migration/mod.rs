@@ -1,0 +1,47 @@
+//! A store that the first release wrote opens whole. Used by the tests of SQLite and of PostgreSQL.
+
+use formwork_model::{OperationStatus, StackId};
+use formwork_store::contract::given;
+use formwork_store::{OwnedObject, Store};
+
+const PROJECT: &str = "proj_TOI3AGmOlmoZPVga";
+const FORMATION: &str = "form_paj7LsIUGWhRSCOH";
+const FORMA: &str = "stk_789e86eabeb0987c27521b17";
+
+/// The statements that make the store, in a database's own spelling.
+pub(crate) fn format_3(text: &str, clustered: &str, serial: &str) -> String {
+    let statements = include_str!("format-3.sql");
+    statements.replace("{text}", text).replace("{clustered}", clustered).replace("{serial}", serial)
+}
+
+pub(crate) async fn assert_whole(store: &dyn Store) {
+    let (reader, dump) = (store.reader(), format_3("", "", ""));
+    let targets = format!("targets:{PROJECT}");
+    for (stack, count) in [(FORMATION, 7), (FORMA, 4), (targets.as_str(), 1)] {
+        let rows = reader.rows(&StackId::from(stack)).await.unwrap();
+        assert_eq!(rows.len(), count, "{stack}");
+        for row in rows {
+            let written = serde_json::to_string(&row).unwrap().replace('\'', "''");
+            assert!(dump.contains(&written), "`{}` would be written back otherwise: {written}", row.label);
+            let object = row.current.unwrap();
+            let owned = OwnedObject { native_id: object.native_id, type_name: object.type_name };
+            assert_eq!(reader.owners(&owned).await.unwrap(), [row.id]);
+        }
+    }
+    assert_eq!(reader.inbound(&targets.as_str().into()).await.unwrap().len(), 4);
+    assert_eq!(reader.row_slots(&"form_res_9nmxlE8u26GVzZAZ".into()).await.unwrap().len(), 1);
+    assert_eq!(reader.object(FORMA).await.unwrap().unwrap().doc["label"], "site");
+
+    let operations = reader.latest_operations(&PROJECT.into(), None, 9).await.unwrap();
+    assert_eq!(operations.len(), 2);
+    for (_, record) in operations {
+        let record = record.unwrap();
+        assert_eq!(record.status, OperationStatus::Succeeded);
+        assert_eq!(reader.plan(&record.id).await.unwrap().unwrap().hash(), record.plan_hash);
+        assert!(!reader.journal(&record.id).await.unwrap().is_empty());
+        assert!(!reader.events(&record.id, 0, 100).await.unwrap().is_empty());
+    }
+
+    given::settle(store, "after", FORMA, vec![given::live("new", FORMA, &[])]).await;
+    assert_eq!(reader.rows(&FORMA.into()).await.unwrap().len(), 5);
+}
