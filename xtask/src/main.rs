@@ -13,7 +13,7 @@
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
 //!   checks that the same command finishes each;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
-//!   of them breaks a law;
+//!   of them breaks a law; `--refactorings N` refactors random projects under failures instead;
 //! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
 //! - `cargo xtask mutants [--programs N]` proves that the generator of Pkl programs finds bugs of the evaluator.
 

@@ -4,6 +4,7 @@ use crate::{TaskError, root};
 use std::process::{Command, Stdio};
 
 /// Builds and runs the test of `formwork-metamorphic`: `--formas N`, `--seed FIRST` and `--jobs N` are its variables.
+/// With `--refactorings N`, only the law over refactorings runs.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut command = Command::new("cargo");
     command.args(["test", "--quiet", "--release", "--locked", "--workspace", "--test", "metamorphic", "--"]);
@@ -12,6 +13,10 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     while let [name, value, more @ ..] = rest {
         let variable = match *name {
             "--formas" => "FORMWORK_FORMAS",
+            "--refactorings" => {
+                command.arg("refactor::");
+                "FORMWORK_REFACTORINGS"
+            }
             "--seed" => "FORMWORK_SEED",
             "--jobs" => "FORMWORK_JOBS",
             _ => return Err(TaskError::Usage),

@@ -84,7 +84,7 @@ fn applied(world: &mut World<'_>, declaration: &Declaration) -> Result<Arc<Plan>
 }
 
 /// A plan in short.
-fn told(plan: &Plan) -> String {
+pub(crate) fn told(plan: &Plan) -> String {
     let step = |step: &formwork_model::Step| {
         let (action, after) = (bytes(&step.action), &step.after_steps);
         format!(
@@ -96,7 +96,7 @@ fn told(plan: &Plan) -> String {
 }
 
 /// Applying the same again does nothing, and says so before.
-fn idle(world: &mut World<'_>, forma: &Arc<Forma>) -> Result<(), Violation> {
+pub(crate) fn idle(world: &mut World<'_>, forma: &Arc<Forma>) -> Result<(), Violation> {
     const LAW: &str = "applying twice is applying once";
     let began = world.look()?.1.len();
     let planned = world.plan(forma)?;
@@ -230,8 +230,8 @@ fn as_before<'t>(
     declared: &Declared,
 ) -> Option<&'t serde_json::Map<String, Json>> {
     let first = pair.first.find(declared.key)?;
-    let is_it = (first.stack, first.target) == (declared.stack, declared.target)
-        && (first.label() == declared.label() || declared.renamed);
+    // Both targets are one place, so an alias finds the row in any stack and on either target.
+    let is_it = (first.stack, first.target) == (declared.stack, declared.target) || declared.renamed;
     let place = (first.key.sort.type_name().to_owned(), first.name());
     is_it.then(|| before.objects.get(&place)).flatten()
 }

@@ -20,6 +20,7 @@ mod generate;
 mod laws;
 mod order;
 mod pkl;
+mod refactor;
 mod run;
 mod stage;
 mod view;
@@ -29,6 +30,7 @@ pub use declared::{Declaration, Declared, Key, Pair, Rule, Service, Settings, So
 pub use drift::{Tally, drift_sequence};
 pub use generate::{declared, pair};
 pub use pkl::{Shuffle, Site, text};
+pub use refactor::{Refactorings, refactor_sequence};
 pub use run::{Broken, run, shrink};
 pub use stage::{Lives, Stage, StageError};
 pub use world::Violation;

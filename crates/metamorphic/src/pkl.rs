@@ -2,6 +2,7 @@
 
 use crate::declared::{Declaration, Declared, Key, PLACES, Rule, Service, Settings, Sort, Text, Value};
 use formwork_sim::Chance;
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 /// What a forma has to be filled in with.
@@ -24,10 +25,41 @@ pub enum Shuffle {
     Everything(u64),
 }
 
+/// The first lines of every forma.
+pub(crate) const HEADER: &str = "amends \"@formae/forma.pkl\"\n\nimport \"@formae/formae.pkl\"\nimport \"@fake-cloud/generic.pkl\"\n\
+     import \"@fake-cloud/target.pkl\" as cloud\n\n";
+
+/// Where a resource is declared, and under which label.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Address {
+    pub(crate) label: String,
+    pub(crate) alias: Option<String>,
+    /// The number of its stack.
+    pub(crate) stack: u8,
+    /// The number of its target.
+    pub(crate) target: u8,
+}
+
+impl Address {
+    pub(crate) fn of(it: &Declared) -> Self {
+        Self {
+            label: it.label(),
+            alias: it.renamed.then(|| it.key.label()),
+            stack: it.stack,
+            target: it.target,
+        }
+    }
+}
+
+/// The definition of a resource, where it and those that it refers to have these addresses.
+pub(crate) fn definition(resource: &Declared, addresses: &BTreeMap<Key, Address>, site: Site<'_>) -> String {
+    Writer { site, addresses, order: None }.resource(resource)
+}
+
 /// Writes one forma.
 struct Writer<'a> {
     site: Site<'a>,
-    declaration: &'a Declaration,
+    addresses: &'a BTreeMap<Key, Address>,
     /// The rolls for the order of everything.
     order: Option<Chance>,
 }
@@ -38,8 +70,10 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
         Shuffle::Everything(seed) => Some(Chance::new(seed)),
         Shuffle::Nothing | Shuffle::Listing(_) => None,
     };
-    let mut writer = Writer { site, declaration, order };
-    let mut defined: Vec<String> = (0..PLACES).flat_map(|place| writer.place(place)).collect();
+    let addresses = declaration.resources.iter().map(|it| (it.key, Address::of(it))).collect();
+    let mut writer = Writer { site, addresses: &addresses, order };
+    let places = (0..PLACES).zip(declaration.tokens);
+    let mut defined: Vec<String> = places.flat_map(|(place, token)| writer.place(place, token)).collect();
     for resource in &declaration.resources {
         let text = writer.resource(resource);
         defined.push(text);
@@ -52,10 +86,7 @@ pub fn text(declaration: &Declaration, site: Site<'_>, shuffle: Shuffle) -> Stri
         Shuffle::Nothing => {}
         Shuffle::Listing(seed) | Shuffle::Everything(seed) => mix(&mut Chance::new(seed), &mut listed),
     }
-    let mut text = String::from(
-        "amends \"@formae/forma.pkl\"\n\nimport \"@formae/formae.pkl\"\nimport \"@fake-cloud/generic.pkl\"\n\
-         import \"@fake-cloud/target.pkl\" as cloud\n\n",
-    );
+    let mut text = String::from(HEADER);
     for one in &defined {
         let _ = writeln!(text, "{one}\n");
     }
@@ -68,7 +99,7 @@ pub(crate) fn mix<T>(chance: &mut Chance, items: &mut [T]) {
     }
 }
 
-fn variable(key: Key) -> String {
+pub(crate) fn variable(key: Key) -> String {
     format!("the{}", key.label())
 }
 
@@ -95,9 +126,8 @@ impl Writer<'_> {
         }
     }
 
-    fn place(&self, place: u8) -> [String; 2] {
+    fn place(&self, place: u8, token: u8) -> [String; 2] {
         let Site { directory, canary } = self.site;
-        let token = self.declaration.tokens.get(usize::from(place)).copied().unwrap_or_default();
         let config = format!(
             "new cloud.Config {{ directory = \"{directory}\"; token = formae.value(\"{canary}-token-{token}\").opaque }}"
         );
@@ -108,14 +138,15 @@ impl Writer<'_> {
     }
 
     fn resource(&mut self, it: &Declared) -> String {
+        let address = &self.addresses[&it.key];
         let mut properties: Properties = vec![
-            ("label", quoted(&it.label())),
-            ("stack", format!("stack{}.res", it.stack)),
-            ("target", format!("target{}.res", it.target)),
+            ("label", quoted(&address.label)),
+            ("stack", format!("stack{}.res", address.stack)),
+            ("target", format!("target{}.res", address.target)),
             ("name", quoted(&it.name())),
         ];
         let mut put = |name, value: Option<String>| properties.extend(value.map(|value| (name, value)));
-        put("alias", it.renamed.then(|| quoted(&it.key.label())));
+        put("alias", address.alias.as_deref().map(quoted));
         put("group", it.group.map(|it| format!("\"g{it}\"")));
         put("replaceOrder", it.create_first.then(|| quoted("createFirst")));
         put("value", it.value.as_ref().map(|it| self.text(it)));
@@ -210,10 +241,10 @@ impl Writer<'_> {
     }
 
     fn reference(&self, key: Key, property: &str) -> String {
-        let Some(to) = self.declaration.find(key) else { return "null".to_owned() };
+        let Some(to) = self.addresses.get(&key) else { return "null".to_owned() };
         format!(
             "new formae.Resolvable {{ label = \"{}\"; type = \"{}\"; stack = \"s{}\"; property = \"{property}\" }}",
-            to.label(),
+            to.label,
             key.sort.type_name(),
             to.stack
         )

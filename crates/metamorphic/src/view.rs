@@ -139,7 +139,7 @@ pub(crate) fn ledger(
         let row_told = json!({
             "object": object,
             "references": references,
-            "metadata": row.metadata,
+            "metadata": row.declared_metadata(),
             "deposed": row.deposed.len(),
             "open": row.intent.is_some(),
             "failure": row.failure.as_ref().map(|failure| failure.message.clone()),

@@ -25,7 +25,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 
 /// What is in every secret of a run.
-const CANARY: &str = "canary";
+pub(crate) const CANARY: &str = "canary";
 /// For how long a call that hangs is waited for, in steps.
 const LOOKS: u32 = 200;
 const LOOK: Duration = Duration::from_millis(4);
@@ -71,6 +71,8 @@ pub(crate) struct World<'s> {
     pub(crate) cloud: Cloud,
     life: Option<Life>,
     pub(crate) project: ProjectId,
+    /// What a failed step means in the applies to come.
+    pub(crate) on_failure: OnFailure,
 }
 
 /// How an apply ended.
@@ -91,7 +93,16 @@ impl<'s> World<'s> {
         let clock = Arc::new(runtime.block_on(async { RunClock::new() }));
         let store = MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() });
         let project = ProjectId::from("");
-        let mut world = Self { stage, directory, clock, store, cloud, life: None, project };
+        let mut world = Self {
+            stage,
+            directory,
+            clock,
+            store,
+            cloud,
+            life: None,
+            project,
+            on_failure: OnFailure::Continue,
+        };
         world.live(runtime)?;
         Ok(world)
     }
@@ -137,15 +148,24 @@ impl<'s> World<'s> {
     pub(crate) fn forma(&self, declaration: &Declaration, shuffle: Shuffle) -> Result<Arc<Forma>, Violation> {
         let directory = self.directory.path().to_string_lossy();
         let text = text(declaration, Site { directory: &directory, canary: CANARY }, shuffle);
+        self.evaluated(text)
+    }
+
+    /// The forma of a module.
+    pub(crate) fn evaluated(&self, text: String) -> Result<Arc<Forma>, Violation> {
         let forma = self.stage.forma(text, &self.project);
         forma
             .map(Arc::new)
             .map_err(|error| Violation::new("a forma that can be declared can be evaluated", error))
     }
 
+    fn request(&self, forma: &Arc<Forma>) -> ApplyForma {
+        ApplyForma { on_failure: self.on_failure, ..request(forma) }
+    }
+
     pub(crate) fn plan(&self, forma: &Arc<Forma>) -> Result<PlannedForma, Violation> {
         let Life { runtime, control, principal } = self.alive()?;
-        let planned = runtime.block_on(control.plan_forma(principal, &request(forma)));
+        let planned = runtime.block_on(control.plan_forma(principal, &self.request(forma)));
         planned.map_err(|error| Violation::new("what can be declared can be planned", told(&error)))
     }
 
@@ -153,7 +173,7 @@ impl<'s> World<'s> {
     pub(crate) fn apply(&self, forma: &Arc<Forma>) -> Result<(AppliedForma, Ended), Violation> {
         let Life { runtime, control, principal } = self.alive()?;
         runtime.block_on(async {
-            let applied = control.apply_forma(principal, request(forma)).await;
+            let applied = control.apply_forma(principal, self.request(forma)).await;
             let applied =
                 applied.map_err(|error| Violation::new("what can be planned can be begun", told(&error)))?;
             let ended = match &applied.operation {
@@ -202,7 +222,7 @@ impl<'s> World<'s> {
         let Life { runtime, control, principal } =
             self.life.take().ok_or_else(|| Violation::stuck("dead"))?;
         let began = runtime.block_on(async {
-            let applied = control.apply_forma(&principal, request(forma)).await;
+            let applied = control.apply_forma(&principal, self.request(forma)).await;
             let applied =
                 applied.map_err(|error| Violation::new("what can be planned can be begun", told(&error)))?;
             for _ in 0..LOOKS {
@@ -241,6 +261,13 @@ impl<'s> World<'s> {
         let reader = self.store.reader();
         let rows = self.alive()?.runtime.block_on(reader.rows(&id));
         rows.map_err(Violation::stuck)
+    }
+
+    /// The policies in the record of a stack; `None` if the stack does not exist.
+    pub(crate) fn policies(&self, stack: &str) -> Result<Option<formwork_model::Json>, Violation> {
+        let (id, reader) = (formwork_forma::stack_id(&self.project, stack), self.store.reader());
+        let record = self.alive()?.runtime.block_on(reader.object(id.as_str())).map_err(Violation::stuck)?;
+        Ok(record.map(|record| record.doc["policies"].clone()))
     }
 
     /// What there is, and all that happened.

@@ -5,6 +5,7 @@
 //! `cargo xtask metamorphic` does the same with a release build.
 
 mod drift;
+mod refactor;
 
 use formwork_metamorphic::{Broken, Stage, pair, run, shrink};
 use std::sync::atomic::{AtomicUsize, Ordering};

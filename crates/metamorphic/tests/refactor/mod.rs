@@ -1,0 +1,27 @@
+//! Random refactorings under random failures. `FORMWORK_REFACTORINGS=2000` tries that many seeds, from `FORMWORK_SEED`.
+
+use super::{ENOUGH, life, number};
+use formwork_metamorphic::{Refactorings, Stage, refactor_sequence};
+
+const USUAL: u64 = 25;
+
+/// All refactorings and edits, and the five ways in which an apply with failures ends.
+const KINDS: usize = 20;
+
+#[test]
+fn no_refactoring_loses_an_object_or_hides_a_change() {
+    let stage = Stage::set(life).expect("a stage");
+    let (first, count) = (number("FORMWORK_SEED"), number("FORMWORK_REFACTORINGS"));
+    let seeds = (first.unwrap_or(1)..).take(usize::try_from(count.unwrap_or(USUAL)).expect("a count"));
+    let mut tally = Refactorings::new();
+    let broken = seeds.filter_map(|seed| {
+        let violation = refactor_sequence(&stage, seed, &mut tally).err()?;
+        Some(format!("seed {seed}: BROKEN {violation}"))
+    });
+    let broken: Vec<String> = broken.take(ENOUGH).collect();
+    println!("{tally:#?}");
+    assert!(broken.is_empty(), "{}", broken.join("\n"));
+    if first.is_none() && count.is_none() {
+        assert!(tally.len() + 2 >= KINDS, "the usual seeds try nearly everything: {tally:#?}");
+    }
+}
