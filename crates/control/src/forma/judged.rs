@@ -238,6 +238,7 @@ mod tests {
             namespace: "CLOUD".into(),
             config: Expr::Plain(config),
             config_schema: None,
+            secret_keys: Vec::new(),
             discoverable: true,
             reaping: None,
             path: Path::of(["Targets"]).index(0),
