@@ -385,6 +385,7 @@ fn a_refused_update_leaves_the_object_and_an_ambiguous_one_makes_it_uncertain() 
     let certainty = |run: &Run| run.row("a").current.as_ref().map(|object| object.certainty);
     assert_eq!(certainty(&refused), Some(Certainty::Certain));
     assert_eq!(refused.row("a").status, RowStatus::Failed);
+    let world = world.with(|found| found.read = false);
     for reply in [Reply::Fail(Code::InternalFailure), Reply::Lost] {
         let run = world.run(Provider::of(&world).on("a", "update", &[reply]));
         assert_eq!(certainty(&run), Some(Certainty::Uncertain));
