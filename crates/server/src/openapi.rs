@@ -173,8 +173,6 @@ fn schemas() -> Map<String, Json> {
     add::<wire::Graph>(&mut all);
     add::<wire::PlanFormation>(&mut all);
     add::<wire::PlanResult>(&mut all);
-    extend::<wire::PlanDetails>(&mut all, "PlanResult");
-    extend::<wire::ChangeDetails>(&mut all, "PlanChange");
     add::<wire::SavedPlan>(&mut all);
     add::<wire::ApplyPlan>(&mut all);
     add::<wire::CreateFormation>(&mut all);
@@ -232,6 +230,9 @@ fn schemas() -> Map<String, Json> {
     add::<wire::CreateUser>(&mut all);
     add::<wire::AttachPolicies>(&mut all);
     add::<wire::AuditEntry>(&mut all);
+    // Last, because adding a type adds the schemas that it refers to again.
+    extend::<wire::PlanDetails>(&mut all, "PlanResult");
+    extend::<wire::ChangeDetails>(&mut all, "PlanChange");
     let mut types = openapi_schemas();
     for route in rest_routes() {
         let Some(schemas) = types.shift_remove(route.type_name) else { continue };

@@ -260,7 +260,7 @@ fn a_plan_shows_what_is_there_and_what_looks_renamed() {
     assert!(renamed.contains("from label index") && !renamed.contains("to delete"), "{renamed}");
     forma("home", "home.html");
     let another = apply(&["--simulate"]).ok().stderr;
-    assert!(!another.contains("looks-renamed") && another.contains("(stack site)"), "{another}");
+    assert!(!another.contains("looks-renamed") && another.contains("Plan for stack site"), "{another}");
 
     // What leads out, and what is declared twice, is refused where it stands.
     forma("home", "../index.html");
