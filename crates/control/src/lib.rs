@@ -62,8 +62,8 @@ pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
     ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource,
-    HealthState, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Place,
-    PlannedForma, PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize,
+    HealthState, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Origin,
+    Place, PlannedForma, PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize,
     Synchronized, TargetHealth, Unseen,
 };
 pub use formation::{

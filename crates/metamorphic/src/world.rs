@@ -201,8 +201,14 @@ impl<'s> World<'s> {
         let Life { runtime, control, principal } = self.alive()?;
         runtime.block_on(async {
             let what = Doomed::Declared(Arc::clone(forma));
-            let request =
-                DestroyForma { project_id: None, what, cascade: false, simulate: false, plan_hash: None };
+            let request = DestroyForma {
+                project_id: None,
+                what,
+                cascade: false,
+                simulate: false,
+                plan_hash: None,
+                origin: formwork_control::Origin::default(),
+            };
             let destroyed = control.destroy_forma(principal, &request).await;
             let destroyed =
                 destroyed.map_err(|error| Violation::new("what exists can be destroyed", told(&error)))?;
@@ -285,6 +291,7 @@ pub(crate) fn request(forma: &Arc<Forma>) -> ApplyForma {
         cascade: false,
         on_failure: OnFailure::Continue,
         plan_hash: None,
+        origin: formwork_control::Origin::default(),
     }
 }
 

@@ -118,6 +118,9 @@ pub(crate) struct FormaApply {
     on_dependents: Dependents,
     #[command(flatten)]
     pub(crate) decisions: FormaDecisions,
+    /// Reconcile stacks that another project owns, and make this project their owner
+    #[arg(long, conflicts_with = "plan")]
+    pub(crate) take_over: bool,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
@@ -192,6 +195,9 @@ pub(crate) struct FormaDestroy {
     on_dependents: Dependents,
     #[command(flatten)]
     pub(crate) decisions: FormaDecisions,
+    /// Destroy resources in stacks that another project owns
+    #[arg(long)]
+    pub(crate) take_over: bool,
     /// The project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,

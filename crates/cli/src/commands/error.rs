@@ -24,6 +24,9 @@ pub(crate) enum CommandError {
     /// A JSON file is not an evaluated forma.
     #[error("`{}` is not a valid forma: {problem}", path.display())]
     JsonForma { path: PathBuf, problem: String },
+    /// A project's `formwork.json` holds no valid id.
+    #[error("cannot read the project's id from `{}`: {problem}", path.display())]
+    ProjectId { path: PathBuf, problem: String },
     /// There is no answer.
     #[error(transparent)]
     Transport(#[from] TransportError),

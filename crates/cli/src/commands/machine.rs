@@ -62,6 +62,7 @@ fn detail(error: &CommandError) -> ErrorDetail {
         }
         CommandError::Argument(_)
         | CommandError::JsonForma { .. }
+        | CommandError::ProjectId { .. }
         | CommandError::Parameter(_)
         | CommandError::Pkl(PklError::Evaluation(_) | PklError::Project(_)) => of(WireCode::ValidationFailed),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),

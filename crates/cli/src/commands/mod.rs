@@ -19,6 +19,7 @@ mod nearby;
 pub(crate) mod pkl;
 mod plugin;
 mod project;
+mod project_id;
 mod request;
 mod resource;
 mod revisions;

@@ -4,6 +4,7 @@ use super::CommandError;
 use super::nearby;
 use super::pkl;
 use super::plugin::PluginError;
+use super::project_id;
 use crate::args::{Project, ProjectInit};
 use crate::exit::Exit;
 use crate::session::plugins;
@@ -20,7 +21,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// What is written, in this order: what would be in the way is seen before anything is.
-const FILES: [&str; 3] = [PROJECT, MAIN, LOCK];
+const FILES: [&str; 4] = [PROJECT, project_id::FILE, MAIN, LOCK];
 const PROJECT: &str = "PklProject";
 const MAIN: &str = "main.pkl";
 const LOCK: &str = "PklProject.deps.json";
@@ -134,8 +135,10 @@ fn init(arguments: &ProjectInit, included: &[Included]) -> Result<Exit, CommandE
     {
         return Err(CommandError::Begun { path: taken });
     }
+    let name = project_id::name_of(directory)?;
     put(&directory.join(PROJECT), &project_text(directory, included)?)?;
-    put(&directory.join(MAIN), &main_text(included))?;
+    put(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
+    put(&directory.join(MAIN), &main_text(&name, included))?;
     pkl::lock(directory)?;
     let shown = directory.display().to_string();
     let main = directory.join(MAIN).display().to_string();
@@ -192,7 +195,7 @@ fn address(path: &Path) -> String {
     address
 }
 
-fn main_text(included: &[Included]) -> String {
+fn main_text(project: &str, included: &[Included]) -> String {
     let mut text =
         "/// What should exist.\nextends \"@formae/forma.pkl\"\n\nimport \"@formae/formae.pkl\"\n".to_owned();
     for plugin in included {
@@ -200,20 +203,22 @@ fn main_text(included: &[Included]) -> String {
             let _ = writeln!(text, "import \"@{}/{module}.pkl\" as {}", plugin.name, alias(plugin, module));
         }
     }
-    text.push_str(
-        "\n/// What can be said on the command line: `--stack NAME`.\nclass Settings {\n  /// The name of the stack.\n  \
-         stack: String = \"main\"\n}\n\nproperties: Settings\n\nforma {\n  \
-         new formae.Stack { label = properties.stack; description = \"Say what it is for.\" }\n",
+    let _ = write!(
+        text,
+        "\n/// What can be said on the command line: `--stack NAME`.\nclass Settings {{\n  /// The name of the stack.\n  \
+         stack: String = \"{project}\"\n}}\n\nproperties: Settings\n\nforma {{\n  \
+         new formae.Stack {{ label = properties.stack; description = \"Say what it is for.\" }}\n",
     );
     for plugin in included {
-        text.push_str(&target_text(plugin));
+        text.push_str(&target_text(project, plugin));
     }
     text.push_str("\n  // Resources go here.\n}\n");
     text
 }
 
-/// A plugin's target: in comments where it must be told what only its user knows.
-fn target_text(plugin: &Included) -> String {
+/// A plugin's target: in comments where it must be told what only its user knows. All projects share their
+/// targets by label, so this one has the project's name in it.
+fn target_text(project: &str, plugin: &Included) -> String {
     let Included { name, namespace, config, .. } = plugin;
     let set = |(_, field): (&String, &ConfigField)| field.name.clone().filter(|_| field.required);
     let required: Vec<String> = config.iter().flat_map(|it| &it.fields).filter_map(set).collect();
@@ -224,7 +229,7 @@ fn target_text(plugin: &Included) -> String {
         }
         None => format!("new Dynamic {{ type = \"{name}\" }}"),
     };
-    let mut lines = vec!["new formae.Target {".to_owned(), format!("  label = \"{name}\"")];
+    let mut lines = vec!["new formae.Target {".to_owned(), format!("  label = \"{project}-{name}\"")];
     lines.push(format!("  namespace = \"{namespace}\""));
     if required.is_empty() {
         let body = if config.ends_with('}') { "" } else { " {}" };

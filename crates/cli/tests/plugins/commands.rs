@@ -422,7 +422,7 @@ fn a_new_project_compiles_and_nothing_is_overwritten() {
     let made = home.run(&["project", "init", "site"]).ok();
     assert!(made.stdout.contains("local") && made.stdout.contains("postgres"), "{}", made.stdout);
     let evaluated = home.json(&["eval", "site/main.pkl", "--output-consumer", "machine"]);
-    assert_eq!(evaluated["Stacks"][0]["Label"], "main");
+    assert_eq!(evaluated["Stacks"][0]["Label"], "site");
     assert_eq!(evaluated["Targets"], json!([]), "nobody knows where they are, yet");
     let applied = home.run(&["apply", "site/main.pkl", "--mode", "reconcile", "--yes"]).ok();
     assert!(!applied.stderr.contains("error"), "{}", applied.stderr);

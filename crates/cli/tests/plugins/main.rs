@@ -24,6 +24,7 @@ mod plan_files;
 mod plan_text;
 mod policies;
 mod processes;
+mod projects;
 mod reach;
 mod real;
 mod round_trips;

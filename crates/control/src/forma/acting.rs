@@ -198,6 +198,7 @@ impl Control {
             cascade,
             simulate: false,
             plan_hash: None,
+            origin: super::Origin::default(),
         };
         Ok(self.destroy_forma(&acting(EXPIRER, project), &request).await?.operation)
     }

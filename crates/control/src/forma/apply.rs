@@ -2,6 +2,7 @@
 
 use super::begin::{CarryingOut, labels_of};
 use super::drift::demand_no_drift;
+use super::origin::Origin;
 use super::reach::demand_asked_for;
 use super::ready::{ReadyForma, stack_labels, stack_question};
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal};
@@ -32,6 +33,8 @@ pub struct ApplyForma {
     pub on_failure: OnFailure,
     /// The plan that was approved; another one is refused.
     pub plan_hash: Option<PlanHash>,
+    /// The project and the file that it comes from.
+    pub origin: Origin,
 }
 
 /// What came of it.

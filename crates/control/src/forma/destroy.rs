@@ -3,15 +3,16 @@
 use super::acting::EXPIRER;
 use super::begin::CarryingOut;
 use super::inventory::Listed;
+use super::origin::Origin;
 use super::ready::{each_ref, stack_labels};
-use super::stacks::RecordChanges;
+use super::stacks::{Known, RecordChanges};
 use crate::formation::Ready;
 use crate::query::{DOOMED, Query};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
-    Desired, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId, Row, RowId,
-    StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
+    Desired, Diagnostic, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId,
+    Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
 };
 use formwork_planner::{KnownStacks, PlanRequest, Planning, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,6 +34,8 @@ pub struct DestroyForma {
     pub simulate: bool,
     /// The plan that was approved; another one is refused.
     pub plan_hash: Option<PlanHash>,
+    /// The project and the file that it comes from.
+    pub origin: Origin,
 }
 
 /// Which resources are to be destroyed.
@@ -196,6 +199,7 @@ impl Control {
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
         let permits = self.permit_stacks(p, DESTROY, &project, &named).await?;
+        let warnings = self.check_origin(&project, request, &all, &asked).await?;
         if !along.is_empty() && !may_go_along {
             return Err(still_referenced(&request.what, &along));
         }
@@ -216,6 +220,7 @@ impl Control {
             Doomed::Found(_) | Doomed::Stack(_) => RecordChanges::default(),
         };
         let mut ready = self.teardown(&project, &all, &doomed).await?;
+        ready.warnings.extend(warnings);
         if !settings.is_empty() {
             super::settings::attach(Arc::make_mut(&mut ready.plan), settings);
             ready.hash = ready.plan.hash();
@@ -234,6 +239,26 @@ impl Control {
             decisions,
         )
         .await
+    }
+
+    /// Checks the request's origin against the stacks that it names or finds. Those that it only cascades to have
+    /// their own flag.
+    async fn check_origin(
+        &self,
+        project: &ProjectId,
+        request: &DestroyForma,
+        all: &[(String, Vec<Row>)],
+        asked: &BTreeSet<RowId>,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let named = request.what.named();
+        let mut stacks = Vec::new();
+        for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
+            if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
+                stacks.push(self.known_stack(project, label).await?);
+            }
+        }
+        let forma = if let Doomed::Declared(forma) = &request.what { Some(&**forma) } else { None };
+        request.origin.check(Mode::Reconcile, &Known::docs(&stacks)?, forma)
     }
 
     /// The rows of all of a project's stacks, by label.

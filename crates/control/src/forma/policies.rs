@@ -5,7 +5,7 @@ use super::stacks::{Known, RecordChanges};
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma::Forma;
-use formwork_model::{Json, ProjectId, WireCode, sha256_hex};
+use formwork_model::{Json, Plan, ProjectId, WireCode, sha256_hex};
 use formwork_store::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,11 +37,12 @@ impl Control {
         project: &ProjectId,
         request: &ApplyForma,
         stacks: &[Known],
+        plan: &Plan,
     ) -> Result<RecordChanges, ControlError> {
         let forma = &request.forma;
         let mut shared = self.named_policies(project).await?;
         shared.extend(forma.policies.iter().map(|policy| (policy.label.to_string(), policy.config.clone())));
-        let mut records = Self::record_writes(project, forma, request.mode, stacks, &shared)?;
+        let mut records = Self::record_writes(project, request, plan, stacks, &shared)?;
         let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
         records.writes.extend(writes);
         records.settings.extend(settings);

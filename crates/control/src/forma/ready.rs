@@ -190,6 +190,7 @@ impl Control {
         kept.extend(self.check_outputs(p, project, &request.forma).await?);
         let stacks = self.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
+        kept.extend(request.origin.check(request.mode, &Known::docs(&stacks)?, Some(&request.forma))?);
         let targets = self.reader.rows(&target_stack(project)).await?;
         Reaped::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
@@ -229,7 +230,8 @@ impl Control {
         self.demand_accepted(p, &making.desired, &planning.plan).await?;
         let Making { rows, observed, .. } = making;
         let Planning { mut plan, mut secrets, warnings } = planning;
-        let RecordChanges { writes: records, settings } = self.records_for(project, request, &stacks).await?;
+        let RecordChanges { writes: records, settings } =
+            self.records_for(project, request, &stacks, &plan).await?;
         settings::attach(&mut plan, settings);
         kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;

@@ -15,11 +15,11 @@ use std::collections::BTreeMap;
 /// A setting that a plan adds, changes or removes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct SettingChange {
-    /// `description`, `policy`, `safeguard` or `output`.
+    /// `description`, `project`, `policy`, `safeguard` or `output`.
     pub kind: String,
     /// Its stack; `None` for a shared policy.
     pub stack: Option<String>,
-    /// Its name: a policy's label, or its type if it has none; empty for a description.
+    /// Its name: a policy's label, or its type if it has none; empty for a description or a project.
     pub name: String,
     /// The old value; `None` if it is added.
     pub before: Option<Json>,
@@ -72,6 +72,9 @@ impl SettingChange {
         if before.description != after.description {
             let texts = [before, after].map(|doc| doc.description.clone().map(Json::from));
             value("description", "", texts, place("Description"));
+        }
+        if before.source_project != after.source_project {
+            value("project", "", [before, after].map(|doc| doc.source_project.clone().map(Json::from)), None);
         }
         let (old, new) = (before.safeguards, after.safeguards);
         for (name, flags) in [("protect", [old.protect, new.protect]), ("retain", [old.retain, new.retain])] {

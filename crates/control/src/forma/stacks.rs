@@ -6,8 +6,8 @@ use crate::{ApplyForma, Control, ControlError};
 use formwork_engine::Ending;
 use formwork_forma::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId, Timestamp,
-    is_target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId,
+    Timestamp, is_target_stack,
 };
 use formwork_store::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
@@ -32,6 +32,12 @@ pub(super) struct StackDoc {
     /// Its own policies, and references to those that it shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) policies: Vec<Json>,
+    /// The id of the project of formae that owns it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_project: Option<String>,
+    /// The forma of the last reconcile that changed it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source_file: Option<String>,
     /// The flags that resources inherit which other formae add to it.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(super) safeguards: Safeguards,
@@ -53,6 +59,8 @@ impl StackDoc {
                 Mode::Reconcile => own,
                 Mode::Patch => attached(before.policies, own),
             },
+            source_project: before.source_project,
+            source_file: before.source_file,
             safeguards: match mode {
                 Mode::Reconcile => stack.safeguards,
                 Mode::Patch => stack.safeguards.or(before.safeguards),
@@ -86,6 +94,13 @@ pub(super) struct Known {
     pub(super) label: String,
     pub(super) id: StackId,
     pub(super) record: Option<StoredObject>,
+}
+
+impl Known {
+    /// The records of those of these stacks that exist.
+    pub(super) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
+        stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
+    }
 }
 
 /// Changes to the records of stacks and policies.
@@ -223,12 +238,13 @@ impl Control {
     /// A record that can't be read.
     pub(super) fn record_writes(
         project: &ProjectId,
-        forma: &Forma,
-        mode: Mode,
+        request: &ApplyForma,
+        plan: &Plan,
         known: &[Known],
         shared: &BTreeMap<String, Json>,
     ) -> Result<RecordChanges, ControlError> {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
+        let (forma, mode) = (&*request.forma, request.mode);
         for Known { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
@@ -236,9 +252,15 @@ impl Control {
             if !forma.outputs.is_empty() && forma.output_stack() == Some(label.as_str()) {
                 after.outputs.extend(super::outputs::declared(forma));
             }
+            if mode == Mode::Reconcile {
+                request.origin.record(&mut after);
+            }
+            // Another file alone is no change: it is recorded along with one.
+            let has_new_file = before.as_ref().is_some_and(|before| before.source_file != after.source_file)
+                && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp);
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             let changes = SettingChange::of_stack(&before.unwrap_or_default(), &after, shared, place);
-            if record.is_some() && changes.is_empty() {
+            if record.is_some() && changes.is_empty() && !has_new_file {
                 continue;
             }
             settings.extend(changes);

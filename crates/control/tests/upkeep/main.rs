@@ -49,8 +49,14 @@ impl World {
     }
 
     async fn destroy(&self, what: Doomed) {
-        let request =
-            DestroyForma { project_id: None, what, cascade: false, simulate: false, plan_hash: None };
+        let request = DestroyForma {
+            project_id: None,
+            what,
+            cascade: false,
+            simulate: false,
+            plan_hash: None,
+            origin: formwork_control::Origin::default(),
+        };
         self.succeeds(&self.control.destroy_forma(&self.admin, &request).await.unwrap().operation.unwrap())
             .await;
     }

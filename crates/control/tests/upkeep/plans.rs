@@ -38,7 +38,14 @@ async fn a_plugin_warns_of_updates_and_deletes_and_is_not_asked_about_the_rest()
     assert_eq!(warnings(&plan(&world, forma("app", 1)).await), [r#"Delete app1: "declared" to null"#]);
 
     let what = Doomed::Stack("app".to_owned());
-    let destroy = DestroyForma { project_id: None, what, cascade: false, simulate: true, plan_hash: None };
+    let destroy = DestroyForma {
+        project_id: None,
+        what,
+        cascade: false,
+        simulate: true,
+        plan_hash: None,
+        origin: formwork_control::Origin::default(),
+    };
     assert_eq!(
         warnings(&world.control.destroy_forma(&world.admin, &destroy).await.unwrap().planned).len(),
         2
@@ -129,7 +136,14 @@ async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
     assert!(!plan(&world, alone.clone()).await.changes_anything());
 
     let what = Doomed::Declared(world.request(alone).forma);
-    let destroy = DestroyForma { project_id: None, what, cascade: false, simulate: true, plan_hash: None };
+    let destroy = DestroyForma {
+        project_id: None,
+        what,
+        cascade: false,
+        simulate: true,
+        plan_hash: None,
+        origin: formwork_control::Origin::default(),
+    };
     let planned = world.control.destroy_forma(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!((planned.settings.len(), &planned.settings[0].after), (1, &None));
 }

@@ -260,6 +260,7 @@ impl World {
             cascade: false,
             on_failure: OnFailure::Continue,
             plan_hash: None,
+            origin: formwork_control::Origin::default(),
         }
     }
 

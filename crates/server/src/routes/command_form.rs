@@ -3,6 +3,7 @@
 use super::{Answer, Reading, formae, json};
 use crate::body::{self, Refused};
 use crate::failure::ApiFailure;
+use crate::query::Query;
 use crate::router::App;
 use axum::body::Bytes;
 use axum::extract::Request;
@@ -70,13 +71,13 @@ pub(super) async fn submit(
     principal: Principal,
     reading: &Reading,
     request: Request,
-    decisions: formwork_control::Decisions,
+    query: &Query,
 ) -> Answer {
     let command = match read(app, reading, request).await {
         Ok(command) => command,
         Err(refused) => return Err(reading.refusal(app, &principal, refused).await),
     };
-    let (parts, body) = formae::run(app.clone(), principal, command, decisions).await?.into_parts();
+    let (parts, body) = formae::run(app.clone(), principal, command, query).await?.into_parts();
     let bytes = axum::body::to_bytes(body, usize::MAX).await.ok();
     let answer = bytes.and_then(|bytes| serde_json::from_slice::<Json>(&bytes).ok());
     let mut answer = answer.ok_or_else(|| ApiFailure::internal("the response to a command is not JSON"))?;

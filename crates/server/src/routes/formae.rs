@@ -13,7 +13,7 @@ use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
 use formwork_control as control;
-use formwork_control::{Decisions, ExtractFormat, Gate, Principal};
+use formwork_control::{Decisions, ExtractFormat, Gate, Origin, Principal};
 use formwork_forma::Forma;
 use formwork_forma::extract::write::{ExtractedFile, Loss, Report, SecretsAs, Split};
 use formwork_forma::versions::SchemaLocation;
@@ -69,12 +69,24 @@ const UNKNOWN_OUTCOMES: Parameter = Parameter {
     doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if the create made nothing.",
 };
 
+const SOURCE_PROJECT: Parameter = Parameter {
+    name: "source_project",
+    kind: "string",
+    doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
+};
+
+const TAKE_OVER: Parameter = Parameter {
+    name: "take_over",
+    kind: "boolean",
+    doc: "Whether to reconcile or destroy stacks that another `source_project` owns.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::POST, "/commands", "submitCommand", "Apply or destroy a forma", post(submit))
             .tag("formae")
             .permission("stacks:ApplyStack")
-            .query([UNKNOWN_OUTCOMES])
+            .query([UNKNOWN_OUTCOMES, SOURCE_PROJECT, TAKE_OVER])
             .body(reference("FormaCommand"))
             .form(command_form::schema())
             .answers(200, reference("FormaAnswer"))
@@ -113,29 +125,30 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
-    let decisions = decisions(&query)?;
     if command_form::is_form(request.headers()) {
-        return command_form::submit(&app, principal, &reading, request, decisions).await;
+        return command_form::submit(&app, principal, &reading, request, &query).await;
     }
     let body = reading.read(&app, &principal, request).await?;
-    run(app, principal, body, decisions).await
+    run(app, principal, body, &query).await
 }
 
 /// Applies or destroys, as the body says.
-pub(super) async fn run(
-    app: App,
-    principal: Principal,
-    body: wire::FormaCommand,
-    decisions: Decisions,
-) -> Answer {
+pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand, query: &Query) -> Answer {
+    let (decisions, origin) = (decisions(query)?, origin(query, &body)?);
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
-            (true, false, None) => apply(&app, principal, body, decisions).await,
+            (true, false, None) => apply(&app, principal, body, decisions, origin).await,
             (false, true, None) => apply_plan(&app, principal, body, decisions).await,
             _ => Err(ApiFailure::validation("To apply takes one of `forma` and `plan`")),
         },
-        wire::FormaCommandKind::Destroy => destroy(&app, principal, body, decisions).await,
+        wire::FormaCommandKind::Destroy => destroy(&app, principal, body, decisions, origin).await,
     }
+}
+
+fn origin(query: &Query, body: &wire::FormaCommand) -> Result<Origin, ApiFailure> {
+    let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
+    let file = body.forma.as_ref().and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
+    Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?)
 }
 
 fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
@@ -146,7 +159,13 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
     })
 }
 
-async fn apply(app: &App, principal: Principal, body: wire::FormaCommand, decisions: Decisions) -> Answer {
+async fn apply(
+    app: &App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    decisions: Decisions,
+    origin: Origin,
+) -> Answer {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let mode = body.mode.ok_or_else(|| ApiFailure::validation("`mode` is needed: `reconcile` or `patch`"))?;
@@ -164,6 +183,7 @@ async fn apply(app: &App, principal: Principal, body: wire::FormaCommand, decisi
             Some(wire::OnFailure::Keep) | None => OnFailure::Continue,
         },
         plan_hash: views::plan_hash(body.plan_hash)?,
+        origin,
     };
     match (body.simulate, body.plan_out) {
         (true, true) if !decisions.is_empty() => {
@@ -296,7 +316,13 @@ async fn apply_plan(
     applied(detached(async move { control.apply_plan_file(&principal, request, &decisions).await }).await?)
 }
 
-async fn destroy(app: &App, principal: Principal, body: wire::FormaCommand, decisions: Decisions) -> Answer {
+async fn destroy(
+    app: &App,
+    principal: Principal,
+    body: wire::FormaCommand,
+    decisions: Decisions,
+    origin: Origin,
+) -> Answer {
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let what = match (body.forma, body.query, body.plan) {
@@ -310,6 +336,7 @@ async fn destroy(app: &App, principal: Principal, body: wire::FormaCommand, deci
         cascade: body.on_dependents == wire::OnDependents::Cascade,
         simulate: body.simulate,
         plan_hash: views::plan_hash(body.plan_hash)?,
+        origin,
     };
     let control = app.control.clone();
     applied(

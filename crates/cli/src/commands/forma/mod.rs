@@ -16,6 +16,7 @@ pub(super) use work::{answers_yes, ended, is_attended};
 
 use super::CommandError;
 use super::pkl::forma::FormaHost;
+use super::project_id::Source;
 use crate::args::{
     self, Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, FormaOutput, Graph, GraphFormat,
     Machine, Parameter,
@@ -246,11 +247,14 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         decisions: &arguments.decisions,
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
+        source: Source::of_file(file)?,
+        take_over: arguments.take_over,
         confirm: forma.description.as_ref(),
         again: again(&arguments.forma.property, || {
             let mut again = format!("{} apply {} --mode {mode}", args::program(), word(file));
             let flags = [
                 (arguments.force, " --force"),
+                (arguments.take_over, " --take-over"),
                 (arguments.on_failure() == OnFailure::Rollback, " --on-failure rollback"),
                 (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
             ];
@@ -281,6 +285,8 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         decisions: &arguments.decisions,
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
+        source: Source::default(),
+        take_over: arguments.take_over,
         confirm: None,
         // A plan that was carried out in part is outdated.
         again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), word(file))),
@@ -296,7 +302,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     let program = args::program();
     let cascades = arguments.on_dependents() == OnDependents::Cascade;
     let cascading = if cascades { " --on-dependents cascade" } else { "" };
-    let flags = format!("{cascading}{}", in_project(arguments.project_id.as_ref()));
+    let taking_over = if arguments.take_over { " --take-over" } else { "" };
+    let flags = format!("{cascading}{taking_over}{}", in_project(arguments.project_id.as_ref()));
     let (request, drawn, again) = match (&arguments.query, &arguments.forma.file) {
         (Some(query), _) => {
             let again = format!("{program} destroy --query {}{flags}", super::deploy::shell_word(query));
@@ -327,6 +334,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         decisions: &arguments.decisions,
         output: &arguments.output,
         layout: arguments.watch.status_output_layout,
+        source: arguments.forma.file.as_deref().map_or_else(Source::of_working_directory, Source::of_file)?,
+        take_over: arguments.take_over,
         confirm: None,
         again,
     };

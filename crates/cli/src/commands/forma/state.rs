@@ -4,6 +4,7 @@ use super::work::{Route, Work};
 use super::{asked, request, told};
 use crate::args::{State, StateApproval, StateScope};
 use crate::commands::CommandError;
+use crate::commands::project_id::Source;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
@@ -75,6 +76,8 @@ async fn change(
         decisions: &crate::args::FormaDecisions::default(),
         output: &scope.output,
         layout: crate::args::Layout::Summary,
+        source: Source::default(),
+        take_over: false,
         confirm: None,
         again: None,
     };

@@ -4,6 +4,7 @@ use super::{answered, plan_file, print};
 use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::CommandError;
 use crate::commands::deploy::{follow, unknown_outcomes};
+use crate::commands::project_id::Source;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::Next;
@@ -37,6 +38,9 @@ pub(super) struct Work<'a> {
     pub(super) decisions: &'a FormaDecisions,
     pub(super) output: &'a FormaOutput,
     pub(super) layout: Layout,
+    /// The project and the file that the request comes from.
+    pub(super) source: Source,
+    pub(super) take_over: bool,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
     /// What to run after a failure; none: the same command.
     pub(super) again: Option<String>,
@@ -49,6 +53,10 @@ impl Work<'_> {
         mut request: FormaCommand,
         drawn: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
+        if let (Some(forma), Some(file)) = (&mut request.forma, &self.source.file) {
+            // Within the forma, where an older server ignores it.
+            forma["SourceFile"] = file.as_str().into();
+        }
         let machine = self.output.output_consumer == Consumer::Machine;
         let mut planned = self.submit(session, &request, &drawn).await?;
         demand_only_was_read(&request, &planned)?;
@@ -113,7 +121,7 @@ impl Work<'_> {
         Ok(ended(session, operation.status == OperationStatus::Succeeded, failure))
     }
 
-    /// Sends the request with the user's decisions.
+    /// Sends the request with the user's decisions and its project.
     async fn submit(
         &self,
         session: &Session,
@@ -128,11 +136,15 @@ impl Work<'_> {
                 .await;
         }
         let FormaDecisions { adopt, discard } = self.decisions;
-        let Some(outcomes) = unknown_outcomes(adopt, discard, "LABEL=ID")? else {
-            return submit(session, request, drawn).await;
-        };
-        let (client, outcomes) = (session.client().clone().with_timeout(None), outcomes.to_string());
-        answered(client.submit_command_with_query(request, &[("unknown_outcomes", &outcomes)]).await, drawn)
+        let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
+        let query = [
+            ("unknown_outcomes", outcomes.as_deref()),
+            ("source_project", self.source.project.as_deref()),
+            ("take_over", self.take_over.then_some("true")),
+        ];
+        let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        let client = session.client().clone().with_timeout(None);
+        answered(client.submit_command_with_query(request, &query).await, drawn)
     }
 
     fn next(&self, request: &FormaCommand) -> Next<'_> {

@@ -1,0 +1,142 @@
+//! A project's id, in `formwork.json` beside its `PklProject`. A stack remembers the id of the project that applied it.
+
+use super::{CommandError, request};
+use crate::parameters::json_problem;
+use formwork_api::json;
+use formwork_control::Origin;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+
+/// The file that holds the id.
+pub(super) const FILE: &str = "formwork.json";
+/// The most bytes of that file.
+const MAX_BYTES: u64 = 64 << 10;
+/// The most characters of a name that comes from a directory.
+const MAX_NAME: usize = 60;
+
+/// Where a command was run from.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Source {
+    /// The id of the project, if it has one.
+    pub(super) project: Option<String>,
+    /// The forma: relative to a project that has an id, so that all its clones agree, and otherwise absolute.
+    pub(super) file: Option<String>,
+}
+
+impl Source {
+    /// The source of a forma.
+    ///
+    /// # Errors
+    /// Its project's id cannot be read.
+    pub(super) fn of_file(file: &Path) -> Result<Self, CommandError> {
+        let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty());
+        let directory = resolved(directory.unwrap_or(Path::new(".")))?;
+        let path = directory.join(file.file_name().unwrap_or_default());
+        let found = find(&directory)?;
+        let shown = found.as_ref().and_then(|(root, _)| path.strip_prefix(root).ok()).unwrap_or(&path);
+        Ok(Self { file: Some(shown.display().to_string()), project: found.map(|(_, id)| id) })
+    }
+
+    /// The source of a command that names no forma.
+    ///
+    /// # Errors
+    /// The id of the working directory's project cannot be read.
+    pub(super) fn of_working_directory() -> Result<Self, CommandError> {
+        // A directory that was deleted is in no project.
+        let Ok(directory) = std::env::current_dir() else { return Ok(Self::default()) };
+        Ok(Self { project: find(&directory)?.map(|(_, id)| id), file: None })
+    }
+}
+
+fn resolved(directory: &Path) -> Result<PathBuf, CommandError> {
+    directory.canonicalize().map_err(|source| CommandError::Read { path: directory.to_owned(), source })
+}
+
+/// The directory and the id of the nearest project, unless that has no id.
+fn find(directory: &Path) -> Result<Option<(&Path, String)>, CommandError> {
+    let Some(root) = directory.ancestors().find(|at| super::project::is_project(at)) else { return Ok(None) };
+    let path = root.join(FILE);
+    let bytes = match File::open(&path) {
+        Ok(file) => request::read(file, &path, MAX_BYTES)?,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+        Err(source) => return Err(CommandError::Read { path, source }),
+    };
+    let invalid = |problem: String| CommandError::ProjectId { path: path.clone(), problem };
+    let document = json::parse(&bytes, json::REQUEST_DEPTH).map_err(|error| invalid(json_problem(&error)))?;
+    let id = document["id"].as_str().ok_or_else(|| invalid("it has no string `id`".to_owned()))?;
+    match Origin::id_problem(id) {
+        Some(problem) => Err(invalid(format!("`id` {problem}"))),
+        None => Ok(Some((root, id.to_owned()))),
+    }
+}
+
+/// The name of a new project, from its directory. It needs no quoting in Pkl, a shell or a query.
+///
+/// # Errors
+/// The directory does not exist.
+pub(super) fn name_of(directory: &Path) -> Result<String, CommandError> {
+    Ok(plain_name(&resolved(directory)?.file_name().unwrap_or_default().to_string_lossy()))
+}
+
+fn plain_name(name: &str) -> String {
+    let words = name.split(|letter: char| !letter.is_alphanumeric() && !"_.".contains(letter));
+    let name = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join("-");
+    let name: String = name.trim_start_matches(['.', '-']).chars().take(MAX_NAME).collect();
+    if name.is_empty() { "main".to_owned() } else { name }
+}
+
+/// The content of [`FILE`] for a new project: its name, so that people recognise the id, and a random part.
+pub(super) fn new_file(name: &str) -> String {
+    let name = if name.is_ascii() { name } else { "project" };
+    let id = format!("{name}-{}", formwork_secret::hex(&formwork_secret::random_bytes::<6>()));
+    format!("{:#}\n", serde_json::json!({ "id": id }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::fs;
+
+    #[test]
+    fn any_directory_gives_a_plain_name_and_a_valid_id() {
+        let long = "x".repeat(200);
+        for (directory, name) in [
+            ("billing", "billing"),
+            ("my_site.v2-eu", "my_site.v2-eu"),
+            ("a \"b\" \\(c)", "a-b-c"),
+            (".hidden", "hidden"),
+            ("$targets", "targets"),
+            ("größe", "größe"),
+            ("", "main"),
+            (&long, &long[..MAX_NAME]),
+        ] {
+            assert_eq!(plain_name(directory), name);
+            let file: serde_json::Value = serde_json::from_str(&new_file(name)).expect("JSON");
+            assert_eq!(Origin::id_problem(file["id"].as_str().expect("an id")), None, "{name}");
+        }
+        assert_ne!(new_file("site"), new_file("site"));
+    }
+
+    #[test]
+    fn a_forma_has_the_id_of_its_nearest_project_only() {
+        let root = tempfile::tempdir().expect("a directory");
+        let root = root.path().canonicalize().expect("there");
+        let write = |name: &str, text: &str| {
+            fs::create_dir_all(root.join(name).parent().expect("a parent")).expect("made");
+            fs::write(root.join(name), text).expect("written");
+        };
+        for name in ["PklProject", "envs/prod.pkl", "nested/PklProject"] {
+            write(name, "");
+        }
+        write(FILE, r#"{"id": "site-1"}"#);
+        let of = |file: &str| Source::of_file(&root.join(file));
+        let expected = Source { project: Some("site-1".to_owned()), file: Some("envs/prod.pkl".to_owned()) };
+        assert_eq!(of("nested/../envs/prod.pkl").expect("read"), expected);
+        let absolute = root.join("nested/main.pkl").display().to_string();
+        assert_eq!(of("nested/main.pkl").expect("read"), Source { project: None, file: Some(absolute) });
+        for broken in ["", "[]", r#"{"Id": "a"}"#, r#"{"id": "a b"}"#] {
+            write(FILE, broken);
+            assert!(matches!(of("envs/prod.pkl"), Err(CommandError::ProjectId { .. })), "{broken}");
+        }
+    }
+}

@@ -1,0 +1,183 @@
+//! Which project of formae, and which file, a stack was applied from.
+//!
+//! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_model::ProjectId) names.
+
+use super::stacks::StackDoc;
+use crate::ControlError;
+use formwork_forma::Forma;
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path};
+
+/// The most bytes of a project's id, and of a file's path.
+const MAX_ID: usize = 100;
+const MAX_FILE: usize = 4096;
+
+/// Where a request to apply or destroy comes from. The default is a request that does not say.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Origin {
+    project: Option<String>,
+    file: Option<String>,
+    take_over: bool,
+}
+
+impl Origin {
+    /// `file` is relative to the project if that has an id. With `take_over`, the request may reconcile or destroy
+    /// another project's stacks.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for an id that is not well formed, or a path that is too long.
+    pub fn new(project: Option<String>, file: Option<String>, take_over: bool) -> Result<Self, ControlError> {
+        if let Some(problem) = project.as_deref().and_then(Self::id_problem) {
+            return Err(ControlError::validation(format!("`source_project` {problem}")));
+        }
+        if file.as_ref().is_some_and(|file| file.len() > MAX_FILE) {
+            return Err(ControlError::validation(format!("`SourceFile` is longer than {MAX_FILE} bytes")));
+        }
+        Ok(Self { project, file, take_over })
+    }
+
+    /// Why a string cannot be a project's id, as the end of a sentence.
+    pub fn id_problem(id: &str) -> Option<String> {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_valid = (1..=MAX_ID).contains(&id.len()) && id.bytes().all(is_allowed);
+        (!is_valid).then(|| format!("must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`"))
+    }
+
+    /// Warnings for the stacks that were last applied from somewhere else. A destroy counts as a reconcile.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` if a reconcile names a stack of another project and does not take it over.
+    pub(super) fn check(
+        &self,
+        mode: Mode,
+        stacks: &[StackDoc],
+        forma: Option<&Forma>,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let (mut errors, mut warnings) = (Diagnostics::default(), Vec::new());
+        for stack in stacks {
+            let Some(message) = self.difference(mode, stack) else { continue };
+            let path = forma.and_then(|forma| declared_at(forma, &stack.label));
+            let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
+            let (code, path) = (DiagnosticCode::AmbiguousName, path.cloned().unwrap_or_default());
+            let is_foreign =
+                self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b);
+            if is_foreign && mode == Mode::Reconcile && !self.take_over {
+                let hint = if forma.is_some() {
+                    "give this stack another label, or pass `--take-over` if it is the same stack"
+                } else {
+                    "run this command in that project, or pass `--take-over`"
+                };
+                errors.push(Diagnostic::error(code, path, message).at(place).hint(hint));
+            } else {
+                warnings.push(Diagnostic::warning(code, path, message).at(place));
+            }
+        }
+        if errors.has_errors() {
+            let error = ControlError::validation("Another project owns the stack. Nothing was changed.");
+            return Err(error.with_diagnostics(errors.errors().cloned()));
+        }
+        Ok(warnings)
+    }
+
+    /// Where a stack was applied from, if that is not here. A patch is usually a file of its own, so only its project counts.
+    fn difference(&self, mode: Mode, stack: &StackDoc) -> Option<String> {
+        if self.project.is_none() && self.file.is_none() {
+            return None;
+        }
+        let label = &stack.label;
+        match (
+            stack.source_project.as_ref().filter(|owner| self.project.as_ref() != Some(owner)),
+            &stack.source_file,
+        ) {
+            (Some(owner), Some(file)) => Some(format!(
+                "The stack `{label}` belongs to the project `{owner}` and was last applied from `{file}`"
+            )),
+            (Some(owner), None) => Some(format!("The stack `{label}` belongs to the project `{owner}`")),
+            (None, Some(file))
+                if mode == Mode::Reconcile && self.file.as_ref().is_some_and(|own| own != file) =>
+            {
+                Some(format!("The stack `{label}` was last applied from another file: `{file}`"))
+            }
+            (None, _) => None,
+        }
+    }
+
+    /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it
+    /// takes the stack over, which then has none.
+    pub(super) fn record(&self, stack: &mut StackDoc) {
+        if self.take_over || stack.source_project.is_none() {
+            stack.source_project.clone_from(&self.project);
+        }
+        stack.source_file.clone_from(&self.file);
+    }
+}
+
+/// Where a forma declares a stack, or else its first resource in it.
+fn declared_at<'f>(forma: &'f Forma, label: &str) -> Option<&'f Path> {
+    let stack = forma.stacks.iter().find(|stack| *stack.label == *label).map(|stack| &stack.path);
+    stack.or_else(|| forma.resources.iter().find(|it| *it.stack == *label).map(|it| &it.path))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn origin(project: Option<&str>, file: Option<&str>, take_over: bool) -> Origin {
+        Origin::new(project.map(Into::into), file.map(Into::into), take_over).expect("valid")
+    }
+
+    fn applied_from(origin: &Origin) -> StackDoc {
+        let mut stack = StackDoc { label: "site".to_owned(), ..StackDoc::default() };
+        origin.record(&mut stack);
+        stack
+    }
+
+    #[test]
+    fn only_another_projects_reconcile_is_rejected() {
+        let (a, main, other) = (Some("a"), Some("main.pkl"), Some("other.pkl"));
+        let (reconcile, patch) = (Mode::Reconcile, Mode::Patch);
+        for (before, now, mode, expected) in [
+            ((a, main), (a, main, false), reconcile, "silent"),
+            ((a, main), (a, other, false), reconcile, "warns"),
+            ((a, main), (a, other, false), patch, "silent"),
+            ((a, main), (Some("b"), main, false), reconcile, "rejected"),
+            ((a, main), (Some("b"), None, false), reconcile, "rejected"),
+            ((a, main), (Some("b"), main, true), reconcile, "warns"),
+            ((a, main), (Some("b"), main, false), patch, "warns"),
+            ((a, main), (None, main, false), reconcile, "warns"),
+            ((a, main), (None, None, false), reconcile, "silent"),
+            ((None, main), (None, main, false), reconcile, "silent"),
+            ((None, main), (None, other, false), reconcile, "warns"),
+            ((None, None), (a, main, false), reconcile, "silent"),
+        ] {
+            let stack = applied_from(&origin(before.0, before.1, false));
+            let outcome = match origin(now.0, now.1, now.2).check(mode, &[stack], None) {
+                Ok(warnings) if warnings.is_empty() => "silent",
+                Ok(_) => "warns",
+                Err(_) => "rejected",
+            };
+            assert_eq!(outcome, expected, "{before:?}, then {now:?} as {mode:?}");
+        }
+    }
+
+    #[test]
+    fn the_owner_changes_only_when_the_stack_is_taken_over() {
+        for (project, take_over, owner) in
+            [(None, false, Some("a")), (Some("b"), true, Some("b")), (None, true, None)]
+        {
+            let mut stack = applied_from(&origin(Some("a"), Some("main.pkl"), false));
+            origin(project, Some("other.pkl"), take_over).record(&mut stack);
+            assert_eq!(
+                (stack.source_project.as_deref(), stack.source_file.as_deref()),
+                (owner, Some("other.pkl"))
+            );
+        }
+    }
+
+    #[test]
+    fn ids_and_paths_are_bounded() {
+        for id in [String::new(), "a b".to_owned(), "a".repeat(MAX_ID + 1)] {
+            assert!(Origin::new(Some(id), None, false).is_err());
+        }
+        assert!(Origin::new(None, Some("a".repeat(MAX_FILE + 1)), false).is_err());
+    }
+}
