@@ -113,7 +113,7 @@ impl Observer {
         let targets: Vec<Row> =
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
-        let configs = self.configs(&providers, &samples, &targets, &formwork_model::SecretSlots::new()).await;
+        let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
         let censor = Censor::new(request.secrets);
 
         let mut reviews = BTreeMap::new();
