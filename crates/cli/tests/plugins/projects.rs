@@ -98,8 +98,8 @@ fn a_project_without_an_id_is_warned_of_another_file_and_can_get_an_id() {
     assert!(!other(PLAN).contains("warning"), "the file is recorded with a change");
 
     home.write("site/formwork.json", r#"{"id": "site-1"}"#);
-    let claimed = run_in(&home, "site", &PLAN.replace("main", "other")).exits(10).stderr;
+    assert!(!other(PLAN).contains("+ project"), "an id alone is no change");
+    let claimed = other(&format!("{APPLY} --take-over"));
     assert!(claimed.contains("+ project") && claimed.contains("site-1"), "{claimed}");
-    other(APPLY);
     assert!(!other(PLAN).contains("warning"));
 }

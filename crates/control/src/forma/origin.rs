@@ -101,6 +101,11 @@ impl Origin {
         }
     }
 
+    /// Whether this origin asks to change a stack's owner.
+    pub(super) fn takes_over(&self, stack: &StackDoc) -> bool {
+        self.take_over && self.project != stack.source_project
+    }
+
     /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it
     /// takes the stack over, which then has none.
     pub(super) fn record(&self, stack: &mut StackDoc) {

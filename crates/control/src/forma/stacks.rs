@@ -252,15 +252,19 @@ impl Control {
             if !forma.outputs.is_empty() && forma.output_stack() == Some(label.as_str()) {
                 after.outputs.extend(super::outputs::declared(forma));
             }
-            if mode == Mode::Reconcile {
+            let before = before.unwrap_or_default();
+            let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
+            // The origin alone is no change, so that a forma which matches its stack plans to nothing from anywhere.
+            let records_origin = mode == Mode::Reconcile
+                && (record.is_none()
+                    || request.origin.takes_over(&before)
+                    || plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp)
+                    || !SettingChange::of_stack(&before, &after, shared, place).is_empty());
+            if records_origin {
                 request.origin.record(&mut after);
             }
-            // Another file alone is no change: it is recorded along with one.
-            let has_new_file = before.as_ref().is_some_and(|before| before.source_file != after.source_file)
-                && plan.steps.iter().any(|step| step.stack == *id && step.action != Action::NoOp);
-            let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
-            let changes = SettingChange::of_stack(&before.unwrap_or_default(), &after, shared, place);
-            if record.is_some() && changes.is_empty() && !has_new_file {
+            let changes = SettingChange::of_stack(&before, &after, shared, place);
+            if record.is_some() && changes.is_empty() && before.source_file == after.source_file {
                 continue;
             }
             settings.extend(changes);
