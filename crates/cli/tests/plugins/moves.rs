@@ -126,7 +126,7 @@ fn a_patch_that_moves_a_resource_keeps_what_it_does_not_name() {
     let site = Site::new();
     site.declare(&["second"], HERE, &[PASSWORD]);
     site.apply();
-    site.declare(&["first"], HERE, &[&with(DATA, r#"mode = "0600""#)]);
+    site.declare(&["first"], HERE, &[&with(DATA, r#"mode = "0600"; formwork { protect = true }"#)]);
     site.apply();
     site.declare(
         &["second"],
@@ -136,6 +136,24 @@ fn a_patch_that_moves_a_resource_keeps_what_it_does_not_name() {
     site.run("patch", &["--yes"]).ok();
     assert_eq!(site.file("data").1, "x");
     assert!(!site.stacks().contains("first"), "{}", site.stacks());
+    let refused = site.home.run(&["destroy", "site/main.pkl", "--yes"]).exits(1).stderr;
+    assert!(refused.contains("`data` is protected"), "{refused}");
+}
+
+#[test]
+fn a_target_is_readdressed_only_if_its_objects_are_at_the_new_address() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    site.declare(&["app"], &[("here", "other")], &[DATA]);
+    let readdress = || site.run("reconcile", &["--yes", "--readdress", "here"]);
+    let refused = readdress().exits(1).stderr;
+    assert!(refused.contains("not all of its resources are at the new address"), "{refused}");
+
+    fs::hard_link(site.root.join("data"), site.home.path().join("other/data")).expect("linked");
+    readdress().ok();
+    assert_eq!(site.file("data").1, "x", "nothing is deleted at the old address");
+    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
 }
 
 #[test]

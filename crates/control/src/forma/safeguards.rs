@@ -39,6 +39,12 @@ pub(super) fn inherit(
             let Some(declaration) = declared.get(&resource.path) else { continue };
             let mut labels = std::iter::once(&declaration.label).chain(&declaration.alias);
             let row = labels.find_map(|label| rows.remove(&(&declaration.type_name, label.clone())));
+            let row = row.or_else(|| {
+                let moves = making.relocations.moves.iter();
+                let here = moves.filter(|it| is_patch && it.stack == stack.key && it.label == resource.label);
+                here.filter_map(|it| making.rows.iter().find(|row| row.id == it.row))
+                    .find(|row| row.type_name == declaration.type_name)
+            });
             let before =
                 row.and_then(|row| row.current.as_ref()).map(|it| Safeguards::from(it.deletion_policy));
             resource.deletion_policy = forma.safeguards_of(declaration).or(before.unwrap_or(stored)).policy();
