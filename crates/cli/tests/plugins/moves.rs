@@ -46,12 +46,13 @@ impl Site {
         self.home.run(&[&["apply", "site/main.pkl", "--mode", mode], more].concat())
     }
 
-    /// Applies, and checks that nothing is left to do. Returns the plan.
+    /// Applies, and checks that nothing is left to do. Returns the plan, without what differs between runs.
     fn apply(&self) -> String {
         let plan = self.run("reconcile", &["--simulate"]).ok().stderr;
         self.run("reconcile", &["--yes"]).ok();
         self.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
-        plan
+        let varies = |line: &&str| line.starts_with("plan hash:") || line.contains("value  \"site-");
+        plan.lines().filter(|line| !varies(line)).collect::<Vec<_>>().join("\n")
     }
 
     /// The inode and the content of a file: both stay as long as nobody writes it.
