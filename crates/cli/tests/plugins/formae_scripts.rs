@@ -88,7 +88,10 @@ fn an_evaluated_forma_is_applied_and_destroyed_from_json() {
     apply(&home, &[]).ok();
     assert_eq!((names(&cloud), effects(&cloud)), (vec!["one".to_owned()], 1), "both say the same");
 
+    let mut twice: serde_json::Value = serde_json::from_str(&evaluated).expect("JSON");
+    twice["Resources"] = json!([twice["Resources"][0], twice["Resources"][0]]);
     for (text, expected) in [
+        (twice.to_string().as_str(), "`one` twice"),
         ("{\n\"Stacks\": [canary", "syntax error at line 2"),
         ("{\"name\": \"a package\"}", "it has none of `Stacks`"),
         ("{\"resources\": {}}", "create-formation"),

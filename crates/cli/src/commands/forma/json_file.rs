@@ -8,6 +8,7 @@ use formwork_api::json;
 use formwork_forma::{Forma, wire};
 use formwork_formation::Limits;
 use formwork_model::ProjectId;
+use std::collections::HashSet;
 use std::fs::File;
 use std::path::Path;
 
@@ -43,6 +44,12 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Comm
     }
     let mut forma =
         wire::from_json(value, &ProjectId::from("")).map_err(|error| invalid(with_cause(&error)))?;
+    let mut seen = HashSet::new();
+    let twice =
+        forma.resources.iter().find(|it| !seen.insert((&it.stack, &it.type_name, &it.label, &it.target)));
+    if let Some(twice) = twice {
+        return Err(invalid(format!("it declares the {} `{}` twice", twice.type_name, twice.label)));
+    }
     let limits = Limits { max_bytes: MAX_BYTES as usize, ..Limits::default() };
     // A forma beyond the limits of this parser is still valid; its errors lack line numbers.
     if let Ok(document) = formwork_formation::parse(&name, &bytes, &limits) {
