@@ -151,7 +151,7 @@ pub(crate) enum Static {
     Inventory(Inventory),
     /// Show a stack's outputs
     Output(ShowOutput),
-    /// List, show, move or forget managed resources
+    /// List, show or forget managed resources
     #[command(subcommand)]
     State(State),
     /// Look at what there is, and show what was changed out of band

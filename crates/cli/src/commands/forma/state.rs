@@ -1,4 +1,4 @@
-//! `state list`, `state show`, `state rm` and `state mv`.
+//! `state list`, `state show` and `state rm`.
 
 use super::work::{Route, Work};
 use super::{asked, request, told};
