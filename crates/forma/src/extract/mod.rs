@@ -65,7 +65,8 @@ pub fn program(package: &SchemaPackage) -> ModuleSource {
 }
 
 fn looking_at(package: &SchemaPackage, module: &str, narrowing: &Narrowing) -> ModuleSource {
-    let globs = narrowing.globs().into_iter().fold(String::new(), |mut globs, glob| {
+    let globs = narrowing.globs().into_iter().chain(narrowing.shared_globs());
+    let globs = globs.fold(String::new(), |mut globs, glob| {
         _ = writeln!(globs, "  ...import*(\"{glob}\")");
         globs
     });

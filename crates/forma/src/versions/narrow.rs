@@ -36,6 +36,12 @@ impl Narrowing {
         }
     }
 
+    /// The patterns for the directories that are not a version's tree, such as `helm/`: all versions share their types.
+    pub fn shared_globs(&self) -> Vec<String> {
+        let directories = if self.version.is_some() { &["[!v]*", "v[!0-9]*"][..] } else { &[] };
+        directories.iter().flat_map(|it| [format!("{it}/*.pkl"), format!("{it}/**/*.pkl")]).collect()
+    }
+
     /// The patterns as a module imports them: `@k8s/*.pkl`, …, `@k8s/v1.34/**/*.pkl`.
     pub fn imports(&self, package: &str) -> Vec<String> {
         self.globs().iter().map(|glob| format!("@{package}/{glob}")).collect()
