@@ -61,6 +61,23 @@ fn a_narrowed_package_is_read_without_the_files_of_other_versions() {
     assert!(shapes_of(&package, &Narrowing::to("v1.33")).is_err(), "the file is one that would be read");
 }
 
+#[test]
+fn a_narrowed_package_includes_the_directories_that_all_versions_share() {
+    let package = package("cluster");
+    for (directory, class) in [("helm", "Release"), ("volumes/cloud", "Disk")] {
+        std::fs::create_dir_all(package.path().join(directory)).unwrap();
+        let text = format!(
+            "import \"{}formae.pkl\"\n\
+             @formae.ResourceHint {{ type = \"CLUSTER::Shared::{class}\"; identifier = \"name\" }}\n\
+             class {class} extends formae.Resource {{\n@formae.FieldHint\nname: String?\n}}\n",
+            schemas::formae()
+        );
+        std::fs::write(package.path().join(directory).join("shared.pkl"), text).unwrap();
+    }
+    let shapes = shapes_of(&package, &Narrowing::to("v1.34")).unwrap();
+    assert_eq!((&*class(&shapes, "Release").name, &*class(&shapes, "Disk").name), ("Release", "Disk"));
+}
+
 fn class<'a>(shapes: &'a [ClassShape], name: &str) -> &'a ClassShape {
     shapes.iter().find(|it| it.name == name).unwrap_or_else(|| panic!("there is no {name}"))
 }
