@@ -54,7 +54,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let mut changed = declared.clone();
     changed["Resources"][1]["Properties"]["value"] = "changed".into();
     plans("plan, nothing there", &world, &declared, RESOURCES + 1).await?;
-    timed("plan and apply", world.apply(declared.clone())).await?;
+    Box::pin(timed("plan and apply", world.apply(declared.clone()))).await?;
     plans("read rows and plan, no observation: nothing changed", &blind, &declared, 0).await?;
     plans("the same, one changed", &blind, &changed, 1).await?;
     plans("read rows and objects, and plan: nothing changed", &world, &declared, 0).await?;

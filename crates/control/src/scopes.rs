@@ -43,7 +43,7 @@ pub(crate) struct Scopes<'a> {
     source: ScopeSource,
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
-    scopes: BTreeMap<RowId, BTreeSet<Scope>>,
+    by_target: BTreeMap<RowId, BTreeSet<Scope>>,
     /// What plugins reported and the records do not have.
     unrecorded: Vec<NewObject>,
 }
@@ -51,7 +51,7 @@ pub(crate) struct Scopes<'a> {
 impl<'a> Scopes<'a> {
     pub(crate) fn new(control: &'a Control, source: ScopeSource) -> Self {
         let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { control, source, projects, targets, scopes, unrecorded: Vec::new() }
+        Self { control, source, projects, targets, by_target: scopes, unrecorded: Vec::new() }
     }
 
     /// The rows, of any stack or project, that have the object with this type and id at a location.
@@ -94,7 +94,7 @@ impl<'a> Scopes<'a> {
         project: &ProjectId,
         target: &Row,
     ) -> Result<BTreeSet<Scope>, ControlError> {
-        if let Some(known) = self.scopes.get(&target.id) {
+        if let Some(known) = self.by_target.get(&target.id) {
             return Ok(known.clone());
         }
         let mut scopes = BTreeSet::from_iter(recorded(&*self.control.reader, &target.id).await?);
@@ -104,7 +104,7 @@ impl<'a> Scopes<'a> {
         {
             self.unrecorded.push(record(project, &target.id, &scope));
         }
-        self.scopes.insert(target.id.clone(), scopes.clone());
+        self.by_target.insert(target.id.clone(), scopes.clone());
         Ok(scopes)
     }
 
@@ -260,7 +260,7 @@ pub(crate) async fn scope_records(
             targets.insert(row.id.clone(), row.clone());
             match step.action {
                 Action::Delete { .. } | Action::Forget => {
-                    writes.push(ObjectWrite::Delete { id: record_id(&row.id) })
+                    writes.push(ObjectWrite::Delete { id: record_id(&row.id) });
                 }
                 Action::Update => _ = changed.insert(row.label.as_str()),
                 _ => {}

@@ -331,8 +331,7 @@ async fn begin(
         asked_at,
         beginning: Beginning::Start,
     };
-    let driver = Driver::new(&shared, parts);
-    Ok(spawn(&shared, seat, plan, driver))
+    Ok(spawn(&shared, seat, plan, Driver::new(&shared, parts)))
 }
 
 /// Drives an operation in a task of its own, which gives up its seat when it ends.

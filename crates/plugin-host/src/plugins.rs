@@ -30,7 +30,7 @@ const SIDE_BY_SIDE: usize = 2;
 /// everything else is as if it weren't there.
 #[derive(Default)]
 pub struct Plugins {
-    plugins: Vec<Plugin>,
+    installed: Vec<Plugin>,
     types: BTreeMap<TypeName, Arc<PluginTypeRules>>,
     packages: PackageSource,
 }
@@ -92,7 +92,7 @@ impl Plugins {
             }
         }
         let types = by_name(&mut plugins);
-        Arc::new(Self { plugins, types, packages: options.packages.clone() })
+        Arc::new(Self { installed: plugins, types, packages: options.packages.clone() })
     }
 
     /// The source of the packages that their schemas depend on.
@@ -102,7 +102,7 @@ impl Plugins {
 
     /// The plugins, by name.
     pub fn all(&self) -> &[Plugin] {
-        &self.plugins
+        &self.installed
     }
 
     /// What serves which types, for a registry. A type that two plugins claim is served by neither.
@@ -113,16 +113,16 @@ impl Plugins {
             let own = names.filter(|name| self.claimants(name).count() == 1).collect();
             Some((hosted as Arc<dyn ResourcePlugin>, own))
         };
-        self.plugins.iter().filter_map(registration).collect()
+        self.installed.iter().filter_map(registration).collect()
     }
 
     fn claimants<'a>(&'a self, name: &'a TypeName) -> impl Iterator<Item = &'a Plugin> {
-        self.plugins.iter().filter(move |plugin| plugin.serves(name))
+        self.installed.iter().filter(move |plugin| plugin.serves(name))
     }
 
     /// Ends all processes in order. None is started any more.
     pub async fn stop(&self) {
-        let stopping = self.plugins.iter().filter_map(|plugin| plugin.supervisor.as_deref());
+        let stopping = self.installed.iter().filter_map(|plugin| plugin.supervisor.as_deref());
         futures_util::future::join_all(stopping.map(Supervisor::stop)).await;
     }
 }
@@ -138,7 +138,7 @@ impl Catalog for Plugins {
             let mine = is_of(name.as_str(), &plugin.namespace);
             plugin.types.is_empty() && !plugin.disabled && !plugin.faults.is_empty() && mine
         };
-        let plugin = self.plugins.iter().find(broken)?;
+        let plugin = self.installed.iter().find(broken)?;
         Some(Arc::new(PluginTypeRules::unknown(name.clone(), plugin.fault())))
     }
 
@@ -149,7 +149,7 @@ impl Catalog for Plugins {
     /// What every configuration that has the key says that it may.
     fn config_may_change(&self, namespace: &str, key: &str) -> bool {
         let of_namespace =
-            self.plugins.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
+            self.installed.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         let mut hints = of_namespace
             .flat_map(|plugin| &plugin.configs)
             .filter_map(|config| config.schema.hints.get(key))
@@ -159,7 +159,7 @@ impl Catalog for Plugins {
 
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
         let of_namespace =
-            self.plugins.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
+            self.installed.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
         of_namespace.flat_map(|plugin| &plugin.configs).map(shape).collect()
     }
 }

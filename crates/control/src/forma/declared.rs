@@ -78,7 +78,7 @@ impl Control {
         let mut is_outdated = false;
         declared.for_each_leaf(&mut |_, leaf| {
             each_reference(&mut leaf.clone(), |reference, _| {
-                is_outdated |= !is_current(reference, &referred)
+                is_outdated |= !is_current(reference, &referred);
             });
         });
         if !is_outdated {

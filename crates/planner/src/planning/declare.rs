@@ -109,7 +109,7 @@ impl<'a> Draft<'_, 'a> {
             (Some(row), Some(object)) => match seen {
                 Seen::Gone => self.create(&case, "was deleted outside", Some(&object.sent)),
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
-                    self.compare(&case, row, object)
+                    self.compare(&case, row, object);
                 }
                 _ if moved(&case, object) || world.becomes_another(node.stack, &object.target.name) => {
                     self.move_object(&case, row, object);

@@ -23,6 +23,7 @@ pub(super) struct Facts {
 }
 
 /// What is known of a class; nothing is said twice of what could not be found out.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts about a class")]
 pub(super) struct ClassFacts {
     pub(super) name: String,
     pub(super) spot: Spot,

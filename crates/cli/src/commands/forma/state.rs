@@ -117,7 +117,7 @@ fn with_secrets(value: &Value) -> Value {
     fn unmask(value: &mut Value) {
         match value {
             _ if *value == formwork_model::mask() => {
-                *value = serde_json::json!({ PropertyChange::SECRET: 0 })
+                *value = serde_json::json!({ PropertyChange::SECRET: 0 });
             }
             Value::Array(items) => items.iter_mut().for_each(unmask),
             Value::Object(members) => members.values_mut().for_each(unmask),

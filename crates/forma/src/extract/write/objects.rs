@@ -165,7 +165,6 @@ impl Values<'_, '_> {
         };
         let mut words = member.sent.split(' ');
         let value = match (words.next(), words.next(), words.next()) {
-            (Some("same"), ..) => value.clone(),
             (Some("capitalized"), ..) => {
                 within.keys = Keys::Capitalized;
                 value.clone()
@@ -181,7 +180,8 @@ impl Values<'_, '_> {
             (Some("unit"), Some(unit), _) => {
                 return Ok(Member::property(member.name.as_str(), measured(value)?.member(unit)));
             }
-            // Most transformations only normalise, and leave their own result as it is. The check of the output tells.
+            // Sent as it is, or transformed: most transformations only normalise, and leave their own result as it is.
+            // The check of the output finds the others.
             _ => value.clone(),
         };
         let Written { code, notes } = self.write(&value, &member.takes, within)?;
