@@ -37,7 +37,13 @@ pub(crate) fn print_found(answer: &Value) -> io::Result<()> {
     }
     let columns = ["Target", "Type", "Label", "NativeID"];
     let found = answer["found"].as_array().into_iter().flatten();
-    json::print_text(&table::of_items(&columns, found, "nothing was found that nobody declares"))
+    let is_complete = answer["left_out"].as_array().is_none_or(Vec::is_empty);
+    let nothing = if is_complete {
+        "nothing was found that nobody declares"
+    } else {
+        "no unmanaged resources were found, but not every type could be listed"
+    };
+    json::print_text(&table::of_items(&columns, found, nothing))
 }
 
 /// Says what was changed out of band and would be overwritten.
@@ -46,9 +52,11 @@ pub(crate) fn print_drift(drift: &Value) {
     for resource in drift.as_array().into_iter().flatten() {
         let field = |key: &str| formwork_formation::clean(resource[key].as_str().unwrap_or_default());
         let (kind, label, status) = (field("resource_type"), field("logical_id"), field("status"));
-        super::say(format_args!(
-            "{}: {kind} {label} was changed since it was last applied ({status})",
-            "drift".style(style.warning)
-        ));
+        let finding = if status == "unreadable" {
+            "could not be read, so it may have changed: retry when its provider is reachable".to_owned()
+        } else {
+            format!("was changed since it was last applied ({status})")
+        };
+        super::say(format_args!("{}: {kind} {label} {finding}", "drift".style(style.warning)));
     }
 }

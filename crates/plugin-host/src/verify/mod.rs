@@ -160,7 +160,7 @@ impl Root {
     /// What a failed evaluation says, at the innermost place in the plugin's own files.
     fn mistake(&self, otherwise: &str, error: &pkl_core::Error) -> Mistake {
         let own = error.trace.iter().find_map(|frame| Some((self.file(&frame.place.uri)?, &frame.place)));
-        let lines = error.message.trim().lines().chain(error.hint.as_deref());
+        let lines = error.message.trim().lines().chain(error.hint.iter().flat_map(|hint| hint.lines()));
         let message = crate::escape::shown(&lines.collect::<Vec<_>>().join(" "), 1000);
         match own {
             Some((file, place)) => Mistake { file, place: Some((place.line, place.column)), message },
