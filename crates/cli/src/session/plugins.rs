@@ -41,6 +41,14 @@ pub(crate) async fn load_from(
     Ok(Plugins::load(options).await)
 }
 
+/// The names of the plugins that `plugins.json` has entries for.
+///
+/// # Errors
+/// As of [`load`].
+pub(crate) fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError> {
+    Ok(settings(data_dir)?.plugins.into_keys().collect())
+}
+
 fn settings(data_dir: &DataDir) -> Result<PluginSettings, SessionError> {
     let executable = std::env::current_exe().ok();
     PluginSettings::read(&Environment::from_process(), data_dir, executable.as_deref())

@@ -71,6 +71,18 @@ fn a_plugin_that_does_not_work_does_not_replace_one_that_does() {
 }
 
 #[test]
+fn an_entry_for_a_plugin_that_is_not_installed_is_a_warning() {
+    let mut home = home();
+    home.run(&INSTALL).ok();
+    home.set("FORMWORK_PLUGIN_CONFIG", "plugins.json");
+    home.write("plugins.json", r#"{"notes": {}, "notse": {}}"#);
+    assert_eq!(
+        home.run(&["plugin", "list"]).ok().stderr,
+        "warning: `plugins.json` has an entry for `notse`, which is not installed: did you mean `notes`?\n"
+    );
+}
+
+#[test]
 fn a_rust_plugin_reads_its_settings_and_is_asked_again_when_they_change() {
     let mut home = home();
     home.set("FORMWORK_PLUGIN_CONFIG", "plugins.json");

@@ -22,9 +22,24 @@ pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
 
 pub(super) async fn list(arguments: &PluginList) -> Result<Exit, CommandError> {
     let plugins = installed().await?;
-    let outcome = print_list(plugins.all(), arguments);
+    let outcome = warn_of_unused_entries(plugins.all()).and_then(|()| print_list(plugins.all(), arguments));
     plugins.stop().await;
     outcome
+}
+
+/// Warns of each entry of `plugins.json` that names no installed plugin, since it has no effect.
+fn warn_of_unused_entries(installed: &[Plugin]) -> Result<(), CommandError> {
+    let names = || installed.iter().map(|plugin| plugin.name.as_str());
+    let configured = plugins::configured(&DataDir::locate(&Environment::from_process())?)?;
+    for entry in configured.iter().filter(|entry| !names().any(|name| name == *entry)) {
+        let near = Suggest::default().nearest(entry, names());
+        let hint = near.map(|near| format!(": did you mean `{}`?", clean(near))).unwrap_or_default();
+        crate::ui::say(format_args!(
+            "warning: `plugins.json` has an entry for `{}`, which is not installed{hint}",
+            clean(entry)
+        ));
+    }
+    Ok(())
 }
 
 pub(super) async fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
