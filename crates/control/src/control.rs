@@ -1,10 +1,10 @@
 //! The use cases' common ground: what they are made of, how they start and stop.
 
 use crate::formation::MaskedTemplates;
-use crate::target::TargetPlugin;
+use crate::target_type::TargetPlugin;
 use crate::{
-    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, finish::Finisher, instance,
-    logins::Logins, reading::Reading, turns::Turns,
+    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, access::logins::Logins,
+    blocking::Reading, deploy::handler_limits::Turns, finish::Finisher, instance,
 };
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_forma::Schemas;

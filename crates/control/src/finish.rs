@@ -44,7 +44,7 @@ impl Hooks for Finisher {
         writes.extend(adopted(ending));
         writes.extend(forma::target_records(&*self.reader, ending).await?);
         if let Some(engine) = self.engine.get().and_then(Weak::upgrade) {
-            writes.extend(crate::scopes::scope_records(&*self.reader, &engine, ending).await?);
+            writes.extend(crate::deploy::scopes::scope_records(&*self.reader, &engine, ending).await?);
         }
         Ok(writes)
     }
@@ -79,7 +79,12 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
         let Action::Adopt { native_id } = &step.action else { return None };
         let row = (ending.rows)(&step.row)?;
         row.has(&step.type_name, native_id).then(|| ObjectWrite::Delete {
-            id: forma::found_id(&ending.plan.project, &step.target.name, &step.type_name, native_id),
+            id: crate::background::discovery::found_id(
+                &ending.plan.project,
+                &step.target.name,
+                &step.type_name,
+                native_id,
+            ),
         })
     })
 }

@@ -3,8 +3,8 @@
 //!
 //! A use case decides for itself first of all; this is for requests that do not get that far.
 
-use crate::access::{Target, Verb};
-use crate::authorise::Question;
+use crate::access::actions::{Target, Verb};
+use crate::access::authorise::Question;
 use crate::{Control, ControlError, Principal};
 use formwork_iam::Srn;
 use formwork_model::{Json, PlanHash, ProjectId, StackId, TypeName};

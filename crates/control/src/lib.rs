@@ -9,18 +9,12 @@
 //! or a route does is one call of [`Control`].
 
 mod access;
-mod audit_log;
-mod authenticate;
-mod authorise;
-mod becoming;
-mod commands;
+mod background;
+mod blocking;
+mod catalog;
 mod control;
-mod decided;
-mod decisions;
-mod drift;
-mod endpoints;
+mod deploy;
 mod error;
-mod files;
 mod finish;
 mod forma;
 mod formation;
@@ -28,43 +22,25 @@ mod gate;
 mod ids;
 mod input;
 mod instance;
-mod jwt;
-mod logins;
+mod inventory;
+mod objects;
 mod operations;
-mod orchestrations;
-mod owners;
-mod passwords;
-mod plan_details;
-mod principal;
-mod projects;
 mod query;
-mod reading;
-mod relocation;
-mod resources;
-mod scopes;
-mod target;
-mod tokens;
-mod turns;
-mod types;
-mod users;
+mod target_type;
 
-pub use audit_log::AuditEntry;
-pub use commands::{
-    Canceling, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
+pub use access::{AuditEntry, Login, NewToken, NewUser, Principal, Role, TokenRecord, UserView};
+pub use background::{
+    Cadence, DiscoveryTimers, FoundAll, FoundResource, HealthState, Place, PolicyAction, PolicyTimers,
+    Reaping, SyncTimers, Synchronize, Synchronized, TargetHealth, Unseen,
 };
 pub use control::{Control, ControlOptions};
-pub use decisions::check_decisions;
-pub use drift::ProjectDrift;
+pub use deploy::{ChangeDetails, PropertyChange, check_decisions};
 pub use error::ControlError;
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, Cadence, DestroyForma, DiscoveryTimers, Doomed, ExtractForma,
-    ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode, FoundAll, FoundResource,
-    HealthState, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Origin,
-    Place, PlannedForma, PolicyAction, PolicyTimers, Reaping, StackDrift, Stats, SyncTimers, Synchronize,
-    Synchronized, TargetHealth, Unseen,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, Doomed, Origin, PlannedForma, StackDrift,
 };
 pub use formation::{
     CreateFormation, Decisions, DeniedAction, Deploy, DriftChange, DriftFound, FormationDrift,
@@ -75,16 +51,18 @@ pub use formation::{
 pub use gate::Gate;
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::key_of_store;
-pub use operations::OperationView;
-pub use owners::Owner;
-pub use plan_details::{ChangeDetails, PropertyChange};
-pub use principal::{Principal, Role};
-pub use projects::Project;
-pub use tokens::{NewToken, TokenRecord};
-pub use users::{Login, NewUser, UserView};
+pub use inventory::{
+    ExtractForma, ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode,
+    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, ProjectDrift, Stats,
+};
+pub use objects::{Owner, Project};
+pub use operations::{
+    Canceling, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
+    UpdateState,
+};
 
-pub(crate) use types::TypeCatalog;
-pub use types::{InstalledPlugin, OutsideTypes, PluginTypes};
+pub(crate) use catalog::TypeCatalog;
+pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};

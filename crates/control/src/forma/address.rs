@@ -8,10 +8,10 @@ const MOST_LISTED: usize = 10;
 
 /// What tells a resource from all others.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Address<'a> {
-    pub(super) stack: &'a str,
-    pub(super) type_name: &'a str,
-    pub(super) label: &'a str,
+pub(crate) struct Address<'a> {
+    pub(crate) stack: &'a str,
+    pub(crate) type_name: &'a str,
+    pub(crate) label: &'a str,
 }
 
 impl Address<'_> {
@@ -32,7 +32,7 @@ impl Address<'_> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` if it means none, or several.
-pub(super) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, ControlError> {
+pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, ControlError> {
     let mut found: Vec<usize> = (0..all.len()).filter(|at| all[*at].is(name)).collect();
     if found.iter().any(|at| all[*at].full() == name) {
         found.retain(|at| all[*at].full() == name);

@@ -1,10 +1,10 @@
 //! Applying a forma.
 
-use super::begin::{CarryingOut, labels_of};
+use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Origin;
-use super::reach::demand_asked_for;
-use super::ready::{ReadyForma, stack_labels, stack_question};
+use super::plan::{ReadyForma, stack_labels, stack_question};
+use super::start::{CarryingOut, labels_of};
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal};
 use formwork_forma::Forma;
 use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, WireCode};

@@ -1,12 +1,12 @@
 //! Destroying what a forma declares, or what a query finds.
 
-use super::acting::EXPIRER;
-use super::begin::CarryingOut;
-use super::inventory::Listed;
 use super::origin::Origin;
-use super::ready::{each_ref, stack_labels};
+use super::plan::{each_ref, stack_labels};
 use super::stacks::{Known, RecordChanges};
+use super::start::CarryingOut;
+use crate::background::stack_policies::EXPIRER;
 use crate::formation::Ready;
+use crate::inventory::lists::Listed;
 use crate::query::{DOOMED, Query};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
 use formwork_forma::{Forma, stack_id};

@@ -1,6 +1,6 @@
 //! What was changed behind our back and a plan would write over.
 
-use super::ready::{PLAN, ReadyForma, stack_question};
+use super::plan::{PLAN, ReadyForma, stack_question};
 use crate::{Control, ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{

@@ -1,7 +1,7 @@
 //! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
 
 use super::APPLY;
-use super::ready::{Making, PLAN, stack_labels, stack_question};
+use super::plan::{Making, PLAN, stack_labels, stack_question};
 use super::stacks::{Known, StackDoc};
 use crate::{ApplyForma, Control, ControlError, Principal};
 use formwork_forma::stack_id;

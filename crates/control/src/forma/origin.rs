@@ -108,7 +108,7 @@ impl Origin {
 
     /// Records this origin on a stack that it reconciles. A project without an id leaves the owner as it is, unless it
     /// takes the stack over, which then has none.
-    pub(super) fn record(&self, stack: &mut StackDoc) {
+    pub(crate) fn record(&self, stack: &mut StackDoc) {
         if self.take_over || stack.source_project.is_none() {
             stack.source_project.clone_from(&self.project);
         }

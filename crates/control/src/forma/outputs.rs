@@ -1,7 +1,7 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
 
-use super::ready::{each_ref, stack_question};
+use super::plan::{each_ref, stack_question};
 use crate::query::Query;
 use crate::{Control, ControlError, Principal};
 use formwork_engine_core::shown_by;
@@ -18,7 +18,7 @@ use std::convert::Infallible;
 const LIST: &str = "stacks:ListStacks";
 
 /// Outputs by name, in the form that a forma has on the wire.
-pub(super) type Declared = IndexMap<String, Json>;
+pub(crate) type Declared = IndexMap<String, Json>;
 
 /// The outputs of one stack.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ pub struct StackOutputs {
 }
 
 /// The outputs of a forma that may be stored.
-pub(super) fn declared(forma: &Forma) -> Declared {
+pub(crate) fn declared(forma: &Forma) -> Declared {
     let public = forma.outputs.iter().filter(|(_, value)| !is_secret(value));
     public.map(|(name, value)| (name.to_string(), wire::write_value(value))).collect()
 }
@@ -71,7 +71,7 @@ fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Option<Json>) -> Option<Json
 }
 
 /// A stored output as a plan shows it, with references written `${stack/label.property}`.
-pub(super) fn readable(stored: &Json) -> Json {
+pub(crate) fn readable(stored: &Json) -> Json {
     let value = wire::read_value(stored.clone(), &ProjectId::from("")).ok();
     value
         .and_then(|it| resolved(&it, &|reference| Some(format!("${{{reference}}}").into())))

@@ -1,8 +1,8 @@
 //! A patch names only what it changes, and a provider is sent the whole object: what a patch leaves out of a resource is
 //! filled in from what is there, so that nothing is taken away (`forma-behaviour.md` §4.4).
 
-use super::declared::{Rows, expression};
-use super::ready::Making;
+use super::from_rows::{Rows, expression};
+use super::plan::Making;
 use crate::{Control, ControlError};
 use formwork_forma::{Annotations, stack_id};
 use formwork_model::{

@@ -123,7 +123,7 @@ impl Control {
     }
 
     /// The policies of a project that have a name, as formae put them out, by label.
-    pub(super) async fn named_policies(
+    pub(crate) async fn named_policies(
         &self,
         project: &ProjectId,
     ) -> Result<BTreeMap<String, Json>, ControlError> {

@@ -1,6 +1,6 @@
 //! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
 
-use super::ready::Making;
+use super::plan::Making;
 use super::stacks::{Known, StackDoc};
 use crate::{ApplyForma, Control, ControlError, Principal};
 use formwork_forma::Safeguards;

@@ -1,7 +1,7 @@
 //! `--only` and `--replace`: the resources of a forma that the user singles out.
 
 use super::address::{Address, find};
-use super::ready::each_ref;
+use super::plan::each_ref;
 use crate::ControlError;
 use formwork_forma::{Forma, Resource};
 use formwork_model::{Desired, Diagnostic, DiagnosticCode, Expr, Mode, Path, RefTarget};
@@ -76,7 +76,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for a name that does not mean exactly one resource.
-pub(super) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagnostic>, ControlError> {
+pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagnostic>, ControlError> {
     let replaced = named(forma, &forma.selection.replace, "--replace")?;
     let replaced: BTreeSet<&Path> = replaced.into_iter().map(|at| &forma.resources[at].path).collect();
     for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {

@@ -33,7 +33,7 @@ pub struct SettingChange {
 
 impl SettingChange {
     /// The change of a policy; `None` if it stays the same. `shared` resolves references to shared policies.
-    pub(super) fn policy(
+    pub(crate) fn policy(
         stack: Option<&str>,
         [before, after]: [Option<&Json>; 2],
         shared: &BTreeMap<String, Json>,
@@ -43,7 +43,7 @@ impl SettingChange {
             return None;
         }
         let policy = after.or(before)?;
-        let resolved = super::due::effective(std::slice::from_ref(policy), shared);
+        let resolved = crate::background::policy_schedule::effective(std::slice::from_ref(policy), shared);
         let effect = resolved.first().and_then(|policy| effect(policy, stack));
         Some(Self {
             kind: "policy".to_owned(),

@@ -25,13 +25,13 @@ fn listed() -> Link {
 
 /// What is kept of a stack beside its rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub(super) struct StackDoc {
-    pub(super) label: String,
+pub(crate) struct StackDoc {
+    pub(crate) label: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) description: Option<String>,
+    pub(crate) description: Option<String>,
     /// Its own policies, and references to those that it shares.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) policies: Vec<Json>,
+    pub(crate) policies: Vec<Json>,
     /// The id of the project of formae that owns it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_project: Option<String>,
@@ -42,7 +42,7 @@ pub(super) struct StackDoc {
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(super) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::Declared::is_empty")]
-    pub(super) outputs: super::outputs::Declared,
+    pub(crate) outputs: super::outputs::Declared,
 }
 
 impl StackDoc {
@@ -69,7 +69,7 @@ impl StackDoc {
         }
     }
 
-    pub(super) fn read(object: &StoredObject) -> Result<Self, ControlError> {
+    pub(crate) fn read(object: &StoredObject) -> Result<Self, ControlError> {
         serde_json::from_value(object.doc.clone()).map_err(|_| {
             let message = format!("The record of stack '{}' can't be read.", object.id);
             ControlError::new(formwork_model::WireCode::InternalError, message)
@@ -90,32 +90,32 @@ fn attached(mut policies: Vec<Json>, more: Vec<Json>) -> Vec<Json> {
 }
 
 /// A stack that a forma names.
-pub(super) struct Known {
-    pub(super) label: String,
-    pub(super) id: StackId,
-    pub(super) record: Option<StoredObject>,
+pub(crate) struct Known {
+    pub(crate) label: String,
+    pub(crate) id: StackId,
+    pub(crate) record: Option<StoredObject>,
 }
 
 impl Known {
     /// The records of those of these stacks that exist.
-    pub(super) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
+    pub(crate) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
         stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
     }
 }
 
 /// Changes to the records of stacks and policies.
 #[derive(Default)]
-pub(super) struct RecordChanges {
-    pub(super) writes: Vec<ObjectWrite>,
+pub(crate) struct RecordChanges {
+    pub(crate) writes: Vec<ObjectWrite>,
     /// The same, as a plan shows them.
     pub(super) settings: Vec<SettingChange>,
 }
 
 /// A stack that there is.
-pub(super) struct StackRecord {
-    pub(super) id: StackId,
-    pub(super) doc: StackDoc,
-    pub(super) created_at: Timestamp,
+pub(crate) struct StackRecord {
+    pub(crate) id: StackId,
+    pub(crate) doc: StackDoc,
+    pub(crate) created_at: Timestamp,
 }
 
 impl StackRecord {
@@ -128,7 +128,7 @@ impl StackRecord {
 impl Control {
     /// The stacks of a project whose label passes a query that calls it `field`, by label. Where the query says which
     /// labels these can be, no other record is read.
-    pub(super) async fn stack_records(
+    pub(crate) async fn stack_records(
         &self,
         project: &ProjectId,
         query: &Query,

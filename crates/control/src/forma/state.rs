@@ -1,9 +1,9 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 
 use super::address::{Address, find};
-use super::begin::CarryingOut;
 use super::destroy::DESTROY;
-use super::ready::{PLAN, stack_question};
+use super::plan::{PLAN, stack_question};
+use super::start::CarryingOut;
 use crate::formation::Ready;
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
@@ -53,7 +53,7 @@ pub struct ForgetResources {
 }
 
 /// A live row with the label of its stack.
-pub(super) type Listed = (String, Row);
+pub(crate) type Listed = (String, Row);
 
 pub(super) fn address((stack, row): &Listed) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }

@@ -1,7 +1,7 @@
 //! The targets of a project: what makes one another target, what lives there, and what is kept beside its row.
 
-use super::{found, health};
-use crate::becoming::changed_keys;
+use crate::background::{discovery, health};
+use crate::deploy::target_replacement::changed_keys;
 use crate::query::Query;
 use crate::{Control, ControlError};
 use formwork_engine::Ending;
@@ -14,7 +14,7 @@ use formwork_store::{ObjectWrite, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The targets that become others, by label, with what of their properties says so.
-pub(super) type Becoming = BTreeMap<String, Vec<Path>>;
+pub(crate) type Becoming = BTreeMap<String, Vec<Path>>;
 
 impl Control {
     /// The rows that live at a target, in whichever stack.
@@ -76,7 +76,7 @@ pub(crate) async fn target_records(
         match (&step.action, &step.row) {
             (Action::Delete { .. }, RowRef::Existing(id)) if is_target_stack(&step.stack) => {
                 writes.push(health::forgotten(id));
-                writes.extend(found::forgotten(reader, &ending.plan.project, step.label.as_str()).await?);
+                writes.extend(discovery::forgotten(reader, &ending.plan.project, step.label.as_str()).await?);
             }
             (Action::Create | Action::Update | Action::Delete { .. }, _) if has_succeeded => {
                 written.insert(step.target.name.as_str());
@@ -96,7 +96,7 @@ pub(crate) async fn target_records(
 }
 
 /// Notes which of the declared targets become others.
-pub(super) fn mark(desired: &mut Desired, becoming: &Becoming) {
+pub(crate) fn mark(desired: &mut Desired, becoming: &Becoming) {
     let targets = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for target in targets.flat_map(|stack| &mut stack.resources) {
         target.handling.fixed = becoming.get(target.label.as_str()).cloned().unwrap_or_default();

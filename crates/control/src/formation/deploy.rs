@@ -1,11 +1,11 @@
 //! Deploys: create and update.
 
 use super::ObservePolicy;
-use super::authorise::PermittedPlan;
 use super::plan::{Ready, Readying, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending, seal_template};
-use crate::authorise::Question;
-use crate::decisions::decided_steps;
+use crate::access::authorise::Question;
+use crate::deploy::authorise::PermittedPlan;
+use crate::deploy::decisions::decided_steps;
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{Control, ControlError, Parameters, Principal, TemplateInput, ids};
 use formwork_engine::{BeginError, BeginRequest};

@@ -27,7 +27,7 @@ struct Remembered {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Readable {
     /// The template with its declared credentials masked.
-    pub(super) template: Arc<Json>,
+    pub(crate) template: Arc<Json>,
     /// The outputs that are credentials.
     pub(super) credentials: BTreeSet<String>,
 }
@@ -41,7 +41,7 @@ struct Entry {
 
 impl MaskedTemplates {
     /// The masked template of a version of a formation's record.
-    pub(super) fn get(&self, id: &StackId, version: u64) -> Option<Arc<Readable>> {
+    pub(crate) fn get(&self, id: &StackId, version: u64) -> Option<Arc<Readable>> {
         let remembered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = remembered.by_formation.get(id).filter(|entry| entry.version == version);
         entry.map(|entry| Arc::clone(&entry.readable))

@@ -1,21 +1,17 @@
 //! Formations: a stack whose desired state came from a template.
 
-mod authorise;
-mod deploy;
+pub(crate) mod deploy;
 mod destroy;
 mod discover;
 mod drift;
 mod graph;
-mod handlers;
 mod history;
-mod import;
-mod inheriting;
 mod masked;
-mod plan;
+pub(crate) mod plan;
 mod prepare;
+mod project_defaults;
 mod purge;
 mod record;
-mod rows;
 mod saved;
 mod targets;
 mod validate;
@@ -24,7 +20,7 @@ mod view;
 /// Formations, as resource names spell their type.
 pub(crate) const SRN_TYPE: &str = "formation";
 
-pub(crate) use authorise::PermittedPlan;
+pub(crate) use crate::deploy::authorise::PermittedPlan;
 pub(crate) use deploy::Beginning;
 pub use deploy::{CreateFormation, Decisions, Deploy, UpdateFormation};
 pub use discover::Whose;

@@ -4,7 +4,7 @@ use super::deploy::Decisions;
 use super::prepare::Prepared;
 use super::record::FormationRecord;
 use super::saved::Keeping;
-use crate::authorise::Question;
+use crate::access::authorise::Question;
 use crate::{ChangeDetails, Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;

@@ -4,7 +4,7 @@
 //! here it is removed from where it is kept.
 
 use super::record::{FormationDoc, FormationRecord, TYPE};
-use crate::authorise::Question;
+use crate::access::authorise::Question;
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_iam::Srn;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};

@@ -2,7 +2,7 @@
 //! credentials may stand anywhere in it.
 
 use crate::ControlError;
-use crate::authorise::Question;
+use crate::access::authorise::Question;
 use formwork_iam::Srn;
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,

@@ -3,7 +3,7 @@
 use super::deploy::{Beginning, Decisions, Deploy};
 use super::plan::{Ready, UNBORN, rebind};
 use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending, open_template, seal_template};
-use crate::authorise::Permit;
+use crate::access::authorise::Permit;
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_model::{
@@ -42,18 +42,18 @@ struct Request {
 }
 
 /// What keeping a plan takes.
-pub(super) struct Keeping<'a> {
+pub(crate) struct Keeping<'a> {
     pub(super) hash: PlanHash,
-    pub(super) secrets: &'a SecretSlots,
-    pub(super) plan: &'a Arc<Plan>,
+    pub(crate) secrets: &'a SecretSlots,
+    pub(crate) plan: &'a Arc<Plan>,
     pub(super) existing: Option<&'a FormationRecord>,
-    pub(super) template: &'a Json,
+    pub(crate) template: &'a Json,
     pub(super) resolved_parameters: Option<Json>,
 }
 
 impl Control {
     /// Keeps a plan.
-    pub(super) async fn keep(&self, kept: Keeping<'_>) -> Result<(), ControlError> {
+    pub(crate) async fn keep(&self, kept: Keeping<'_>) -> Result<(), ControlError> {
         let Keeping { hash, secrets, plan, existing, template, resolved_parameters } = kept;
         let owner = existing.map_or_else(|| StackId::from(UNBORN), |record| record.id.clone());
         let request = Request {

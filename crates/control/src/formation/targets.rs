@@ -1,9 +1,9 @@
 //! Targets that a template declares otherwise than they are: what of it makes one another target.
 
 use super::plan::{ObservePolicy, Readying};
-use crate::becoming::{cannot_move, changed_keys, last_key, leaving};
+use crate::deploy::relocation::Relocations;
+use crate::deploy::target_replacement::{cannot_move, changed_keys, last_key, leaving};
 use crate::forma::stack_question;
-use crate::relocation::Relocations;
 use crate::{Control, ControlError, Principal};
 use formwork_engine::Share;
 use formwork_formation::Template;
@@ -62,7 +62,7 @@ impl Control {
     ///
     /// # Errors
     /// Faults of the store.
-    pub(super) async fn twins_of_targets(
+    pub(crate) async fn twins_of_targets(
         &self,
         p: &Principal,
         desired: &Desired,

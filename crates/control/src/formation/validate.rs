@@ -1,8 +1,8 @@
 //! Validation: everything that can be said without deploying, all at once.
 
-use super::inheriting::taken_from_the_project;
 use super::plan::{UNBORN, UNNAMED};
 use super::prepare::Prepared;
+use super::project_defaults::taken_from_the_project;
 use crate::{Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
 use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey};

@@ -4,7 +4,7 @@ use super::Deploy;
 use super::masked::Readable;
 use super::purge::{credential_outputs, without};
 use super::record::{FormationRecord, FormationStatus, TYPE, live_link};
-use crate::authorise::Question;
+use crate::access::authorise::Question;
 use crate::operations::OperationView;
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_iam::Srn;

@@ -1,0 +1,227 @@
+//! Whether targets can be reached, and for how long they could not (`forma-behaviour.md` §6.5).
+//!
+//! Syncs, discoveries and the reaper's probes are the samples. A record is about one generation of a target's row, so
+//! whatever changes the target starts it afresh, and a sample that comes late is dropped.
+
+use crate::{Control, ControlError};
+use formwork_engine::Reachability;
+use formwork_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
+use formwork_store::{DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
+use serde::{Deserialize, Serialize};
+
+/// The object type of the records.
+const HEALTH: &str = "forma_target_health";
+/// How long a target may be out of reach if it says nothing, in milliseconds.
+const DEFAULT_PATIENCE: u64 = 86_400_000;
+/// A longer time between two samples does not count, in milliseconds: nobody was watching.
+const LONGEST_GAP: u64 = 1_800_000;
+
+/// How a target is.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum HealthState {
+    /// It was not looked at since it was declared or changed.
+    #[default]
+    Unknown,
+    /// It answered when it was last asked.
+    Reachable,
+    /// It did not.
+    Unreachable,
+    /// It has been out of reach for as long as it may be.
+    ReapPending,
+    /// Its resources are given up.
+    Reaped,
+}
+
+impl HealthState {
+    /// Its name on the wire.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Unknown => "unknown",
+            Self::Reachable => "reachable",
+            Self::Unreachable => "unreachable",
+            Self::ReapPending => "reap-pending",
+            Self::Reaped => "reaped",
+        }
+    }
+}
+
+/// What is known of reaching a target.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct TargetHealth {
+    /// How it is.
+    pub state: HealthState,
+    /// When it last answered.
+    pub last_seen_at: Option<Timestamp>,
+    /// Since when it does not.
+    pub unreachable_since: Option<Timestamp>,
+}
+
+/// The samples of one generation of a target, folded.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+struct Samples {
+    generation: Generation,
+    last_at: Timestamp,
+    last_seen_at: Option<Timestamp>,
+    outage: Option<Outage>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+struct Outage {
+    since: Timestamp,
+    /// How much of it was watched, in milliseconds.
+    accrued: u64,
+}
+
+impl Samples {
+    /// A single sample; `None` if it says nothing.
+    fn one(generation: Generation, seen: Reachability, at: Timestamp) -> Option<Self> {
+        let (last_seen_at, outage) = match seen {
+            Reachability::Unknown => return None,
+            Reachability::Reachable => (Some(at), None),
+            Reachability::Unreachable => (None, Some(Outage { since: at, accrued: 0 })),
+        };
+        Some(Self { generation, last_at: at, last_seen_at, outage })
+    }
+
+    /// These and one more. A gap counts for half the patience at most, so two unlucky calls never reap a target.
+    fn and(self, next: Self, patience: Option<u64>) -> Self {
+        if (next.generation, next.last_at) < (self.generation, self.last_at) {
+            return self;
+        }
+        if next.generation != self.generation {
+            return next;
+        }
+        let gap = Some(next.last_at.since(self.last_at)).filter(|gap| *gap <= LONGEST_GAP).unwrap_or(0);
+        let gap = patience.map_or(gap, |patience| gap.min(patience.div_ceil(2)));
+        let longer = |outage: Outage| Outage { accrued: outage.accrued.saturating_add(gap), ..outage };
+        Self {
+            last_seen_at: next.last_seen_at.or(self.last_seen_at),
+            outage: next.outage.map(|new| self.outage.map_or(new, longer)),
+            ..next
+        }
+    }
+
+    fn state(self, patience: Option<u64>, now: Timestamp) -> HealthState {
+        let Some(outage) = self.outage else { return HealthState::Reachable };
+        let is_watched = now.since(self.last_at) <= LONGEST_GAP;
+        if is_watched && patience.is_some_and(|patience| outage.accrued >= patience) {
+            HealthState::ReapPending
+        } else {
+            HealthState::Unreachable
+        }
+    }
+
+    /// A record of an unknown shape is as good as none.
+    fn read(record: StoredObject) -> Option<Self> {
+        serde_json::from_value(record.doc).ok()
+    }
+}
+
+/// How long a target may be out of reach, in milliseconds; `None`: for ever, as for a setting that is not understood.
+fn patience(target: &Row) -> Option<u64> {
+    let Some(reaping) = target.current.as_ref()?.sent.at(&Path::of(["reaping"])) else {
+        return Some(DEFAULT_PATIENCE);
+    };
+    let reaping = reaping.into_plain().filter(|reaping| reaping["Kind"] == "after")?;
+    Some(reaping["MaxUnreachableSeconds"].as_u64()?.max(1).saturating_mul(1_000))
+}
+
+fn record_id(target: &RowId) -> String {
+    format!("hlt_{target}")
+}
+
+/// The write by which all is forgotten of a target.
+pub(crate) fn forgotten(target: &RowId) -> ObjectWrite {
+    ObjectWrite::Delete { id: record_id(target) }
+}
+
+/// Whether a target did not answer when it was last sampled.
+pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bool, StoreError> {
+    let samples = reader.object(&record_id(target)).await?.and_then(Samples::read);
+    Ok(samples.is_some_and(|samples| samples.outage.is_some()))
+}
+
+impl Control {
+    /// What is known of reaching a target.
+    pub(crate) async fn health(&self, target: &Row) -> Result<TargetHealth, ControlError> {
+        let samples = self.reader.object(&record_id(&target.id)).await?.and_then(Samples::read);
+        let samples = samples.filter(|it| it.generation == target.generation || target.is_reaped());
+        let state = samples.map(|samples| samples.state(patience(target), self.clock.now()));
+        Ok(TargetHealth {
+            state: if target.is_reaped() { HealthState::Reaped } else { state.unwrap_or_default() },
+            last_seen_at: samples.and_then(|samples| samples.last_seen_at),
+            unreachable_since: samples.and_then(|samples| Some(samples.outage?.since)),
+        })
+    }
+
+    /// Keeps what calls said of a target, as it was when they were made.
+    pub(super) async fn sample(
+        &self,
+        project: &ProjectId,
+        target: &Row,
+        seen: Reachability,
+    ) -> Result<(), ControlError> {
+        let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else { return Ok(()) };
+        if seen == Reachability::Reachable {
+            self.record_missing_scope(project, target).await?;
+        }
+        let (id, project, patience) = (record_id(&target.id), project.clone(), patience(target));
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let before = tx.get(&id)?.and_then(Samples::read);
+            let after = before.map_or(sample, |before| before.and(sample, patience));
+            tx.delete(&id)?;
+            tx.insert(NewObject {
+                id: id.clone(),
+                type_name: HEALTH.to_owned(),
+                project: Some(project.clone()),
+                doc: serde_json::json!(after),
+                keys: Vec::new(),
+                links: Vec::new(),
+            })?;
+            Ok(Json::Null)
+        });
+        self.store.domain(None, None, job).await?;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Reachability::{Reachable as Up, Unreachable as Down};
+
+    /// The state after samples of (generation, minute, outcome), with a patience of twenty minutes.
+    fn state(samples: &[(u64, i64, Reachability)], minute: i64) -> HealthState {
+        let (patience, at) = (Some(1_200_000), |minute| Timestamp(minute * 60_000));
+        let samples =
+            samples.iter().filter_map(|(of, minute, seen)| Samples::one(Generation(*of), *seen, at(*minute)));
+        samples.reduce(|all, next| all.and(next, patience)).expect("a sample").state(patience, at(minute))
+    }
+
+    #[test]
+    fn a_target_is_due_once_it_was_watched_failing_for_long_enough() {
+        assert_eq!(state(&[(1, 0, Down), (1, 10, Down), (1, 19, Down)], 25), HealthState::Unreachable);
+        assert_eq!(state(&[(1, 0, Down), (1, 10, Down), (1, 20, Down)], 20), HealthState::ReapPending);
+    }
+
+    #[test]
+    fn an_answer_or_a_change_of_the_target_starts_afresh() {
+        assert_eq!(
+            state(&[(1, 0, Down), (1, 10, Down), (1, 11, Up), (1, 21, Down)], 21),
+            HealthState::Unreachable
+        );
+        assert_eq!(state(&[(1, 0, Down), (1, 10, Down), (2, 20, Down)], 20), HealthState::Unreachable);
+    }
+
+    #[test]
+    fn time_in_which_nobody_watched_does_not_count() {
+        assert_eq!(state(&[(1, 0, Down), (1, 25, Down)], 25), HealthState::Unreachable);
+        assert_eq!(state(&[(1, 0, Down), (1, 100, Down), (1, 200, Down)], 200), HealthState::Unreachable);
+        assert_eq!(state(&[(1, 0, Down), (1, 10, Down), (1, 20, Down)], 900), HealthState::Unreachable);
+    }
+
+    #[test]
+    fn a_late_sample_is_dropped() {
+        assert_eq!(state(&[(2, 10, Up), (1, 11, Down), (2, 9, Down)], 11), HealthState::Reachable);
+    }
+}

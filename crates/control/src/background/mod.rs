@@ -1,0 +1,17 @@
+//! Work that an agent does on a schedule: sync, discovery, target health, reaping and stack policies.
+
+pub(crate) mod discovery;
+pub(crate) mod health;
+pub(crate) mod policy_schedule;
+pub(crate) mod reap;
+pub(crate) mod stack_policies;
+mod sync;
+mod sync_schedule;
+
+pub use discovery::{DiscoveryTimers, FoundAll, FoundResource};
+pub use health::{HealthState, TargetHealth};
+pub use policy_schedule::PolicyTimers;
+pub use reap::Reaping;
+pub use stack_policies::PolicyAction;
+pub use sync::{Place, Synchronize, Synchronized, Unseen};
+pub use sync_schedule::{Cadence, SyncTimers};

@@ -1,0 +1,176 @@
+//! When the policies of stacks are due: a pure reading of what is kept and of the clock.
+
+use formwork_model::{Json, StackId, Timestamp};
+use std::collections::BTreeMap;
+
+/// How long a policy that could not act waits at first, and at most, in milliseconds.
+const FIRST_PAUSE: u64 = 5_000;
+const LONGEST_PAUSE: u64 = 300_000;
+/// Moments before 2000-01-01 are mistakes, in milliseconds since 1970.
+const EARLIEST: i64 = 946_684_800_000;
+
+/// The end of a stack.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct End {
+    /// When.
+    pub(crate) at: Timestamp,
+    /// Whether what depends on it in other stacks goes along.
+    pub(crate) cascade: bool,
+}
+
+/// The policies that a stack has itself and those that it shares, as formae put them out.
+pub(crate) fn effective<'a>(own: &'a [Json], named: &'a BTreeMap<String, Json>) -> Vec<&'a Json> {
+    let resolve = |policy: &'a Json| match policy["$ref"].as_str() {
+        Some(reference) => named.get(reference.strip_prefix("policy://")?),
+        None => Some(policy),
+    };
+    own.iter().filter_map(resolve).collect()
+}
+
+/// When a stack ends: the earliest of what its TTL policies say. A time to live counts from the stack's first moment,
+/// so that applying it again never lengthens it.
+pub(super) fn end(policies: &[&Json], created_at: Timestamp) -> Option<End> {
+    let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
+        let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
+            (Some(seconds), _) => created_at.plus(seconds.saturating_mul(1000)),
+            (None, Some(text)) => moment(text)?,
+            (None, None) => return None,
+        };
+        Some(End { at, cascade: policy["OnDependents"] == "cascade" })
+    });
+    // Of two for the same moment, the one that takes less with it.
+    ends.min_by_key(|end| (end.at, end.cascade))
+}
+
+/// How often a stack is to be made as it was declared again, in milliseconds: the shortest that a policy says, and not
+/// below a second.
+pub(super) fn interval(policies: &[&Json]) -> Option<u64> {
+    let intervals = policies.iter().filter(|policy| policy["Type"] == "auto-reconcile");
+    let seconds = intervals.filter_map(|policy| policy["IntervalSeconds"].as_u64()).min()?;
+    Some(seconds.max(1).saturating_mul(1000))
+}
+
+fn moment(text: &str) -> Option<Timestamp> {
+    let millis = text.parse::<jiff::Timestamp>().ok()?.as_millisecond();
+    (millis >= EARLIEST).then_some(Timestamp(millis))
+}
+
+/// What an agent remembers of policies between two looks at them. A new one begins with nothing, which makes it look
+/// sooner rather than later.
+#[derive(Debug, Default)]
+pub struct PolicyTimers {
+    /// When a stack was made as declared, or found so.
+    reconciled: BTreeMap<StackId, Timestamp>,
+    /// What could not be done, until when it rests, and how often in a row.
+    resting: BTreeMap<StackId, (Timestamp, u32)>,
+}
+
+impl PolicyTimers {
+    pub(super) fn rests(&self, stack: &StackId, now: Timestamp) -> bool {
+        self.resting.get(stack).is_some_and(|(until, _)| now < *until)
+    }
+
+    /// Notes that a policy could not act: it waits, each time twice as long.
+    pub(super) fn failed(&mut self, stack: &StackId, now: Timestamp) {
+        let (until, times) = self.resting.entry(stack.clone()).or_insert((now, 0));
+        let pause = FIRST_PAUSE.saturating_mul(1 << (*times).min(16)).min(LONGEST_PAUSE);
+        *until = now.plus(pause);
+        *times += 1;
+    }
+
+    pub(super) fn acted(&mut self, stack: &StackId) {
+        self.resting.remove(stack);
+    }
+
+    pub(crate) fn reconciled(&mut self, stack: &StackId, now: Timestamp) {
+        self.reconciled.insert(stack.clone(), now);
+    }
+
+    /// Whether a stack is due to be made as declared again, `last` being when somebody last changed it.
+    pub(super) fn is_due(&self, stack: &StackId, last: Timestamp, interval: u64, now: Timestamp) -> bool {
+        let last = self.reconciled.get(stack).copied().unwrap_or(last).max(last);
+        now >= last.plus(interval)
+    }
+
+    /// Forgets stacks that there are no more.
+    pub(crate) fn keep(&mut self, is_there: impl Fn(&StackId) -> bool) {
+        self.reconciled.retain(|stack, _| is_there(stack));
+        self.resting.retain(|stack, _| is_there(stack));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    const CREATED: Timestamp = Timestamp(1_800_000_000_000);
+
+    #[test]
+    fn the_earliest_end_counts() {
+        let policies = [
+            json!({ "Type": "ttl", "TTLSeconds": 60, "OnDependents": "cascade" }),
+            json!({ "Type": "ttl", "ExpiresAt": "2027-01-15T08:00:30Z", "OnDependents": "abort" }),
+            json!({ "Type": "auto-reconcile", "IntervalSeconds": 1 }),
+        ];
+        let all: Vec<&Json> = policies.iter().collect();
+        assert_eq!(end(&all, CREATED), Some(End { at: CREATED.plus(30_000), cascade: false }));
+        assert_eq!(end(&all[..1], CREATED), Some(End { at: CREATED.plus(60_000), cascade: true }));
+        assert_eq!(end(&all[2..], CREATED), None);
+        let never = [
+            json!({ "Type": "ttl", "ExpiresAt": "soon" }),
+            json!({ "Type": "ttl", "ExpiresAt": "1999-12-31T23:59:59Z" }),
+            json!({ "Type": "ttl" }),
+        ];
+        assert_eq!(end(&never.iter().collect::<Vec<_>>(), CREATED), None);
+        let forever = json!({ "Type": "ttl", "TTLSeconds": u64::MAX });
+        assert_eq!(end(&[&forever], CREATED).map(|end| end.at), Some(Timestamp(i64::MAX)));
+    }
+
+    #[test]
+    fn shared_policies_are_found_by_name() {
+        let named = BTreeMap::from([(
+            "nightly".to_owned(),
+            json!({ "Type": "auto-reconcile", "IntervalSeconds": 9 }),
+        )]);
+        let own = [
+            json!({ "$ref": "policy://nightly" }),
+            json!({ "$ref": "policy://gone" }),
+            json!({ "Type": "auto-reconcile", "IntervalSeconds": 20 }),
+        ];
+        assert_eq!(interval(&effective(&own, &named)), Some(9_000));
+        assert_eq!(interval(&effective(&own[1..], &named)), Some(20_000));
+        assert_eq!(interval(&[&json!({ "Type": "auto-reconcile", "IntervalSeconds": 0 })]), Some(1_000));
+    }
+
+    #[test]
+    fn another_interval_counts_at_once_and_from_the_last_change() {
+        let (stack, mut timers) = (StackId::from("stk_a"), PolicyTimers::default());
+        assert!(!timers.is_due(&stack, CREATED, 60_000, CREATED.plus(59_999)));
+        assert!(timers.is_due(&stack, CREATED, 60_000, CREATED.plus(60_000)));
+        timers.reconciled(&stack, CREATED.plus(60_000));
+        assert!(!timers.is_due(&stack, CREATED, 60_000, CREATED.plus(90_000)));
+        assert!(timers.is_due(&stack, CREATED, 30_000, CREATED.plus(90_000)));
+        assert!(
+            !timers.is_due(&stack, CREATED.plus(80_000), 30_000, CREATED.plus(90_000)),
+            "somebody applied it"
+        );
+    }
+
+    #[test]
+    fn what_fails_rests_longer_each_time() {
+        let (stack, mut timers) = (StackId::from("stk_a"), PolicyTimers::default());
+        let mut now = CREATED;
+        for pause in [5_000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000, 300_000] {
+            timers.failed(&stack, now);
+            assert!(timers.rests(&stack, now.plus(pause - 1)));
+            now = now.plus(pause);
+            assert!(!timers.rests(&stack, now));
+        }
+        timers.acted(&stack);
+        timers.failed(&stack, now);
+        assert!(!timers.rests(&stack, now.plus(5_000)));
+        timers.keep(|_| false);
+        assert!(!timers.rests(&stack, now));
+    }
+}

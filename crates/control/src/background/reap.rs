@@ -1,0 +1,177 @@
+//! Giving up the resources of a target that has been out of reach for too long (`forma-behaviour.md` §6.6).
+//!
+//! Reaping is an operation of one step, which marks the target. The rows at it stay as they are and are passed over, so
+//! declaring the target again loses nothing, and no late write can bring back what was given up.
+
+use super::health::HealthState;
+use super::stack_policies::{REAPER, acting};
+use crate::forma::cascade::Named;
+use crate::forma::destroy::DESTROY;
+use crate::forma::plan::stack_question;
+use crate::{Control, ControlError, Principal};
+use formwork_engine::{Reachability, Share};
+use formwork_forma::{Forma, is_forma_stack};
+use formwork_model::{
+    Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
+    StackDesired, StackKey, TARGET_STACK, TargetName, WireCode, target_stack,
+};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// The most targets of a project that are reaped at once.
+const MOST: usize = 50;
+/// Of how many types an object is read to see whether a target is back.
+const PROBES: usize = 16;
+
+/// The targets that are reaped.
+#[derive(Debug, Default)]
+pub(crate) struct Reaped(BTreeSet<TargetName>);
+
+impl Reaped {
+    /// Those among some rows.
+    pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
+        Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
+    }
+
+    pub(crate) fn contains(&self, target: &TargetName) -> bool {
+        self.0.contains(target)
+    }
+
+    /// Whether a row lives at one of them. A formation's targets are its own, whatever they are called.
+    pub(crate) fn hides(&self, row: &Row) -> bool {
+        is_forma_stack(&row.stack) && row.target().is_some_and(|target| self.contains(target))
+    }
+
+    /// Refuses a forma that has resources at one of them and does not declare it.
+    pub(crate) fn demand_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
+        self.0.retain(|name| {
+            forma.targets.iter().all(|target| target.label != *name)
+                && forma.resources.iter().any(|resource| resource.target == *name)
+        });
+        self.demand_none()
+    }
+
+    /// Refuses unless none of them is among these.
+    pub(crate) fn demand_none_of<'t>(
+        self,
+        targets: impl IntoIterator<Item = &'t TargetName>,
+    ) -> Result<(), ControlError> {
+        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).demand_none()
+    }
+
+    fn demand_none(self) -> Result<(), ControlError> {
+        let Some(first) = self.0.first() else { return Ok(()) };
+        let message = format!(
+            "The target '{first}' was reaped: it was out of reach for too long. Apply a forma that declares it to get its resources back."
+        );
+        Err(ControlError::new(WireCode::TargetReaped, message)
+            .with_meta(serde_json::json!({ "targets": self.0 })))
+    }
+}
+
+/// What the reaper did.
+#[derive(Debug)]
+pub struct Reaping {
+    /// In which project.
+    pub project: ProjectId,
+    /// With which targets.
+    pub targets: Vec<String>,
+    /// The operation that marks them.
+    pub operation: OperationId,
+}
+
+impl Control {
+    /// The reaped targets of a project.
+    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<Reaped, ControlError> {
+        Ok(Reaped::among(&self.reader.rows(&target_stack(project)).await?))
+    }
+
+    /// Does what [`reap`](Self::reap) does in all projects. A fault of one is logged, and the others go on.
+    ///
+    /// # Errors
+    /// The projects can't be listed.
+    pub async fn reap_everywhere(&self) -> Result<Vec<Reaping>, ControlError> {
+        let mut all = Vec::new();
+        for project in self.project_ids().await? {
+            match self.reap(&acting(REAPER, &project), Some(&project)).await {
+                Ok(reaping) => all.extend(reaping),
+                Err(error) => {
+                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "cannot reap");
+                }
+            }
+        }
+        Ok(all)
+    }
+
+    /// Tries a project's unreachable targets once more, and reaps those that have been so for as long as they may be
+    /// and where no operation is at work. `None`: there are none.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `OPERATION_IN_PROGRESS` or `PLAN_OUTDATED` if somebody changes targets.
+    pub async fn reap(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<Option<Reaping>, ControlError> {
+        let project = self.project_to_write(p, project, DESTROY).await?;
+        Self::demand(p, &stack_question(DESTROY, &project, "*"))?;
+        let targets = self.reader.rows(&target_stack(&project)).await?;
+        let mut due = Vec::new();
+        for target in targets.iter().filter(|row| row.current.is_some()) {
+            if due.len() < MOST && self.is_to_be_reaped(p, &project, target).await? {
+                due.push(target.clone());
+            }
+        }
+        if due.is_empty() {
+            return Ok(None);
+        }
+        let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
+        let permits = self.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
+        let named = Named { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
+        let operation = self
+            .redeclare(p, permits, marked(&project, self.all_following(&project, &due).await?), &due, &named)
+            .await?;
+        Ok(operation.map(|operation| Reaping { project, targets, operation }))
+    }
+
+    async fn is_to_be_reaped(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        target: &Row,
+    ) -> Result<bool, ControlError> {
+        if !matches!(self.health(target).await?.state, HealthState::Unreachable | HealthState::ReapPending) {
+            return Ok(false);
+        }
+        let rows = self.rows_at(project, target).await?;
+        let readable = rows.iter().filter(|row| row.current.is_some() && self.can_be_read(row));
+        let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
+        let probes: Vec<Row> = by_type.into_values().take(PROBES).cloned().collect();
+        let seen = self.observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare).await?;
+        self.sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default()).await?;
+        let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
+        for stack in stacks {
+            if self.reader.lease(stack).await?.is_some() {
+                return Ok(false);
+            }
+        }
+        Ok(self.health(target).await?.state == HealthState::ReapPending)
+    }
+}
+
+/// Targets as they are, and reaped.
+fn marked(project: &ProjectId, targets: Vec<ResourceDesired>) -> Desired {
+    let marked = targets.into_iter().map(|mut target| {
+        let mark = (Arc::from(REAPED), Expr::Plain(Json::Bool(true)));
+        target.properties =
+            Expr::object(target.properties.members().into_iter().flatten().chain([mark]).collect());
+        target
+    });
+    let key = StackKey::new(project.clone(), TARGET_STACK);
+    let stack = StackDesired {
+        mode: Mode::Patch,
+        resources: marked.collect(),
+        ..StackDesired::nothing(target_stack(project), key, Ownership::DeclaredOnly, Matching::TypeLabel)
+    };
+    Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
+}

@@ -1,0 +1,323 @@
+//! What policies of stacks do once they are due: ordinary operations, each with a plan, events and an actor of its own.
+
+use super::policy_schedule::{PolicyTimers, effective, end, interval};
+use crate::access::authorise::Permits;
+use crate::forma::Doomed;
+use crate::forma::apply::APPLY;
+use crate::forma::cascade::{Named, demand_asked_for};
+use crate::forma::destroy::{DESTROY, DestroyForma};
+use crate::forma::plan::{Making, stack_question};
+use crate::forma::stacks::StackRecord;
+use crate::forma::start::CarryingOut;
+use crate::formation::Ready;
+use crate::query::Query;
+use crate::{Control, ControlError, Decisions, Principal, Role};
+use formwork_iam::{Layer, Subject};
+use formwork_model::{
+    ActorId, Desired, Diagnostic, DiagnosticCode, Json, Matching, Mode, OnFailure, OperationId,
+    OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+};
+use formwork_planner::Planning;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Who ends stacks whose time is up.
+pub(crate) const EXPIRER: &str = "policy:ttl";
+/// Who makes stacks as they were declared.
+const RECONCILER: &str = "policy:auto-reconcile";
+/// Who gives up targets that are out of reach.
+pub(super) const REAPER: &str = "policy:reap";
+
+/// What an actor is, as commands name their sources.
+pub(crate) fn source(actor: &ActorId) -> &'static str {
+    match actor.as_str() {
+        EXPIRER => "stack-expirer",
+        RECONCILER => "auto-reconciler",
+        REAPER => "target-reaper",
+        _ => "user",
+    }
+}
+
+/// What a policy did, or tried to.
+#[derive(Debug)]
+pub struct PolicyAction {
+    /// In which project.
+    pub project: ProjectId,
+    /// On which stack.
+    pub stack: String,
+    /// As whom: `policy:ttl`, `policy:auto-reconcile`.
+    pub actor: &'static str,
+    /// The operation that does it, or why there is none.
+    pub outcome: Result<OperationId, ControlError>,
+}
+
+impl Control {
+    /// Begins what policies ask for by now. What can't be done is tried again later, less and less often; a stack that
+    /// an operation holds is left for the next time.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn act_on_policies(
+        &self,
+        timers: &mut PolicyTimers,
+    ) -> Result<Vec<PolicyAction>, ControlError> {
+        let mut actions = Vec::new();
+        let mut there = BTreeSet::new();
+        for project in self.project_ids().await? {
+            let mut named = None;
+            for stack in self.stack_records(&project, &Query::default(), "stack").await? {
+                there.insert(stack.id.clone());
+                if stack.doc.policies.is_empty() {
+                    continue;
+                }
+                if named.is_none() {
+                    named = Some(self.named_policies(&project).await?);
+                }
+                let Some(named) = &named else { continue };
+                let policies = effective(&stack.doc.policies, named);
+                if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
+                    let (project, stack) = (project.clone(), stack.doc.label);
+                    actions.push(PolicyAction { project, stack, actor, outcome });
+                }
+            }
+        }
+        timers.keep(|stack| there.contains(stack));
+        Ok(actions)
+    }
+
+    /// Ends now the stacks of a project whose time is up, whether an agent runs or not.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
+    pub async fn check_ttl(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+    ) -> Result<Vec<PolicyAction>, ControlError> {
+        let project = self.project_to_write(p, project, DESTROY).await?;
+        Self::demand(p, &stack_question(DESTROY, &project, "*"))?;
+        let named = self.named_policies(&project).await?;
+        let mut actions = Vec::new();
+        for stack in self.stack_records(&project, &Query::default(), "stack").await? {
+            let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
+            let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
+            if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
+                let (project, stack) = (project.clone(), stack.doc.label);
+                actions.push(PolicyAction { project, stack, actor: EXPIRER, outcome });
+            }
+        }
+        Ok(actions)
+    }
+
+    /// Makes a stack with an auto-reconcile policy as it was declared, now. `None`: it is so.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, also where the stack has no such policy; `RESOURCE_NOT_FOUND`, `OPERATION_IN_PROGRESS`, and
+    /// whatever stands in the way of the operation.
+    pub async fn reconcile_stack(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        label: &str,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let project = self.project_to_write(p, project, APPLY).await?;
+        Self::demand(p, &stack_question(APPLY, &project, label))?;
+        let stacks = self.stack_records(&project, &Query::default(), "stack").await?;
+        let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
+        let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
+        let named = self.named_policies(&project).await?;
+        if interval(&effective(&stack.doc.policies, &named)).is_none() {
+            let message = format!(
+                "The stack '{label}' has no auto-reconcile policy, so nothing says that it may be made as declared without its forma. Declare one, or apply the forma."
+            );
+            return Err(ControlError::new(WireCode::Forbidden, message));
+        }
+        // It is what the policy would do, but done for whoever asks.
+        self.revert(p, &project, &stack).await
+    }
+
+    /// What the policies of one stack do now; `None` if that is nothing.
+    async fn act_on(
+        &self,
+        project: &ProjectId,
+        stack: &StackRecord,
+        policies: &[&Json],
+        timers: &mut PolicyTimers,
+    ) -> Result<Option<(&'static str, Result<OperationId, ControlError>)>, ControlError> {
+        let now = self.clock.now();
+        if timers.rests(&stack.id, now) {
+            return Ok(None);
+        }
+        let end = end(policies, stack.created_at).filter(|end| end.at <= now);
+        let (actor, outcome) = match (end, interval(policies)) {
+            (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
+            (None, Some(interval)) if self.is_due(timers, stack, interval, now).await? => {
+                (RECONCILER, self.revert(&acting(RECONCILER, project), project, stack).await)
+            }
+            (None, _) => return Ok(None),
+        };
+        match &outcome {
+            Ok(_) => timers.acted(&stack.id),
+            Err(error) if matches!(error.code, WireCode::OperationInProgress | WireCode::PlanOutdated) => {
+                return Ok(None);
+            }
+            Err(_) => timers.failed(&stack.id, now),
+        }
+        if outcome.is_ok() && actor == RECONCILER {
+            timers.reconciled(&stack.id, now);
+        }
+        Ok(outcome.transpose().map(|outcome| (actor, outcome)))
+    }
+
+    async fn is_due(
+        &self,
+        timers: &PolicyTimers,
+        stack: &StackRecord,
+        interval: u64,
+        now: Timestamp,
+    ) -> Result<bool, ControlError> {
+        if !timers.is_due(&stack.id, stack.created_at, interval, now) {
+            return Ok(false);
+        }
+        let total = self.reader.operations(&stack.id, 0, 0).await?.total;
+        let last = self.reader.operations(&stack.id, 1, total.saturating_sub(1)).await?.items.pop();
+        let changed = last.and_then(|last| last.finished_at).unwrap_or(stack.created_at);
+        Ok(timers.is_due(&stack.id, changed, interval, now))
+    }
+
+    /// Ends a stack whose time is up.
+    async fn expire(
+        &self,
+        project: &ProjectId,
+        stack: &StackRecord,
+        cascade: bool,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let request = DestroyForma {
+            project_id: Some(project.clone()),
+            what: Doomed::Stack(stack.doc.label.clone()),
+            cascade,
+            simulate: false,
+            plan_hash: None,
+            origin: crate::forma::Origin::default(),
+        };
+        Ok(self.destroy_forma(&acting(EXPIRER, project), &request).await?.operation)
+    }
+
+    /// Makes a stack as it was declared last, if it isn't: what was changed out of band is changed back, what was
+    /// deleted is made anew. What was destroyed stays so, and what a patch added stays too. It changes no other stack:
+    /// where one would have to follow, somebody must say so.
+    async fn revert(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stack: &StackRecord,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let labels = BTreeSet::from([stack.doc.label.clone()]);
+        let permits = self.permit_stacks(p, APPLY, project, &labels).await?;
+        let reaped = self.reaped(project).await?;
+        let mut rows = self.reader.rows(&stack.id).await?;
+        rows.retain(|row| !reaped.hides(row));
+        let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
+        self.redeclare(
+            p,
+            permits,
+            as_declared(project, stack, self.all_following(project, &rows).await?),
+            &rows,
+            &own,
+        )
+        .await
+    }
+
+    /// Applies what was made from rows instead of from a forma, and changes nothing but what is named.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS` also if one of the rows was changed since it was read: applying it would undo what
+    /// somebody has just declared, or bring back what was just destroyed.
+    pub(super) async fn redeclare(
+        &self,
+        p: &Principal,
+        permits: Permits,
+        desired: Desired,
+        made_from: &[Row],
+        own: &Named,
+    ) -> Result<Option<OperationId>, ControlError> {
+        let project = &desired.project.clone();
+        let mut making = Making::new(desired);
+        making.reach.following = made_from.iter().map(|row| row.id.clone()).collect();
+        self.load(p, &mut making).await?;
+        demand_unchanged(made_from, &making.rows)?;
+        let planning = match self.forma_plan(&making) {
+            Err(error) if leave_out_lost(&mut making.desired, &error) => self.forma_plan(&making),
+            planned => planned,
+        }?;
+        let planning = self.with_reach(p, &mut making, planning, OnFailure::Continue).await?;
+        let Planning { plan, mut secrets, warnings } = planning;
+        // What is reached is loaded anew, and these with it.
+        demand_unchanged(made_from, &making.rows)?;
+        demand_asked_for(&self.beyond(&plan, own).await?, false)?;
+        self.add_row_secrets(&plan, &making.rows, &mut secrets).await?;
+        let hash = plan.hash();
+        let warnings = warnings.iter().cloned().collect();
+        let Making { rows, observed, .. } = making;
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
+        let permitted = self.permit_plan(p, permits, "", project, &ready, &Decisions::new()).await?;
+        // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
+        let planned = self.with_changes(p, project, &ready, Vec::new(), self.changes(&ready)).await?;
+        let (kind, records) = (OperationKind::Update, Vec::new());
+        let work = CarryingOut { project, kind, ready, planned, records, permitted };
+        Ok(self.carry_out(p, work, &Decisions::new()).await?.operation)
+    }
+}
+
+/// Leaves out the resources that need a secret which nobody holds, so that they do not keep the others from being
+/// restored. Answers whether there are any.
+fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
+    let lost: Vec<&Diagnostic> =
+        error.diagnostics.iter().filter(|it| it.code == DiagnosticCode::SecretUnavailable).collect();
+    for one in &lost {
+        tracing::warn!(reason = one.message, "only its forma can restore a resource");
+    }
+    for stack in &mut desired.stacks {
+        stack.resources.retain(|resource| lost.iter().all(|one| !resource.path.contains(&one.path)));
+    }
+    !lost.is_empty()
+}
+
+/// Refuses unless rows are still of the revisions that they were read in.
+fn demand_unchanged(before: &[Row], now: &[Row]) -> Result<(), ControlError> {
+    let now: BTreeSet<_> = now.iter().map(|row| (&row.id, row.revision)).collect();
+    let Some(moved) = before.iter().find(|row| !now.contains(&(&row.id, row.revision))) else {
+        return Ok(());
+    };
+    let message = format!("Another operation has just changed '{}'. Try again.", moved.label);
+    Err(ControlError::new(WireCode::OperationInProgress, message))
+}
+
+/// The stack as its rows have it. A patch, which takes nothing away.
+fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<ResourceDesired>) -> Desired {
+    let stack = StackDesired {
+        id: stack.id.clone(),
+        key: StackKey::new(project.clone(), stack.doc.label.as_str()),
+        mode: Mode::Patch,
+        ownership: Ownership::DeclaredOnly,
+        matching: Matching::TypeLabelTarget,
+        on_failure: OnFailure::Continue,
+        resources,
+        outputs: indexmap::IndexMap::new(),
+        metadata: None,
+    };
+    Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
+}
+
+/// A policy as who acts for it: it may do in its project whatever applying took.
+pub(super) fn acting(actor: &str, project: &ProjectId) -> Principal {
+    Principal {
+        actor: actor.into(),
+        owner: actor.into(),
+        role: Role::Admin,
+        subject: Arc::new(Subject::new(Layer::Admin)),
+        scope: Some(project.clone()),
+        default_project: Some(project.clone()),
+        trace: None,
+    }
+}

@@ -1,0 +1,524 @@
+//! Looking at what there is, without anybody planning: objects of all stacks, some at a time, so that what changed
+//! behind our back is known before the next plan. It makes no operation and changes no plan.
+
+use super::reap::Reaped;
+use super::stack_policies::acting;
+use super::sync_schedule::{Cadence, Candidate, SyncTimers};
+use crate::forma::plan::{PLAN, stack_question};
+use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::inventory::lists::Listed;
+use crate::query::{Query, RESOURCES};
+use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift};
+use formwork_engine::{Reachability, Share};
+use formwork_forma::is_forma_stack;
+use formwork_model::{
+    Catalog as _, Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
+};
+use formwork_store::{ListQuery, ObservationWrite};
+use futures_util::FutureExt as _;
+use futures_util::stream::{self, StreamExt as _};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, PoisonError};
+
+/// How many stacks, and how many targets of a stack, are looked at side by side.
+const STACKS: usize = 4;
+const TARGETS: usize = 4;
+/// How many objects are looked at before what was seen is written.
+const CHUNK: usize = 128;
+/// How many objects of a target are tried first: if none answers, the others are not asked.
+const PROBE: usize = 4;
+/// The most objects of a round of an agent.
+const ROUND: usize = 2_000;
+/// The most drifted objects that an answer lists.
+const LISTED: usize = 1_000;
+/// Who looks when nobody asks.
+const LOOKER: &str = "agent:sync";
+
+/// What to look at.
+#[derive(Clone, Debug, Default)]
+pub struct Synchronize {
+    /// In which project.
+    pub project_id: Option<ProjectId>,
+    /// Which resources (`forma-behaviour.md` §7.1); all if nothing is said.
+    pub query: Option<String>,
+}
+
+/// What was seen.
+#[derive(Clone, Debug, Default)]
+pub struct Synchronized {
+    /// Objects that answered, those that are gone included.
+    pub checked: usize,
+    /// Those that are as they were left.
+    pub as_left: usize,
+    /// Those that were changed.
+    pub changed: usize,
+    /// Those that are gone.
+    pub gone: usize,
+    /// Objects that could not be seen.
+    pub failed: usize,
+    /// Objects that were not to be looked at now.
+    pub skipped: usize,
+    /// What differs, with the stack's name; not more than can be read.
+    pub drifted: Vec<(String, ResourceDrift)>,
+    /// How much more differs.
+    pub not_listed: usize,
+    /// Why objects were not seen, one line for each reason and place.
+    pub unseen: Vec<Unseen>,
+    /// Which objects answered and which did not.
+    looked: Vec<(RowId, bool)>,
+    /// What that says of the project's targets.
+    reached: BTreeSet<(TargetName, Reachability)>,
+}
+
+/// Objects that were not seen for one reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unseen {
+    /// What they have in common: a stack, a namespace, a type, a target.
+    pub place: Place,
+    /// How many.
+    pub resources: usize,
+    /// Why not; the first of them if there are several.
+    pub reason: String,
+}
+
+/// What objects have in common.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Place {
+    /// A stack that an operation changes.
+    Stack(String),
+    /// A namespace that no plugin serves.
+    Namespace(String),
+    /// A type that can't be read.
+    Type(String),
+    /// A target where the objects of a namespace can't be read.
+    Target(String, String),
+}
+
+impl Synchronized {
+    fn unseen(&mut self, place: Place, resources: usize, reason: &str) {
+        if resources == 0 {
+            return;
+        }
+        match self.unseen.iter_mut().find(|known| known.place == place) {
+            Some(known) => known.resources += resources,
+            None => self.unseen.push(Unseen { place, resources, reason: reason.to_owned() }),
+        }
+    }
+
+    fn add(&mut self, other: Self) {
+        self.checked += other.checked;
+        self.as_left += other.as_left;
+        self.changed += other.changed;
+        self.gone += other.gone;
+        self.failed += other.failed;
+        self.skipped += other.skipped;
+        let room = LISTED.saturating_sub(self.drifted.len());
+        self.not_listed += other.not_listed + other.drifted.len().saturating_sub(room);
+        self.drifted.extend(other.drifted.into_iter().take(room));
+        for Unseen { place, resources, reason } in other.unseen {
+            self.unseen(place, resources, &reason);
+        }
+        self.looked.extend(other.looked);
+        self.reached.extend(other.reached);
+    }
+
+    fn sorted(mut self) -> Self {
+        let key = |(stack, drift): &(String, ResourceDrift)| {
+            (stack.clone(), drift.resource_type.clone(), drift.logical_id.clone())
+        };
+        self.drifted.sort_by_cached_key(key);
+        self.unseen.sort_by(|left, right| left.place.cmp(&right.place));
+        self
+    }
+}
+
+fn unlooked(project: &ProjectId, error: &ControlError) {
+    tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot look at a project's objects");
+}
+
+/// A stack to look at: of a forma, or a formation.
+pub(crate) struct Looked {
+    pub(crate) id: StackId,
+    pub(crate) name: String,
+}
+
+/// What is the same for all objects of a look.
+struct Scene<'a> {
+    p: &'a Principal,
+    project: &'a ProjectId,
+    targets: Vec<Row>,
+    reaped: Reaped,
+    /// Where nothing answered, and why.
+    silent: Mutex<BTreeMap<Site, String>>,
+}
+
+/// Objects that are reached the same way: by the stack of their target, its name, and their namespace.
+type Site = (StackId, TargetName, String);
+
+/// A stack's objects of one namespace at one target.
+struct Group<'a> {
+    stack: &'a Looked,
+    /// The targets that the stack can name: a formation's own, or the project's.
+    targets: &'a [Row],
+    site: Site,
+}
+
+impl Group<'_> {
+    fn place(&self) -> Place {
+        let (_, target, namespace) = &self.site;
+        Place::Target(target.to_string(), namespace.clone())
+    }
+}
+
+impl Control {
+    /// Looks at a project's objects, each once, and keeps what is seen. What operations change just now, and what can't
+    /// be read, is passed over and said.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn synchronize(
+        &self,
+        p: &Principal,
+        request: &Synchronize,
+    ) -> Result<Synchronized, ControlError> {
+        let project = self.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
+        Self::demand(p, &stack_question(PLAN, &project, "*"))?;
+        let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
+        let stacks = self.looked_at(p, &project, &query).await?;
+        self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&Listed { stack, row })).await
+    }
+
+    /// Looks at what is due by now, of all projects. `None`: nothing was.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn synchronize_due(
+        &self,
+        timers: &mut SyncTimers,
+        cadence: &Cadence,
+    ) -> Result<Option<Synchronized>, ControlError> {
+        let now = self.clock.now();
+        if !cadence.is_on() || !timers.may_be_due(now) {
+            return Ok(None);
+        }
+        let (mut all, mut candidates) = (Vec::new(), Vec::new());
+        for project in self.project_ids().await? {
+            let p = acting(LOOKER, &project);
+            match self.objects_of(&p, &project).await {
+                Ok((stacks, found)) => {
+                    candidates.extend(found);
+                    all.push((p, project, stacks));
+                }
+                Err(error) => unlooked(&project, &error),
+            }
+        }
+        let due: BTreeSet<RowId> = timers.due(&candidates, cadence, now, ROUND).rows.into_iter().collect();
+        drop(candidates);
+        if due.is_empty() {
+            return Ok(None);
+        }
+        let mut round = Synchronized::default();
+        let mut unseen = due.clone();
+        for (p, project, stacks) in &all {
+            // What is wrong with one project is no reason not to look at the others.
+            match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
+                Ok(seen) => round.add(seen),
+                Err(error) => unlooked(project, &error),
+            }
+        }
+        let now = self.clock.now();
+        for (row, answered) in &round.looked {
+            unseen.remove(row);
+            if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
+        }
+        for row in &unseen {
+            timers.failed(row, now);
+        }
+        Ok(Some(round.sorted()))
+    }
+
+    /// What of a project can be looked at.
+    async fn objects_of(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+    ) -> Result<(Vec<Looked>, Vec<Candidate>), ControlError> {
+        let stacks = self.looked_at(p, project, &Query::default()).await?;
+        let reaped = self.reaped(project).await?;
+        let mut candidates = Vec::new();
+        for stack in &stacks {
+            let mut rows = self.reader.rows(&stack.id).await?;
+            rows.retain(|row| !reaped.hides(row));
+            candidates.extend(rows.iter().filter_map(|row| self.candidate(row)));
+        }
+        Ok((stacks, candidates))
+    }
+
+    fn candidate(&self, row: &Row) -> Option<Candidate> {
+        let object = row.current.as_ref()?;
+        if row.type_name.as_str() == TARGET_TYPE || !self.can_be_read(row) {
+            return None;
+        }
+        Some(Candidate {
+            row: row.id.clone(),
+            type_name: object.type_name.clone(),
+            seen: object.observed.as_ref().map(|(_, at)| *at),
+        })
+    }
+
+    /// Whether there is anything to ask. What is not known at all is asked for, so that it is said.
+    pub(crate) fn can_be_read(&self, row: &Row) -> bool {
+        self.catalog.get(&row.type_name).is_none_or(|rules| rules.capabilities().read)
+    }
+
+    /// The stacks of a project, of formae and of formations, that the principal may look at.
+    pub(crate) async fn looked_at(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<Looked>, ControlError> {
+        let mut found = Vec::new();
+        for stack in self.stack_records(project, query, "stack").await? {
+            if Self::may(p, &stack_question(PLAN, project, &stack.doc.label)) {
+                found.push(Looked { id: stack.id, name: stack.doc.label });
+            }
+        }
+        let formations = ListQuery {
+            type_name: FORMATION.to_owned(),
+            projects: vec![project.clone()],
+            linked: Some(live_link()),
+            limit: usize::MAX,
+            offset: 0,
+        };
+        for object in self.reader.objects(&formations).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            let is_asked_for = query.allows("stack", &record.doc.name);
+            if is_asked_for && Self::may(p, &record.question("formations:PlanFormation")) {
+                found.push(Looked { id: record.id, name: record.doc.name });
+            }
+        }
+        Ok(found)
+    }
+
+    async fn look_at_all(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stacks: &[Looked],
+        is_wanted: impl Fn(&str, &Row) -> bool + Sync,
+    ) -> Result<Synchronized, ControlError> {
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        let scene = Scene { p, project, reaped: Reaped::among(&targets), targets, silent: Mutex::default() };
+        let looks: Vec<_> =
+            stacks.iter().map(|stack| self.look_at_stack(&scene, stack, &is_wanted).boxed()).collect();
+        let mut looks = stream::iter(looks).buffer_unordered(STACKS);
+        let mut all = Synchronized::default();
+        while let Some(one) = looks.next().await {
+            all.add(one?);
+        }
+        for target in &scene.targets {
+            let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
+            let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
+            self.sample(project, target, seen).await?;
+        }
+        Ok(all.sorted())
+    }
+
+    async fn look_at_stack(
+        &self,
+        scene: &Scene<'_>,
+        stack: &Looked,
+        is_wanted: &(impl Fn(&str, &Row) -> bool + Sync),
+    ) -> Result<Synchronized, ControlError> {
+        let mut report = Synchronized::default();
+        let (own_targets, mut rows): (Vec<Row>, Vec<Row>) = self
+            .reader
+            .rows(&stack.id)
+            .await?
+            .into_iter()
+            .partition(|row| row.type_name.as_str() == TARGET_TYPE);
+        rows.retain(|row| !scene.reaped.hides(row) && is_wanted(&stack.name, row));
+        let (owner, targets) = if is_forma_stack(&stack.id) {
+            (target_stack(scene.project), &scene.targets)
+        } else {
+            (stack.id.clone(), &own_targets)
+        };
+        let mut groups: BTreeMap<Site, Vec<Row>> = BTreeMap::new();
+        for row in rows {
+            let Some(object) = &row.current else { continue };
+            if self.registry.plugin(&object.type_name).is_none() {
+                let namespace = namespace(object.type_name.as_str());
+                report.failed += 1;
+                report.looked.push((row.id.clone(), false));
+                report.unseen(Place::Namespace(namespace), 1, "no plugin serves it");
+            } else if self.can_be_read(&row) {
+                let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
+                groups.entry(site).or_default().push(row);
+            } else {
+                report.skipped += 1;
+                report.unseen(Place::Type(object.type_name.to_string()), 1, "it can't be read");
+            }
+        }
+        let looks: Vec<_> = groups
+            .into_iter()
+            .map(|(site, rows)| self.look_at_group(scene, Group { stack, targets, site }, rows).boxed())
+            .collect();
+        let mut looks = stream::iter(looks).buffer_unordered(TARGETS);
+        while let Some(one) = looks.next().await {
+            report.add(one?);
+        }
+        Ok(report)
+    }
+
+    /// Looks at a group: by lists as far as that goes, then by reads, some at a time.
+    async fn look_at_group(
+        &self,
+        scene: &Scene<'_>,
+        group: Group<'_>,
+        rows: Vec<Row>,
+    ) -> Result<Synchronized, ControlError> {
+        let request = self.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
+        let is_worth_it =
+            scene.silence(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
+        let confirmed = if is_worth_it { self.engine.confirm(&request).await } else { BTreeMap::new() };
+        let (listed, mut rows): (Vec<Row>, Vec<Row>) =
+            request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
+        let mut report = self.keep_seen(&group, &listed, confirmed).await?;
+        one_of_each_type_first(&mut rows);
+        let (mut rest, mut size) = (&rows[..], PROBE);
+        while !rest.is_empty() {
+            if let Some(why) = scene.silence(&group.site) {
+                report.failed += rest.len();
+                report.looked.extend(rest.iter().map(|row| (row.id.clone(), false)));
+                report.unseen(group.place(), rest.len(), &why);
+                break;
+            }
+            let (chunk, others) = rest.split_at(size.min(rest.len()));
+            let seen = self.look_at_chunk(scene, &group, chunk).await?;
+            if seen.failed >= PROBE.max(chunk.len())
+                && report.checked == 0
+                && let Some(first) = seen.unseen.first()
+            {
+                let mut silent = scene.silent.lock().unwrap_or_else(PoisonError::into_inner);
+                silent.insert(group.site.clone(), first.reason.clone());
+            }
+            report.add(seen);
+            (rest, size) = (others, CHUNK);
+        }
+        Ok(report)
+    }
+
+    /// Reads some objects, unless an operation holds their stack.
+    async fn look_at_chunk(
+        &self,
+        scene: &Scene<'_>,
+        group: &Group<'_>,
+        rows: &[Row],
+    ) -> Result<Synchronized, ControlError> {
+        if self.reader.lease(&group.stack.id).await?.is_some() {
+            let mut report = Synchronized::default();
+            report.pass_over(group.stack, rows.len());
+            return Ok(report);
+        }
+        let observed =
+            self.observe_with(scene.p, scene.project, rows.to_vec(), group.targets, Share::Spare).await?;
+        self.keep_seen(group, rows, observed).await
+    }
+
+    /// Keeps what was seen of the objects that nothing changed meanwhile.
+    async fn keep_seen(
+        &self,
+        group: &Group<'_>,
+        rows: &[Row],
+        mut observed: BTreeMap<RowId, Observation>,
+    ) -> Result<Synchronized, ControlError> {
+        let (mut report, stack) = (Synchronized::default(), group.stack);
+        let Some(reachability) = observed.values().map(Reachability::from).max() else { return Ok(report) };
+        if is_forma_stack(&stack.id) {
+            let (_, target, _) = &group.site;
+            report.reached.insert((target.clone(), reachability));
+        }
+        let is_held = self.reader.lease(&stack.id).await?.is_some();
+        let mut writes = Vec::new();
+        for row in rows {
+            let Some(seen) = observed.remove(&row.id) else { continue };
+            if let Observation::Failed { message, .. } = &seen {
+                report.failed += 1;
+                report.looked.push((row.id.clone(), false));
+                report.unseen(group.place(), 1, message);
+                continue;
+            }
+            let drift = self.row_drift(row, &seen);
+            // Our own changes are no drift.
+            if is_held || (drift.is_some() && self.was_changed(row).await?) {
+                report.pass_over(stack, 1);
+                continue;
+            }
+            let drifted = drift.is_some();
+            report.count(stack, row, drift);
+            if let Observation::Present { row: id, native_id, properties, at } = seen {
+                writes.push(ObservationWrite {
+                    row: id,
+                    generation: row.generation,
+                    native_id,
+                    properties,
+                    drifted,
+                    at,
+                });
+            }
+        }
+        self.store.observe(writes).await?;
+        Ok(report)
+    }
+
+    /// Whether an operation has changed a row since it was read.
+    async fn was_changed(&self, row: &Row) -> Result<bool, ControlError> {
+        let now = self.reader.row(&row.id).await?;
+        let object = |row: &Row| row.current.as_ref().map(|object| object.native_id.clone());
+        Ok(now.is_none_or(|now| now.generation != row.generation || object(&now) != object(row)))
+    }
+}
+
+impl Scene<'_> {
+    fn silence(&self, site: &Site) -> Option<String> {
+        self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
+    }
+}
+
+impl Synchronized {
+    fn pass_over(&mut self, stack: &Looked, resources: usize) {
+        self.skipped += resources;
+        self.unseen(Place::Stack(stack.name.clone()), resources, "an operation changes it");
+    }
+
+    fn count(&mut self, stack: &Looked, row: &Row, drift: Option<ResourceDrift>) {
+        self.checked += 1;
+        self.looked.push((row.id.clone(), true));
+        let Some(drift) = drift else {
+            self.as_left += 1;
+            return;
+        };
+        match drift.found {
+            DriftFound::Gone => self.gone += 1,
+            DriftFound::Changed(_) | DriftFound::Unreadable(_) => self.changed += 1,
+        }
+        if self.drifted.len() < LISTED {
+            self.drifted.push((stack.name.clone(), drift));
+        } else {
+            self.not_listed += 1;
+        }
+    }
+}
+
+/// Orders rows so that one service of a provider being down does not look like its target being so.
+fn one_of_each_type_first(rows: &mut [Row]) {
+    let first: BTreeMap<_, _> =
+        rows.iter().rev().map(|row| (row.type_name.clone(), row.id.clone())).collect();
+    rows.sort_by_key(|row| first.get(&row.type_name) != Some(&row.id));
+}
+
+/// The part of a type's name that says whose it is.
+fn namespace(type_name: &str) -> String {
+    type_name.split("::").next().unwrap_or(type_name).to_owned()
+}

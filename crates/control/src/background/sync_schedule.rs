@@ -1,0 +1,260 @@
+//! When objects are to be looked at again: a pure reading of when they were seen last and of the clock.
+
+use formwork_model::{RowId, Timestamp, TypeName};
+use std::collections::BTreeMap;
+
+/// How long an object that could not be seen rests at first, in milliseconds; at most as long as its type's interval
+/// or an hour, whichever is longer.
+const FIRST_PAUSE: u64 = 10_000;
+const LONGEST_PAUSE: u64 = 3_600_000;
+/// Between two looks at what there is, in milliseconds.
+const SHORTEST_WAIT: u64 = 5_000;
+const LONGEST_WAIT: u64 = 60_000;
+
+/// How often objects are looked at, in milliseconds; `None`: never.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Cadence {
+    /// Those of every other type.
+    pub others: Option<u64>,
+    /// Those of some types, the first that fits: a type, or what types begin with and `*`.
+    pub by_type: Vec<(String, Option<u64>)>,
+}
+
+impl Cadence {
+    /// Whether anything is ever looked at.
+    pub fn is_on(&self) -> bool {
+        self.others.is_some() || self.by_type.iter().any(|(_, interval)| interval.is_some())
+    }
+
+    fn of(&self, type_name: &TypeName) -> Option<u64> {
+        let fits = |pattern: &str| match pattern.strip_suffix('*') {
+            Some(beginning) => type_name.as_str().starts_with(beginning),
+            None => type_name.as_str() == pattern,
+        };
+        let own = self.by_type.iter().find(|(pattern, _)| fits(pattern));
+        own.map_or(self.others, |(_, interval)| *interval)
+    }
+}
+
+/// An object that may be due.
+#[derive(Clone, Debug)]
+pub(crate) struct Candidate {
+    pub(crate) row: RowId,
+    pub(crate) type_name: TypeName,
+    /// When it was seen last, as the ledger has it.
+    pub(crate) seen: Option<Timestamp>,
+}
+
+/// What is due.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Due {
+    /// The objects, the one that was not seen for the longest time first.
+    pub(crate) rows: Vec<RowId>,
+    /// When to ask again.
+    pub(crate) next: Timestamp,
+}
+
+/// What an agent remembers of objects between two looks at them. A new one begins with what the ledger says.
+#[derive(Debug, Default)]
+pub struct SyncTimers {
+    /// What was looked at, or first known, and of which the ledger does not say so.
+    looked_at: BTreeMap<RowId, Timestamp>,
+    /// What could not be seen, until when it rests, and how often in a row.
+    resting: BTreeMap<RowId, (Timestamp, u32)>,
+    /// When anything is due.
+    next: Option<Timestamp>,
+}
+
+impl SyncTimers {
+    /// Whether it is time to ask what is due.
+    pub(super) fn may_be_due(&self, now: Timestamp) -> bool {
+        self.next.is_none_or(|next| next <= now)
+    }
+
+    /// What is due by now, at most so much. Forgets what is no candidate any more.
+    pub(super) fn due(
+        &mut self,
+        candidates: &[Candidate],
+        cadence: &Cadence,
+        now: Timestamp,
+        most: usize,
+    ) -> Due {
+        let mut due = Vec::new();
+        let mut next = now.plus(LONGEST_WAIT);
+        for candidate in candidates {
+            let Some(interval) = cadence.of(&candidate.type_name) else { continue };
+            if candidate.seen.is_none() {
+                // Whoever made it has just been told what it is like.
+                self.looked_at.entry(candidate.row.clone()).or_insert(now);
+            }
+            let (at, seen) = self.when(candidate, interval);
+            if at <= now {
+                due.push((seen, &candidate.row));
+                // It is looked at now, and again after its interval.
+                next = next.min(now.plus(interval - interval / 10));
+            } else {
+                next = next.min(at);
+            }
+        }
+        due.sort();
+        if due.len() > most {
+            next = now;
+        }
+        let rows: Vec<RowId> = due.into_iter().take(most).map(|(_, row)| row.clone()).collect();
+        let next = next.max(now.plus(SHORTEST_WAIT));
+        self.next = Some(next);
+        self.keep_only(candidates);
+        Due { rows, next }
+    }
+
+    /// When an object is due, and when it was seen last.
+    fn when(&self, candidate: &Candidate, interval: u64) -> (Timestamp, Option<Timestamp>) {
+        let seen = candidate.seen.max(self.looked_at.get(&candidate.row).copied());
+        let early = interval / 10;
+        // Always sooner, never later: nothing is seen less often than was asked for.
+        let sooner = if early == 0 { 0 } else { spread(&candidate.row) % early };
+        let regular = seen.map_or(Timestamp(i64::MIN), |seen| seen.plus(interval - sooner));
+        let rests = self.resting.get(&candidate.row).map(|(until, _)| *until);
+        (rests.map_or(regular, |until| until.max(regular)), seen)
+    }
+
+    /// Notes that an object was looked at.
+    pub(super) fn answered(&mut self, row: &RowId, now: Timestamp) {
+        self.resting.remove(row);
+        self.looked_at.insert(row.clone(), now);
+    }
+
+    /// Notes that an object could not be seen: it rests, each time twice as long.
+    pub(super) fn failed(&mut self, row: &RowId, now: Timestamp) {
+        let (until, times) = self.resting.entry(row.clone()).or_insert((now, 0));
+        *until = now.plus(FIRST_PAUSE.saturating_mul(1 << (*times).min(16)).min(LONGEST_PAUSE));
+        *times = times.saturating_add(1);
+    }
+
+    fn keep_only(&mut self, candidates: &[Candidate]) {
+        if self.looked_at.len() + self.resting.len() <= candidates.len() {
+            return;
+        }
+        let there: std::collections::BTreeSet<&RowId> = candidates.iter().map(|it| &it.row).collect();
+        self.looked_at.retain(|row, _| there.contains(row));
+        self.resting.retain(|row, _| there.contains(row));
+    }
+}
+
+/// A number that is the same for a row each time, and different for most: FNV-1a.
+fn spread(row: &RowId) -> u64 {
+    let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+    row.as_str().bytes().fold(0xcbf2_9ce4_8422_2325, mix)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const NOON: Timestamp = Timestamp(1_800_000_000_000);
+    const MINUTE: u64 = 60_000;
+
+    fn candidate(row: &str, type_name: &str, minutes_ago: Option<u64>) -> Candidate {
+        let ago = |minutes: u64| Timestamp(NOON.0 - i64::try_from(minutes * MINUTE).expect("small"));
+        Candidate { row: row.into(), type_name: type_name.into(), seen: minutes_ago.map(ago) }
+    }
+
+    fn every(minutes: u64) -> Cadence {
+        Cadence { others: Some(minutes * MINUTE), by_type: Vec::new() }
+    }
+
+    fn rows(due: &Due) -> Vec<&str> {
+        due.rows.iter().map(RowId::as_str).collect()
+    }
+
+    #[test]
+    fn the_oldest_comes_first_and_what_was_never_seen_counts_from_when_it_was_known() {
+        let all = [
+            candidate("new", "T", Some(1)),
+            candidate("old", "T", Some(20)),
+            candidate("never", "T", None),
+            candidate("older", "T", Some(30)),
+        ];
+        let mut timers = SyncTimers::default();
+        assert_eq!(rows(&timers.due(&all, &every(5), NOON, 10)), ["older", "old"]);
+        let later = NOON.plus(5 * MINUTE);
+        assert_eq!(rows(&timers.due(&all, &every(5), later, 10)), ["older", "old", "new", "never"]);
+    }
+
+    #[test]
+    fn a_round_is_bounded_and_the_rest_follows_soon() {
+        let all: Vec<_> = (0..10).map(|at| candidate(&format!("r{at}"), "T", Some(10 + at))).collect();
+        let mut timers = SyncTimers::default();
+        let due = timers.due(&all, &every(5), NOON, 4);
+        assert_eq!(rows(&due), ["r9", "r8", "r7", "r6"]);
+        assert_eq!(due.next, NOON.plus(SHORTEST_WAIT));
+        for row in &due.rows {
+            timers.answered(row, NOON);
+        }
+        assert!(!timers.may_be_due(NOON) && timers.may_be_due(due.next));
+        assert_eq!(rows(&timers.due(&all, &every(5), due.next, 4)), ["r5", "r4", "r3", "r2"]);
+    }
+
+    #[test]
+    fn each_object_has_a_moment_of_its_own_that_never_changes_and_is_never_late() {
+        let all: Vec<_> = (0..1000).map(|at| candidate(&format!("r{at}"), "T", Some(0))).collect();
+        let due_by =
+            |millis: u64| SyncTimers::default().due(&all, &every(10), NOON.plus(millis), 1000).rows.len();
+        assert_eq!(due_by(9 * MINUTE), 0);
+        let half = due_by(9 * MINUTE + MINUTE / 2);
+        assert!((400..=600).contains(&half), "{half}");
+        assert_eq!(due_by(9 * MINUTE + MINUTE / 2), half);
+        assert_eq!(due_by(10 * MINUTE), 1000);
+    }
+
+    #[test]
+    fn what_is_looked_at_now_is_due_again_after_its_interval() {
+        let cadence = Cadence { others: Some(10_000), by_type: Vec::new() };
+        let due = SyncTimers::default().due(&[candidate("r", "T", Some(10))], &cadence, NOON, 10);
+        assert_eq!((rows(&due), due.next), (vec!["r"], NOON.plus(9_000)));
+    }
+
+    #[test]
+    fn types_have_intervals_of_their_own() {
+        let cadence = Cadence {
+            others: Some(5 * MINUTE),
+            by_type: vec![("A::Slow::*".to_owned(), Some(60 * MINUTE)), ("A::Never".to_owned(), None)],
+        };
+        let all = [
+            candidate("slow", "A::Slow::Thing", Some(30)),
+            candidate("never", "A::Never", Some(300)),
+            candidate("other", "A::Nevermore", Some(30)),
+        ];
+        assert_eq!(rows(&SyncTimers::default().due(&all, &cadence, NOON, 10)), ["other"]);
+        assert!(cadence.is_on() && !Cadence::default().is_on());
+        assert_eq!(rows(&SyncTimers::default().due(&all, &Cadence::default(), NOON, 10)), [""; 0]);
+    }
+
+    #[test]
+    fn what_cannot_be_seen_rests_longer_each_time() {
+        let (all, mut timers) = ([candidate("r", "T", Some(300))], SyncTimers::default());
+        let mut now = NOON;
+        for pause in [10_000, 20_000, 40_000, 80_000] {
+            timers.failed(&"r".into(), now);
+            assert_eq!(rows(&timers.due(&all, &every(5), now.plus(pause - 1), 10)), [""; 0]);
+            now = now.plus(pause);
+            assert_eq!(rows(&timers.due(&all, &every(5), now, 10)), ["r"]);
+        }
+        for _ in 0..40 {
+            timers.failed(&"r".into(), now);
+        }
+        assert_eq!(rows(&timers.due(&all, &every(5), now.plus(LONGEST_PAUSE), 10)), ["r"]);
+        timers.answered(&"r".into(), now);
+        assert_eq!(timers.due(&all, &every(5), now, 10).rows, []);
+    }
+
+    #[test]
+    fn what_is_gone_is_looked_at_no_sooner_than_the_rest() {
+        let (all, mut timers) = ([candidate("r", "T", Some(300))], SyncTimers::default());
+        timers.answered(&"r".into(), NOON);
+        assert_eq!(timers.due(&all, &every(5), NOON.plus(4 * MINUTE), 10).rows, []);
+        assert_eq!(rows(&timers.due(&all, &every(5), NOON.plus(5 * MINUTE), 10)), ["r"]);
+        timers.due(&[], &every(5), NOON, 10);
+        assert_eq!((timers.looked_at.len(), timers.resting.len()), (0, 0));
+    }
+}

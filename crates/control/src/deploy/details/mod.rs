@@ -1,0 +1,117 @@
+//! What a plan shows of each change beyond its action: the properties and settings that differ, the target, and the
+//! warnings of its plugin. Both front ends use it.
+
+mod properties;
+
+pub use properties::PropertyChange;
+
+use formwork_model::{
+    Action, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Step, StepId, TargetName,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The details of one change.
+#[derive(Clone, Debug, Default)]
+pub struct ChangeDetails {
+    /// The steps that the change consists of.
+    pub steps: Vec<StepId>,
+    /// The target of the object that is created, changed, replaced or deleted.
+    pub target: Option<TargetName>,
+    /// The properties that differ. `None` for a create whose properties are all known and public, for a delete and
+    /// for a no-op.
+    pub properties: Option<Vec<PropertyChange>>,
+    /// Changes to what only the state records of a resource, such as its deletion policy.
+    pub settings: Vec<PropertyChange>,
+    /// Whether a delete only removes the resource from the state.
+    pub keeps_object: bool,
+    /// What a move or a rename changes, each with its old name: `stack`, `label`, `target`.
+    pub moved_from: BTreeMap<&'static str, String>,
+    /// The plugin's warnings.
+    pub warnings: Vec<String>,
+}
+
+impl ChangeDetails {
+    /// The details of a step. `rows` finds the label of a row that it refers to.
+    pub(crate) fn of(
+        plan: &Plan,
+        step: &Step,
+        (row, observed): (Option<&Row>, Option<&Observation>),
+        label_of: &dyn Fn(&RowRef) -> String,
+    ) -> Self {
+        if step.action == Action::NoOp {
+            return Self::default();
+        }
+        let object = row.and_then(|row| row.current.as_ref());
+        let target = object.filter(|_| step.action == Action::Replace).map_or(&step.target, |it| &it.target);
+        Self {
+            steps: vec![step.id],
+            target: Some(target.name.clone()).filter(|name| !name.as_str().is_empty()),
+            properties: properties::changes(plan, step, object, observed),
+            settings: settings(step, row, label_of),
+            keeps_object: step.action == Action::Forget,
+            moved_from: moved_from(step),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Adds the step that follows an import.
+    pub(crate) fn follow(&mut self, plan: &Plan, step: &Step) {
+        self.steps.push(step.id);
+        self.properties = properties::changes(plan, step, None, None).or(self.properties.take());
+    }
+}
+
+fn moved_from(step: &Step) -> BTreeMap<&'static str, String> {
+    let Action::Rename { from } = &step.action else { return BTreeMap::new() };
+    let source = step.move_source().unwrap_or_default();
+    let label = (*from != step.label).then_some(from.as_str());
+    let old = [("stack", source.stack), ("label", label), ("target", source.target)];
+    old.into_iter().filter_map(|(what, old)| Some((what, old?.to_owned()))).collect()
+}
+
+/// The settings of a resource that a step changes.
+fn settings(step: &Step, row: Option<&Row>, label_of: &dyn Fn(&RowRef) -> String) -> Vec<PropertyChange> {
+    let declares = matches!(
+        step.action,
+        Action::Create | Action::Adopt { .. } | Action::Update | Action::Replace | Action::Record
+    );
+    if !declares {
+        return Vec::new();
+    }
+    let mut changes = Vec::new();
+    let Some((row, object)) = row.and_then(|row| Some((row, row.current.as_ref()?))) else {
+        let policy =
+            (step.deletion_policy != DeletionPolicy::Delete).then(|| serde_json::json!(step.deletion_policy));
+        return PropertyChange::between("deletion policy", None, policy).into_iter().collect();
+    };
+    let [before, after] =
+        [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
+    changes.extend(PropertyChange::between("deletion policy", before, after));
+    let [before, after] = [&row.declared_metadata(), &step.metadata].map(|it| metadata(step, it.as_ref()));
+    changes.extend(PropertyChange::between("metadata", before, after));
+    // Where properties change too, they show the references.
+    if step.action == Action::Record {
+        let before: BTreeSet<RowRef> = row.references.iter().cloned().map(RowRef::Existing).collect();
+        let after: BTreeSet<RowRef> = step.references.iter().cloned().collect();
+        if before != after {
+            let [before, after] = [before, after].map(|rows| {
+                let mut labels: Vec<String> = rows.iter().map(label_of).collect();
+                labels.sort();
+                Some(Json::from(labels))
+            });
+            changes.extend(PropertyChange::between("dependencies", before, after));
+        }
+    }
+    changes
+}
+
+/// A row's metadata. How a forma wrote its values is left out where the values themselves are shown.
+fn metadata(step: &Step, metadata: Option<&Json>) -> Option<Json> {
+    let mut metadata = metadata?.clone();
+    if formwork_forma::is_forma_stack(&step.stack) && step.action != Action::Record {
+        let members = metadata.as_object_mut()?;
+        members.shift_remove("Values");
+        return (!members.is_empty()).then_some(metadata);
+    }
+    Some(metadata)
+}

@@ -1,0 +1,148 @@
+//! Connecting to a target as it is declared, before that declaration is stored.
+
+use super::scopes::is_target_named;
+use super::target_replacement::changed_keys;
+use formwork_engine::Endpoint;
+use formwork_forma::stack_id;
+use formwork_model::{
+    Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Part, Path, Ref, RefTarget,
+    ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
+    Visibility, as_text, digest_of, is_target_stack,
+};
+use formwork_planner::{Move, referred_value};
+
+/// The targets of a request, declared and stored.
+#[derive(Clone, Copy)]
+pub(crate) struct Endpoints<'a> {
+    pub(crate) desired: &'a Desired,
+    pub(crate) rows: &'a [Row],
+    /// Needed where a configuration refers to a resource that moves.
+    pub(crate) moves: &'a [Move],
+    pub(crate) key: &'a InstanceKey,
+}
+
+/// A target as it will be after the plan.
+pub(crate) enum NewEndpoint {
+    /// It is stored like this already.
+    Stored(Endpoint),
+    /// It is only declared. Connecting to it sends secrets to an address that the caller chose.
+    Declared(Endpoint),
+    /// Its configuration depends on resources that do not exist yet.
+    Unknown,
+}
+
+impl<'a> Endpoints<'a> {
+    /// The stored target that a name means in a stack.
+    pub(crate) fn stored(&self, stack: &StackId, name: &str) -> Option<&'a Row> {
+        let visible = |row: &&Row| row.stack == *stack || is_target_stack(&row.stack);
+        self.rows.iter().filter(visible).find(|row| is_target_named(row, name))
+    }
+
+    /// The declaration of the target that a name means in a stack, and the stack that has it.
+    pub(crate) fn declaration(
+        &self,
+        stack: &StackId,
+        name: &str,
+    ) -> Option<(&'a StackId, &'a ResourceDesired)> {
+        let stacks = self.desired.stacks.iter().filter(|it| it.id == *stack || is_target_stack(&it.id));
+        let mut resources = stacks.flat_map(|it| it.resources.iter().map(move |resource| (&it.id, resource)));
+        resources.find(|(_, it)| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == name)
+    }
+
+    /// The target that a name will mean in a stack.
+    pub(crate) fn after_plan(&self, stack: &StackId, name: &str) -> NewEndpoint {
+        let stored = self.stored(stack, name);
+        let sent = stored.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
+        let changes = |declared: &ResourceDesired| {
+            sent.is_none_or(|sent| {
+                changed_keys(&declared.properties, sent, self.key).iter().any(|key| key == "config")
+            })
+        };
+        let Some((stack, declared)) = self.declaration(stack, name).filter(|(_, declared)| changes(declared))
+        else {
+            return stored.map_or(NewEndpoint::Unknown, |row| NewEndpoint::Stored(row.clone().into()));
+        };
+        let mut builder = Builder { endpoints: *self, stack, previous: sent, secrets: SecretSlots::new() };
+        let Some(sent) = builder.value(&declared.properties, &Path::root()) else {
+            return NewEndpoint::Unknown;
+        };
+        // Under the stored row's id, the secrets that it keeps can be opened.
+        let id = stored.map_or_else(|| "".into(), |row| row.id.clone());
+        let mut row = Row::new(id, stack.clone(), declared.label.clone(), declared.type_name.clone(), 0);
+        row.current = Some(Object {
+            native_id: "".into(),
+            type_name: declared.type_name.clone(),
+            target: TargetRev::default(),
+            deletion_policy: declared.deletion_policy,
+            sent,
+            echo: Stored::empty_object(),
+            observed: None,
+            drifted_since: None,
+            certainty: Certainty::Certain,
+        });
+        NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })
+    }
+
+    /// The row that a reference in a stack will mean, if it has an object now.
+    fn referred(&self, within: &StackId, reference: &Ref) -> Option<&'a Row> {
+        let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
+        let id = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
+        let arrives = |row: &Row| {
+            self.moves
+                .iter()
+                .any(|it| it.row == row.id && it.label == *label && Some(&it.stack) == stack.as_ref())
+        };
+        let fits = |row: &&Row| {
+            row.current.is_some() && type_name.as_ref().is_none_or(|name| *name == row.type_name)
+        };
+        self.rows.iter().filter(fits).find(|row| row.stack == id && row.label == *label || arrives(row))
+    }
+}
+
+/// Turns a declared configuration into what its row would store.
+struct Builder<'a> {
+    endpoints: Endpoints<'a>,
+    stack: &'a StackId,
+    previous: Option<&'a Stored>,
+    secrets: SecretSlots,
+}
+
+impl Builder<'_> {
+    fn value(&mut self, value: &Expr, base: &Path) -> Option<Stored> {
+        value.try_map(&mut |path, leaf| self.leaf(leaf, &base.join(path)).map(Some).ok_or(())).ok()?
+    }
+
+    fn leaf(&mut self, leaf: &ExprLeaf, path: &Path) -> Option<Stored> {
+        let (key, previous) = (self.endpoints.key, self.previous);
+        let previous = || previous?.at(path);
+        match leaf {
+            ExprLeaf::Secret(secret) => {
+                let digest = digest_of(key, secret.expose());
+                let slot = SlotId::new(digest.short());
+                self.secrets.insert(slot.clone(), secret.clone());
+                Some(Stored::Leaf(StoredLeaf::Sealed { slot, digest }))
+            }
+            ExprLeaf::Ref(reference) if reference.visibility == Visibility::Opaque => {
+                let row = self.endpoints.referred(self.stack, reference)?.id.clone();
+                // Nothing compares this configuration, so the digest has no meaning.
+                let digest = digest_of(key, &Json::Null);
+                Some(Stored::Leaf(StoredLeaf::Held { reference: reference.clone().into(), row, digest }))
+            }
+            ExprLeaf::Ref(reference) => self.clear(reference).map(Stored::Plain),
+            ExprLeaf::Template(parts) => {
+                let part = |part: &Part| match part {
+                    Part::Text(text) => Some(text.to_string()),
+                    Part::Ref(reference) => self.clear(reference).as_ref().map(as_text),
+                    Part::Secret(_) => None,
+                };
+                parts.iter().map(part).collect::<Option<String>>().map(|text| Stored::Plain(text.into()))
+            }
+            ExprLeaf::KeepPrevious => previous(),
+            ExprLeaf::Once(value) => previous().or_else(|| self.value(value, path)),
+        }
+    }
+
+    fn clear(&self, reference: &Ref) -> Option<Json> {
+        referred_value(self.endpoints.referred(self.stack, reference)?, reference)
+    }
+}

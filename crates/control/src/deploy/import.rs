@@ -1,0 +1,154 @@
+//! Imports: finding the objects that declarations are to take over, and asking whether the caller may.
+
+use super::scopes::{Location, ScopeSource, Scopes};
+use crate::{Control, ControlError, Principal};
+use formwork_model::{
+    Certainty, Desired, Matching, NativeId, Object, Observation, ProjectId, ResourceDesired, Row, RowId,
+    StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
+};
+use formwork_planner::{Import, ImportKey, Imports};
+use formwork_platform::Platform;
+use std::collections::BTreeMap;
+
+/// A declaration that is to take over an object, and the row of its label if there is one already.
+#[derive(Clone)]
+struct Wanted<'a> {
+    stack: &'a StackId,
+    resource: &'a ResourceDesired,
+    native_id: &'a NativeId,
+    row: Option<&'a Row>,
+    /// Empty for a type without targets.
+    target: TargetName,
+}
+
+impl Wanted<'_> {
+    fn location<'a>(&'a self, project: &'a ProjectId) -> Location<'a> {
+        Location { project, stack: self.stack, target: &self.target }
+    }
+}
+
+impl Control {
+    /// What there is of the objects that declarations import and that no row of theirs has yet: an
+    /// object of the project and of the type, which the caller may see and no other formation owns.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn imports(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+        rows: &[Row],
+    ) -> Result<Imports, ControlError> {
+        let mut imports = Imports::new();
+        let mut free: BTreeMap<RowId, Wanted<'_>> = BTreeMap::new();
+        let mut scopes = Scopes::new(self, ScopeSource::Plugins);
+        let mut earlier: BTreeMap<_, Vec<Wanted<'_>>> = BTreeMap::new();
+        for wanted in wanted(desired, rows).collect::<Vec<_>>() {
+            let (project, type_name) = (&desired.project, &wanted.resource.type_name);
+            let mut why = self.why_not(p, project, &wanted, rows, &mut scopes).await?;
+            let twins = earlier.entry((type_name, wanted.native_id)).or_default();
+            // Several on one target may name one object, which is the planner's to refuse.
+            for twin in twins.iter().filter(|twin| twin.target != wanted.target) {
+                if !scopes.differ(twin.location(project), wanted.location(project)).await? {
+                    why = Some(format!("is declared to be the same object as `{}`", twin.resource.label));
+                }
+            }
+            twins.push(wanted.clone());
+            match why {
+                Some(why) => _ = imports.insert(key(&wanted), Import::Refused(why)),
+                None => _ = free.insert(RowId::from(format!("{:?}", key(&wanted))), wanted),
+            }
+        }
+        if free.is_empty() {
+            return Ok(imports);
+        }
+        let to_be: Vec<Row> = free.iter().map(|(id, wanted)| to_be(id, wanted)).collect();
+        let mut targets = self.twins_of_targets(p, desired).await?;
+        targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
+        for (id, observation) in self.observe(p, &desired.project, &to_be, &targets).await? {
+            let Some(wanted) = free.get(&id) else { continue };
+            let import = match observation {
+                Observation::Present { properties, at, .. } => {
+                    Import::free(wanted.resource, wanted.native_id, wanted.row, (properties, at))
+                }
+                Observation::Gone { .. } => Import::Gone(names_nothing(wanted)),
+                Observation::Failed { message, .. } => {
+                    Import::Refused(format!("could not be read: {message}"))
+                }
+            };
+            imports.insert(key(wanted), import);
+        }
+        Ok(imports)
+    }
+
+    /// What speaks against an import, as far as that is known without looking at the object.
+    async fn why_not(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        wanted: &Wanted<'_>,
+        rows: &[Row],
+        scopes: &mut Scopes<'_>,
+    ) -> Result<Option<String>, ControlError> {
+        let type_name = &wanted.resource.type_name;
+        if Platform::srn_type(type_name).is_some() {
+            let access = self.access(type_name)?;
+            let found = self.object_of(project, type_name, wanted.native_id).await?;
+            // What the caller may not see is not there, as by its own route.
+            if !found.is_some_and(|object| Self::may(p, &access.getting(p, &object))) {
+                return Ok(Some(names_nothing(wanted)));
+            }
+        }
+        let owners = scopes.owners(wanted.location(project), type_name, wanted.native_id).await?;
+        // What the request's own rows have on the same target, the planner sees.
+        let is_seen =
+            |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
+        let other = owners.iter().find(|owner| !is_seen(owner));
+        Ok(other.map(|owner| format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)))
+    }
+}
+
+/// The declarations whose object no row of theirs has yet.
+fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = Wanted<'a>> {
+    let stacks = desired.stacks.iter();
+    let resources = stacks.flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
+    resources.filter_map(|(stack, resource)| {
+        let native_id = resource.import.as_ref()?;
+        let is_its = |row: &&Row| {
+            let same_type = stack.matching == Matching::Label || row.type_name == resource.type_name;
+            row.label == resource.label && row.stack == stack.id && same_type
+        };
+        let of_label = || rows.iter().filter(is_its);
+        let row = of_label().find(|row| row.is_live()).or_else(|| of_label().next());
+        let has_one = row.is_some_and(|row| row.current.is_some());
+        let target = resource.target.clone().unwrap_or_else(|| "".into());
+        (!has_one).then_some(Wanted { stack: &stack.id, resource, native_id, row, target })
+    })
+}
+
+fn key(wanted: &Wanted<'_>) -> ImportKey {
+    ImportKey::new(wanted.resource, wanted.native_id)
+}
+
+fn names_nothing(wanted: &Wanted<'_>) -> String {
+    format!("names no `{}` of this project", wanted.resource.type_name)
+}
+
+/// A row that stands for the object, to look at it.
+fn to_be(id: &RowId, wanted: &Wanted<'_>) -> Row {
+    let Wanted { stack, resource, native_id, .. } = *wanted;
+    let target = TargetRev { name: wanted.target.clone(), revision: 0 };
+    let object = Object {
+        native_id: native_id.clone(),
+        type_name: resource.type_name.clone(),
+        target,
+        deletion_policy: resource.deletion_policy,
+        sent: Stored::empty_object(),
+        echo: Stored::empty_object(),
+        observed: None,
+        drifted_since: None,
+        certainty: Certainty::Certain,
+    };
+    let row = Row::new(id.clone(), stack.clone(), resource.label.clone(), resource.type_name.clone(), 0);
+    Row { current: Some(object), ..row }
+}

@@ -1,0 +1,366 @@
+//! Whether objects stay the same when their address changes: a resource names another target, or a target gets another
+//! configuration. Either is a change of the ledger alone if both addresses have one scope.
+//!
+//! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
+//! objects that are still declared.
+
+use super::endpoints::{Endpoints, NewEndpoint};
+use super::scopes::recorded;
+use crate::{Control, ControlError, Principal};
+use formwork_engine::{Endpoint, Share};
+use formwork_model::{
+    Desired, Diagnostic, DiagnosticCode, Diagnostics, Observation, OperationKind, ProjectId, ResourceDesired,
+    Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode, is_target_stack,
+};
+use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
+use formwork_plugin::Scope;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many resources an error lists.
+const MOST_LISTED: usize = 10;
+
+type Observations = BTreeMap<RowId, Observation>;
+
+/// What has been found out about the moves of one request. It is kept between the plans that the request takes.
+#[derive(Debug, Default)]
+pub(crate) struct Relocations {
+    pub(crate) facts: MoveFacts,
+    /// The moves that the plan has; only complete where rows may come from stacks or targets that it does not declare.
+    pub(crate) moves: Vec<Move>,
+    /// Whether an alias names another stack.
+    pub(crate) names_stacks: bool,
+    /// Whether the caller may connect to targets that are only declared: only a caller who may store them.
+    pub(crate) may_connect: bool,
+    /// The targets whose new address leads to their objects, by the user's word.
+    pub(crate) readdress: BTreeSet<String>,
+    /// The targets whose new address was checked.
+    pub(crate) checked: BTreeSet<RowId>,
+}
+
+/// Two addresses that are not known to lead to different places.
+enum Sameness {
+    Same,
+    /// Why it is not known.
+    Unknown(String),
+}
+
+/// One round of checks.
+struct Check<'a> {
+    control: &'a Control,
+    principal: &'a Principal,
+    project: &'a ProjectId,
+    endpoints: Endpoints<'a>,
+    may_connect: bool,
+}
+
+impl Control {
+    /// Finds out which rows move to another target and which targets only change their address; the latter lose their
+    /// [`fixed`](formwork_model::Handling::fixed) paths. Objects that were read at their new address are added to
+    /// `observed`, since the old one may no longer answer.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` where it cannot be determined; `FORBIDDEN`.
+    pub(crate) async fn relocate(
+        &self,
+        principal: &Principal,
+        desired: &mut Desired,
+        (rows, known): (&[Row], &KnownStacks),
+        state: &mut Relocations,
+        observed: &mut Observations,
+    ) -> Result<(), ControlError> {
+        let mut in_place = Vec::new();
+        let mut is_open = state.may_matter(desired, rows);
+        while is_open {
+            state.moves = possible_moves(&PlanRequest {
+                kind: OperationKind::Update,
+                desired,
+                rows,
+                known,
+                going: &BTreeSet::new(),
+                moves: &state.facts,
+                observations: &BTreeMap::new(),
+                imports: &Imports::new(),
+                catalog: &*self.catalog,
+                key: &self.key,
+                incomplete: false,
+            });
+            let endpoints = Endpoints { desired, rows, moves: &state.moves, key: &self.key };
+            let (project, may_connect) = (&desired.project, state.may_connect);
+            let check = Check { control: self, principal, project, endpoints, may_connect };
+            is_open = check.changes_of_target(&mut state.facts, observed).await?;
+            if !is_open {
+                in_place = check.changes_of_address(&state.readdress, &mut state.checked, observed).await?;
+            }
+        }
+        for stack in &mut desired.stacks {
+            for target in stack.resources.iter_mut().filter(|it| !it.handling.fixed.is_empty()) {
+                if in_place.iter().any(|row| row.stack == stack.id && row.label == target.label) {
+                    target.handling.fixed.clear();
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Relocations {
+    /// Whether anything has to be found out. Most requests use one target and leave it alone.
+    fn may_matter(&self, desired: &Desired, rows: &[Row]) -> bool {
+        let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
+        let stored = rows.iter().filter_map(Row::target).filter(|name| !name.as_str().is_empty());
+        let mut targets = stored.chain(resources().filter_map(|resource| resource.target.as_ref()));
+        let first = targets.next();
+        self.names_stacks
+            || !self.facts.sources.is_empty()
+            || targets.any(|target| Some(target) != first)
+            || resources().any(|resource| !resource.handling.fixed.is_empty())
+    }
+}
+
+impl Check<'_> {
+    /// Checks the moves to another target that are not checked yet, and returns whether there were any.
+    async fn changes_of_target(
+        &self,
+        facts: &mut MoveFacts,
+        observed: &mut Observations,
+    ) -> Result<bool, ControlError> {
+        let unchecked = self.endpoints.moves.iter().filter_map(|it| {
+            let target = it.target.as_ref()?;
+            (!facts.reachable.contains_key(&(it.row.clone(), target.clone()))).then_some((&it.row, target))
+        });
+        let unchecked: BTreeMap<&RowId, &TargetName> = unchecked.collect();
+        let mut groups: BTreeMap<(&StackId, &TargetName, &TargetName), Vec<&Row>> = BTreeMap::new();
+        for row in self.endpoints.rows {
+            if let Some((old, new)) = row.target().zip(unchecked.get(&row.id)) {
+                groups.entry((&row.stack, old, *new)).or_default().push(row);
+            }
+        }
+        for ((stack, old, new), rows) in &groups {
+            let seen = self.reachable(stack, (old, new), rows).await?;
+            for row in rows {
+                let observation = seen.as_ref().map(|seen| seen.get(&row.id));
+                // A row without an observation has no object that could be read.
+                let is_there = matches!(observation, Some(None | Some(Observation::Present { .. })));
+                facts.reachable.insert((row.id.clone(), (*new).clone()), is_there);
+            }
+            observed.extend(seen.into_iter().flatten());
+        }
+        Ok(!groups.is_empty())
+    }
+
+    /// The objects of rows as the new target shows them, if it is the same place as the old one.
+    async fn reachable(
+        &self,
+        stack: &StackId,
+        (old, new): (&TargetName, &TargetName),
+        rows: &[&Row],
+    ) -> Result<Option<Observations>, ControlError> {
+        let Some(old_target) = self.endpoints.stored(stack, old.as_str()) else { return Ok(None) };
+        let target = self.endpoints.after_plan(stack, new.as_str());
+        let Some((endpoint, sameness)) = self.compare(old_target, &target).await? else { return Ok(None) };
+        let seen = self.read(endpoint, rows).await;
+        let (why, doubtful) = match &sameness {
+            Sameness::Same => ("a read failed", listed(rows, &seen, is_failed)),
+            Sameness::Unknown(why) => (why.as_str(), listed(rows, &seen, |seen| !is_gone(seen))),
+        };
+        if doubtful.is_empty() {
+            return Ok(matches!(sameness, Sameness::Same).then_some(seen));
+        }
+        let message =
+            format!("Cannot tell whether the resources of target `{old}` are also on target `{new}`: {why}");
+        let hint = format!(
+            "make both targets reachable; if only the address changed, keep the label `{old}` and pass `--readdress {old}`"
+        );
+        Err(self.error(
+            self.endpoints.declaration(stack, new.as_str()).map(|(_, it)| it),
+            message,
+            doubtful,
+            hint,
+        ))
+    }
+
+    /// Checks the targets that would be replaced, and returns the rows of those that only change their address.
+    async fn changes_of_address(
+        &self,
+        readdress: &BTreeSet<String>,
+        checked: &mut BTreeSet<RowId>,
+        observed: &mut Observations,
+    ) -> Result<Vec<Row>, ControlError> {
+        let mut in_place = Vec::new();
+        for stack in &self.endpoints.desired.stacks {
+            let is_replaced =
+                |it: &&ResourceDesired| it.type_name.as_str() == TARGET_TYPE && !it.handling.fixed.is_empty();
+            for declared in stack.resources.iter().filter(is_replaced) {
+                let Some(old) = self.endpoints.stored(&stack.id, declared.label.as_str()) else { continue };
+                if !checked.insert(old.id.clone()) {
+                    continue;
+                }
+                let is_asserted = readdress.contains(declared.label.as_str());
+                if let Some(seen) = self.at_new_address(old, declared, is_asserted).await? {
+                    let loaded: BTreeSet<&RowId> = self.endpoints.rows.iter().map(|row| &row.id).collect();
+                    observed.extend(seen.into_iter().filter(|(row, _)| loaded.contains(row)));
+                    in_place.push(old.clone());
+                }
+            }
+        }
+        Ok(in_place)
+    }
+
+    /// The objects of a target as its new address shows them, if that leads to them.
+    async fn at_new_address(
+        &self,
+        old: &Row,
+        declared: &ResourceDesired,
+        is_asserted: bool,
+    ) -> Result<Option<Observations>, ControlError> {
+        let name = old.label.as_str();
+        let all = if is_target_stack(&old.stack) {
+            self.control.rows_at(self.project, old).await?
+        } else {
+            let is_there = |row: &&Row| row.target().is_some_and(|target| target.as_str() == name);
+            self.endpoints.rows.iter().filter(is_there).cloned().collect()
+        };
+        let leaving = self.endpoints.moves.iter().filter(|it| it.target.is_some());
+        let leaving: BTreeSet<&RowId> = leaving.map(|it| &it.row).collect();
+        let rows: Vec<&Row> = all.iter().filter(|row| !leaving.contains(&row.id)).collect();
+        let target = self.endpoints.after_plan(&old.stack, name);
+        if is_asserted {
+            return self.found_by_word(declared, &target, &rows).await.map(Some);
+        }
+        if rows.is_empty() {
+            return Ok(None);
+        }
+        let Some((endpoint, sameness)) = self.compare(old, &target).await? else { return Ok(None) };
+        let seen = self.read(endpoint, &rows).await;
+        let Sameness::Unknown(why) = sameness else { return Ok(Some(seen)) };
+        let doubtful = listed(&rows, &seen, |seen| !is_gone(seen));
+        if doubtful.is_empty() {
+            return Ok(None);
+        }
+        let message =
+            format!("Cannot tell whether the new address of target `{name}` leads to its resources: {why}");
+        let hint = format!(
+            "make both addresses reachable, or pass `--readdress {name}` if the resources are at the new one"
+        );
+        Err(self.error(Some(declared), message, doubtful, hint))
+    }
+
+    /// The objects at a new address, where the user says that they are there.
+    async fn found_by_word(
+        &self,
+        declared: &ResourceDesired,
+        target: &NewEndpoint,
+        rows: &[&Row],
+    ) -> Result<Observations, ControlError> {
+        let name = &declared.label;
+        let Some(endpoint) = self.connect(target)? else {
+            let message = format!(
+                "Cannot readdress target `{name}`: its configuration refers to resources that do not exist yet"
+            );
+            return Err(self.error(Some(declared), message, Vec::new(), "create them first".to_owned()));
+        };
+        let seen = self.read(endpoint, rows).await;
+        let missing = listed(rows, &seen, |seen| is_gone(seen) || is_failed(seen));
+        if missing.is_empty() {
+            return Ok(seen);
+        }
+        let message =
+            format!("Cannot readdress target `{name}`: not all of its resources are at the new address");
+        let hint =
+            "check the address; restore the missing objects there, or remove them from the state".to_owned();
+        Err(self.error(Some(declared), message, missing, hint))
+    }
+
+    /// Compares the scope of a stored target with that of a new one. `None`: they are different places, or the plugin has
+    /// no scopes, or there is nothing to connect to.
+    async fn compare<'e>(
+        &self,
+        old: &Row,
+        new: &'e NewEndpoint,
+    ) -> Result<Option<(&'e Endpoint, Sameness)>, ControlError> {
+        let (control, old_endpoint) = (self.control, Endpoint::from(old.clone()));
+        let recorded = recorded(&*control.reader, &old.id).await?;
+        let first = match &recorded {
+            Some(scope) => Ok(scope.clone()),
+            None => control.scope(self.project, &old_endpoint).await,
+        };
+        if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
+            return Ok(None);
+        }
+        let Some(endpoint) = self.connect(new)? else { return Ok(None) };
+        let sameness = match (first, control.scope(self.project, endpoint).await) {
+            (_, Ok(new)) if new.is_empty() => None,
+            (_, Err(failure)) => {
+                Some(Sameness::Unknown(format!("the new address failed: {}", failure.message)))
+            }
+            (Err(failure), Ok(_)) => {
+                Some(Sameness::Unknown(format!("the old address failed: {}", failure.message)))
+            }
+            (Ok(old), Ok(new)) if old == new => Some(Sameness::Same),
+            // The server behind the old address may have been rebuilt since its scope was recorded.
+            (Ok(_), Ok(new)) if recorded.is_some() && !old.is_reaped() => {
+                (control.scope(self.project, &old_endpoint).await == Ok(new)).then_some(Sameness::Same)
+            }
+            (Ok(_), Ok(_)) => None,
+        };
+        Ok(sameness.map(|sameness| (endpoint, sameness)))
+    }
+
+    fn connect<'e>(&self, target: &'e NewEndpoint) -> Result<Option<&'e Endpoint>, ControlError> {
+        match target {
+            NewEndpoint::Unknown => Ok(None),
+            NewEndpoint::Declared(endpoint) if !self.may_connect => {
+                let name = &endpoint.row.label;
+                let message = format!(
+                    "This plan has to connect to the new address of target `{name}`, which requires permission to apply it."
+                );
+                Err(ControlError::new(WireCode::Forbidden, message))
+            }
+            NewEndpoint::Stored(endpoint) | NewEndpoint::Declared(endpoint) => Ok(Some(endpoint)),
+        }
+    }
+
+    async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
+        let rows = rows.iter().map(|row| (*row).clone()).collect();
+        let request = self.control.observing(self.principal, self.project, rows, &[], Share::Whole);
+        self.control.engine.observe_at(request, endpoint).await
+    }
+
+    fn error(
+        &self,
+        target: Option<&ResourceDesired>,
+        message: String,
+        notes: Vec<String>,
+        hint: String,
+    ) -> ControlError {
+        let path = target.map(|it| it.path.clone()).unwrap_or_default();
+        let place = self.endpoints.desired.source_map.place(&path);
+        let mut error =
+            Diagnostic::error(DiagnosticCode::UnreadableResource, path, message).at(place).hint(hint);
+        error.notes = notes;
+        let mut found = Diagnostics::default();
+        found.push(error);
+        ControlError::invalid_template(&found)
+    }
+}
+
+fn is_gone(seen: &Observation) -> bool {
+    matches!(seen, Observation::Gone { .. })
+}
+
+fn is_failed(seen: &Observation) -> bool {
+    matches!(seen, Observation::Failed { .. })
+}
+
+/// One line for each of the first rows with such an observation.
+fn listed(rows: &[&Row], seen: &Observations, wanted: impl Fn(&Observation) -> bool) -> Vec<String> {
+    let line = |row: &&Row| {
+        let outcome = match seen.get(&row.id).filter(|seen| wanted(seen))? {
+            Observation::Present { .. } => "exists there".to_owned(),
+            Observation::Gone { .. } => "does not exist there".to_owned(),
+            Observation::Failed { message, .. } => format!("could not be read there: {message}"),
+        };
+        Some(format!("`{}` ({}) {outcome}", row.label, row.type_name))
+    };
+    rows.iter().filter_map(line).take(MOST_LISTED).collect()
+}

@@ -1,0 +1,35 @@
+//! Whether what a forma declares is there in the version of the API that its target speaks (seed 2).
+
+use crate::{Control, ControlError};
+use formwork_forma::Forma;
+use formwork_forma::versions::check;
+use formwork_model::{Expr, Json, Path, Row, Stored, TargetName, WireCode};
+use std::sync::Arc;
+
+impl Control {
+    /// Refuses what the version of the API that a target speaks does not have, at its line.
+    ///
+    /// # Errors
+    /// All of it; and a target that speaks a version for which there is no schema.
+    pub(super) async fn demand_versions(
+        &self,
+        forma: &Arc<Forma>,
+        targets: &[Row],
+    ) -> Result<(), ControlError> {
+        let Some(schemas) = self.schemas.clone() else { return Ok(()) };
+        let (forma, existing) = (Arc::clone(forma), targets.iter().filter_map(of_row).collect());
+        let found = tokio::task::spawn_blocking(move || check(&forma, existing, &*schemas));
+        let stopped =
+            |error: tokio::task::JoinError| ControlError::new(WireCode::InternalError, error.to_string());
+        let found = found.await.map_err(stopped)?.map_err(ControlError::validation)?;
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+}
+
+/// A target with its namespace and its configuration.
+pub(crate) fn of_row(row: &Row) -> Option<(TargetName, (String, Expr))> {
+    let sent = &row.current.as_ref()?.sent;
+    let Stored::Plain(Json::String(namespace)) = sent.at(&Path::of(["namespace"]))? else { return None };
+    let config = Expr::Plain(sent.at(&Path::of(["config"]))?.masked());
+    Some((row.label.as_str().into(), (namespace, config)))
+}

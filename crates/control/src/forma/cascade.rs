@@ -1,0 +1,338 @@
+//! What a forma's plan reaches beyond what the forma declares: what lives at a target that becomes another one, and
+//! what refers to what is replaced or goes. It follows as its rows have it, or goes along.
+
+use super::from_rows::Rows;
+use super::plan::{Making, stack_labels};
+use super::stacks::StackDoc;
+use super::targets::Becoming;
+use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
+use crate::{Control, ControlError};
+use formwork_forma::{Forma, stack_id};
+use formwork_model::{
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
+    Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step, TARGET_STACK, WireCode,
+    is_target_stack, target_stack,
+};
+use formwork_planner::KnownStacks;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What a plan reaches beyond what is declared.
+#[derive(Debug, Default)]
+pub(crate) struct Reach {
+    /// The rows that go along.
+    pub(super) going: BTreeSet<RowId>,
+    /// The rows that follow.
+    pub(crate) following: BTreeSet<RowId>,
+    /// The stacks that they refer to beyond what can be seen of a declaration.
+    pub(crate) known: KnownStacks,
+}
+
+/// A resource of a stack that the forma does not name, and what would happen to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Beyond {
+    pub(crate) stack: String,
+    pub(crate) type_name: String,
+    pub(crate) label: String,
+    pub(crate) action: &'static str,
+}
+
+/// The stacks and targets that somebody named, and so wants changed.
+pub(crate) struct Named {
+    pub(crate) stacks: BTreeSet<StackId>,
+    pub(crate) targets: BTreeSet<String>,
+}
+
+impl Named {
+    /// Those that a forma names.
+    pub(crate) fn of(forma: &Forma, project: &ProjectId) -> Self {
+        let stacks = stack_labels(forma);
+        Self {
+            stacks: stacks.iter().map(|label| stack_id(project, label)).collect(),
+            targets: forma.targets.iter().map(|target| target.label.to_string()).collect(),
+        }
+    }
+
+    fn is_named(&self, step: &Step) -> bool {
+        self.stacks.contains(&step.stack)
+            || is_target_stack(&step.stack) && self.targets.contains(step.label.as_str())
+    }
+}
+
+/// A row that a plan reaches.
+struct Reached {
+    row: Row,
+    /// Whether what it refers to goes for good.
+    goes: bool,
+}
+
+impl Reach {
+    /// Whether it has a row already.
+    pub(crate) fn has(&self, row: &RowId) -> bool {
+        self.going.contains(row) || self.following.contains(row)
+    }
+}
+
+impl Control {
+    /// Takes in what a plan reaches, and says whether that was anything: then there is another plan.
+    ///
+    /// # Errors
+    /// What would have to follow, and can't.
+    pub(crate) async fn extend(
+        &self,
+        making: &mut Making,
+        plan: &Plan,
+        on_failure: OnFailure,
+    ) -> Result<bool, ControlError> {
+        let Making { desired, reach, rows, .. } = making;
+        let reached = self.reached(plan, rows, reach).await?;
+        let mut found = Diagnostics::default();
+        let mut known = Rows::new();
+        for Reached { row, goes } in &reached {
+            let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
+                found.push(of_a_formation(row));
+                continue;
+            };
+            let resource = self.following(&desired.project, row, &mut known).await?;
+            let stack = stack_in(desired, &row.stack, key, on_failure);
+            if *goes {
+                reach.going.insert(row.id.clone());
+                continue;
+            }
+            let Some(resource) = resource else {
+                found.push(unsettled(row));
+                continue;
+            };
+            stack.resources.push(resource);
+            reach.following.insert(row.id.clone());
+            for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
+                let Some(referred) = self.reader.row(reference).await? else { continue };
+                if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
+                    reach.known.insert(key, referred.stack);
+                }
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(!reached.is_empty()) }
+    }
+
+    /// The rows that refer to what is replaced or goes, and that the plan says nothing of.
+    async fn reached(&self, plan: &Plan, rows: &[Row], reach: &Reach) -> Result<Vec<Reached>, ControlError> {
+        let (mut changing, mut stacks) = (BTreeMap::new(), BTreeSet::new());
+        let mut planned = Vec::new();
+        for step in &plan.steps {
+            let RowRef::Existing(row) = &step.row else { continue };
+            planned.push(row);
+            let goes = match step.action {
+                Action::Replace => false,
+                Action::Delete { replacing: false } => true,
+                _ => continue,
+            };
+            changing.insert(row, goes);
+            stacks.insert(&step.stack);
+        }
+        if changing.is_empty() {
+            return Ok(Vec::new());
+        }
+        let planned = BTreeSet::from_iter(planned);
+        let mut reached: BTreeMap<RowId, Row> = BTreeMap::new();
+        let is_new = |row: &RowId| !planned.contains(row) && !reach.has(row);
+        for row in rows.iter().filter(|row| row.is_live() && is_new(&row.id)) {
+            if row.references.iter().any(|on| changing.contains_key(on)) {
+                reached.insert(row.id.clone(), row.clone());
+            }
+        }
+        for stack in stacks {
+            for (referrer, on) in self.reader.inbound(stack).await? {
+                if changing.contains_key(&on) && is_new(&referrer) && !reached.contains_key(&referrer) {
+                    let row = self.reader.row(&referrer).await?.filter(Row::is_live);
+                    reached.extend(row.map(|row| (referrer, row)));
+                }
+            }
+        }
+        let goes = |row: &Row| row.references.iter().any(|on| changing.get(on) == Some(&true));
+        Ok(reached.into_values().map(|row| Reached { goes: goes(&row), row }).collect())
+    }
+
+    /// Refuses to make a target another one while something lives there that may not be created anew elsewhere, in
+    /// whichever stack (seed 1, "portable"), or of which it isn't known what there is of it.
+    ///
+    /// # Errors
+    /// All that stands in the way, at the place of what changes.
+    pub(super) async fn demand_portable(
+        &self,
+        forma: &Forma,
+        becoming: &Becoming,
+        plan: &Plan,
+        rows: &[Row],
+    ) -> Result<(), ControlError> {
+        if becoming.is_empty() {
+            return Ok(());
+        }
+        let targets = target_stack(&plan.project);
+        let inbound = self.reader.inbound(&targets).await?;
+        let leaving = leaving(plan);
+        let mut found = Diagnostics::default();
+        for target in &forma.targets {
+            let Some(fixed) = becoming.get(target.label.as_str()) else { continue };
+            let is_it = |row: &&Row| row.stack == targets && row.label.as_str() == target.label.as_str();
+            let Some(id) = rows.iter().find(is_it).map(|row| &row.id) else { continue };
+            let mut standing = Vec::new();
+            for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
+                let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
+                if let Some(why) = self.why_stuck(&row, target.label.as_str(), leaving.contains(referrer)) {
+                    let stack = self.name_of_stack(&row.stack).await?;
+                    standing.push(format!("`{stack}/{}/{}` {why}", row.type_name, row.label));
+                }
+            }
+            standing.sort();
+            for key in fixed.iter().filter(|_| !standing.is_empty()).filter_map(last_key) {
+                let path = target.path.key("Config").key(key.clone());
+                let place = forma.source_map.place(&path);
+                let hint = format!(
+                    "if the same objects are at the new address, pass `--readdress {}`; otherwise declare another target",
+                    target.label
+                );
+                found.push(cannot_move(target.label.as_str(), key, (path, place), &standing).hint(hint));
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+
+    /// What happens to resources of stacks that nobody named.
+    pub(crate) async fn beyond(&self, plan: &Plan, named: &Named) -> Result<Vec<Beyond>, ControlError> {
+        let mut names: BTreeMap<&StackId, String> = BTreeMap::new();
+        let mut beyond = Vec::new();
+        for step in plan.steps.iter().filter(|step| !named.is_named(step)) {
+            let action = match step.action {
+                Action::NoOp | Action::Read | Action::Delete { replacing: true } => continue,
+                _ => step.action.name(),
+            };
+            if !names.contains_key(&step.stack) {
+                names.insert(&step.stack, self.name_of_stack(&step.stack).await?);
+            }
+            beyond.push(Beyond {
+                stack: names[&step.stack].clone(),
+                type_name: step.type_name.to_string(),
+                label: step.label.to_string(),
+                action,
+            });
+        }
+        Ok(beyond)
+    }
+
+    /// The name of a stack of the desired project; `None` for a formation, which only its own template changes.
+    async fn key_of_stack(
+        &self,
+        desired: &Desired,
+        stack: &StackId,
+    ) -> Result<Option<StackKey>, ControlError> {
+        if is_target_stack(stack) {
+            return Ok(Some(StackKey::new(desired.project.clone(), TARGET_STACK)));
+        }
+        let known = desired.stacks.iter().find(|known| known.id == *stack);
+        if let Some(known) = known {
+            return Ok(Some(known.key.clone()));
+        }
+        let record = self.reader.object(stack.as_str()).await?;
+        let record = record.filter(|record| record.type_name == super::STACK);
+        let doc = record.as_ref().map(StackDoc::read).transpose()?;
+        Ok(doc.map(|doc| StackKey::new(desired.project.clone(), doc.label)))
+    }
+
+    pub(super) async fn name_of_stack(&self, stack: &StackId) -> Result<String, ControlError> {
+        if is_target_stack(stack) {
+            return Ok(TARGET_STACK.to_owned());
+        }
+        let record = self.reader.object(stack.as_str()).await?;
+        let name = record.and_then(|record| {
+            let name = record.doc.get("label").or_else(|| record.doc.get("name"));
+            name.and_then(Json::as_str).map(str::to_owned)
+        });
+        Ok(name.unwrap_or_else(|| stack.to_string()))
+    }
+}
+
+/// Refuses to touch stacks that the forma does not name, unless that was asked for.
+pub(crate) fn demand_asked_for(beyond: &[Beyond], cascade: bool) -> Result<(), ControlError> {
+    if cascade || beyond.is_empty() {
+        return Ok(());
+    }
+    let listed: Vec<Json> = beyond.iter().map(Beyond::to_json).collect();
+    let message = format!("{} Change them too with --on-dependents cascade.", told(beyond));
+    Err(ControlError::new(WireCode::StillReferenced, message)
+        .with_meta(serde_json::json!({ "dependents": listed })))
+}
+
+/// Says which resources of stacks that the forma does not name would be changed.
+pub(super) fn warning(beyond: &[Beyond]) -> Option<Diagnostic> {
+    if beyond.is_empty() {
+        return None;
+    }
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), told(beyond));
+    let mut warning = warning.hint("this takes `--on-dependents cascade`");
+    warning.notes = beyond.iter().map(Beyond::in_words).collect();
+    Some(warning)
+}
+
+fn told(beyond: &[Beyond]) -> String {
+    let named: Vec<String> = beyond.iter().take(10).map(Beyond::in_words).collect();
+    let more = if beyond.len() > named.len() { ", …" } else { "" };
+    format!(
+        "{} resource(s) of stacks that the forma does not name would follow: {}{more}.",
+        beyond.len(),
+        named.join(", ")
+    )
+}
+
+impl Beyond {
+    fn in_words(&self) -> String {
+        format!("{} `{}/{}/{}`", self.action, self.stack, self.type_name, self.label)
+    }
+
+    fn to_json(&self) -> Json {
+        serde_json::json!({
+            "stack": self.stack, "type": self.type_name, "label": self.label, "action": self.action,
+        })
+    }
+}
+
+/// The stack of the request that has an id; one of which nothing is declared is added.
+fn stack_in<'d>(
+    desired: &'d mut Desired,
+    id: &StackId,
+    key: StackKey,
+    on_failure: OnFailure,
+) -> &'d mut StackDesired {
+    let at = desired.stacks.iter().position(|stack| stack.id == *id).unwrap_or_else(|| {
+        desired.stacks.push(StackDesired {
+            id: id.clone(),
+            key,
+            mode: Mode::Patch,
+            ownership: Ownership::DeclaredOnly,
+            matching: Matching::TypeLabelTarget,
+            on_failure,
+            resources: Vec::new(),
+            outputs: indexmap::IndexMap::new(),
+            metadata: None,
+        });
+        desired.stacks.len() - 1
+    });
+    &mut desired.stacks[at]
+}
+
+fn of_a_formation(row: &Row) -> Diagnostic {
+    let message = format!(
+        "`{}` of the formation `{}` refers to what is replaced or goes, and only its template says how it follows",
+        row.label, row.stack
+    );
+    Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
+        .hint("deploy the formation without that reference first")
+}
+
+fn unsettled(row: &Row) -> Diagnostic {
+    let message = format!(
+        "`{}` refers to what is replaced, and the outcome of an earlier call of it is not known",
+        row.label
+    );
+    Diagnostic::error(DiagnosticCode::OutcomeUnknown, Path::root(), message)
+        .hint("apply the forma that declares it first")
+}

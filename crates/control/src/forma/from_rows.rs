@@ -1,0 +1,175 @@
+//! Rows as they were declared, for what has no forma at hand: extract, policies, cascades and patches.
+//!
+//! A reference to what was renamed or moved since it was sent has the old label and stack, and only the row knows what it means.
+
+use crate::{Control, ControlError};
+use formwork_forma::extract::write::{Observed, ObservedLeaf, ObservedPart};
+use formwork_forma::{Annotations, stack_id};
+use formwork_model::{
+    Expr, ExprLeaf, Handling, Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Row,
+    RowId, StackKey, TargetRev, Visibility,
+};
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::convert::Infallible;
+
+/// Rows that were read already.
+pub(crate) type Rows<'r> = HashMap<&'r RowId, Cow<'r, Row>>;
+
+pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
+    rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect()
+}
+
+impl Control {
+    /// The resources of those rows that have an object.
+    pub(crate) async fn all_following(
+        &self,
+        project: &ProjectId,
+        rows: &[Row],
+    ) -> Result<Vec<ResourceDesired>, ControlError> {
+        let (mut known, mut all) = (by_id(rows), Vec::new());
+        for row in rows {
+            all.extend(self.following(project, row, &mut known).await?);
+        }
+        Ok(all)
+    }
+
+    /// A resource as its row has it; `None` if it has no object.
+    pub(crate) async fn following<'r>(
+        &self,
+        project: &ProjectId,
+        row: &'r Row,
+        known: &mut Rows<'r>,
+    ) -> Result<Option<ResourceDesired>, ControlError> {
+        let Some(object) = &row.current else { return Ok(None) };
+        let has_target = object.target != TargetRev::default();
+        let path = Path::of(["rows", row.id.as_str()]);
+        Ok(Some(ResourceDesired {
+            label: row.label.clone(),
+            alias: None,
+            type_name: object.type_name.clone(),
+            target: has_target.then(|| object.target.name.clone()),
+            properties: expression(&self.properties_of(project, row, known).await?),
+            import: None,
+            depends_on: Vec::new(),
+            deletion_policy: object.deletion_policy,
+            metadata: row.declared_metadata(),
+            properties_path: path.key("properties"),
+            path,
+            handling: Handling { follows: Some(row.id.clone()), ..Handling::default() },
+        }))
+    }
+
+    /// A row's properties as they were declared, with the labels that what they refer to has now.
+    pub(crate) async fn properties_of<'r>(
+        &self,
+        project: &ProjectId,
+        row: &'r Row,
+        known: &mut Rows<'r>,
+    ) -> Result<Observed, ControlError> {
+        let Some(object) = &row.current else { return Ok(Observed::default()) };
+        for id in &row.references {
+            if !known.contains_key(id) {
+                known.extend(self.reader.row(id).await?.map(|found| (id, Cow::Owned(found))));
+            }
+        }
+        let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
+        let declared = Annotations::of_row(row).restored(&object.sent, project);
+        let mut is_outdated = false;
+        declared.for_each_leaf(&mut |_, leaf| {
+            each_reference(&mut leaf.clone(), |reference, _| {
+                is_outdated |= !is_current(reference, &referred);
+            });
+        });
+        if !is_outdated {
+            return Ok(declared);
+        }
+        let mut named = Vec::new();
+        for row in referred {
+            named.push((StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?), row));
+        }
+        let Ok(current) = declared.try_map(&mut |_, leaf| {
+            let mut leaf = leaf.clone();
+            each_reference(&mut leaf, |reference, gave| relabel(reference, gave, &named));
+            Ok::<_, Infallible>(Some(Observed::Leaf(leaf)))
+        });
+        Ok(current.unwrap_or_default())
+    }
+}
+
+/// What declares a value again. A secret is kept; that nobody holds it any more matters only if it has to be sent.
+pub(crate) fn expression(value: &Observed) -> Expr {
+    let part = |part: &ObservedPart| match part {
+        ObservedPart::Text(text) => Part::Text(text.clone()),
+        ObservedPart::Reference(to) => Part::Ref(to.clone()),
+    };
+    let Ok(declared) = value.try_map(&mut |_, leaf| {
+        Ok::<_, Infallible>(Some(Expr::Leaf(match leaf {
+            ObservedLeaf::Reference { to, gave: Some(_) } => ExprLeaf::Ref(to.clone()),
+            ObservedLeaf::Reference { to, gave: None } => {
+                ExprLeaf::Ref(Ref { visibility: Visibility::Opaque, ..to.clone() })
+            }
+            ObservedLeaf::Template { parts, .. } => ExprLeaf::Template(parts.iter().map(part).collect()),
+            ObservedLeaf::Secret => ExprLeaf::Once(Box::new(Expr::Leaf(ExprLeaf::KeepPrevious))),
+            ObservedLeaf::Once(inner) => ExprLeaf::Once(Box::new(expression(inner))),
+        })))
+    });
+    declared.unwrap_or_else(Expr::empty_object)
+}
+
+/// Visits the references of a leaf, each with the value that it gave if that is known.
+fn each_reference(leaf: &mut ObservedLeaf, mut visit: impl FnMut(&mut Ref, Option<&Json>)) {
+    match leaf {
+        ObservedLeaf::Reference { to, gave } => visit(to, gave.as_ref()),
+        ObservedLeaf::Template { parts, .. } => {
+            for part in parts {
+                if let ObservedPart::Reference(to) = part {
+                    visit(to, None);
+                }
+            }
+        }
+        ObservedLeaf::Secret | ObservedLeaf::Once(_) => {}
+    }
+}
+
+/// Whether one of the rows has the stack and label that a reference names.
+fn is_current(reference: &Ref, referred: &[&Row]) -> bool {
+    let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
+        return true;
+    };
+    let stack = stack_id(&stack.project, &stack.name);
+    referred.iter().any(|row| row.stack == stack && row.type_name == *type_name && row.label == *label)
+}
+
+/// Where none of the rows has a reference's stack and label, gives it those of the only row that it can mean.
+fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(StackKey, &Row)]) {
+    let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &mut reference.to
+    else {
+        return;
+    };
+    let alike = || referred.iter().filter(|(_, row)| row.type_name == *type_name);
+    if alike().any(|(key, row)| key == stack && row.label == *label) {
+        return;
+    }
+    let fitting =
+        || alike().filter(|(_, row)| gave.is_none() || gives(row, &reference.path).as_ref() == gave);
+    let meant = only(fitting().filter(|(_, row)| row.label == *label))
+        .or_else(|| only(fitting().filter(|(key, _)| key == stack)))
+        .or_else(|| only(fitting()));
+    if let Some((key, row)) = meant {
+        (*stack, *label) = (key.clone(), row.label.clone());
+    }
+}
+
+fn only<T>(mut items: impl Iterator<Item = T>) -> Option<T> {
+    items.next().filter(|_| items.next().is_none())
+}
+
+fn gives(row: &Row, part: &RefPath) -> Option<Json> {
+    let object = row.current.as_ref()?;
+    match part {
+        RefPath::NativeId => Some(object.native_id.as_str().into()),
+        RefPath::Property(path) => Some(object.echo.at(path).or_else(|| object.sent.at(path))?.comparable()),
+        RefPath::Output(_) => None,
+    }
+}

@@ -1,0 +1,410 @@
+//! Planning a forma: from what it declares, over the rows of all its stacks, to one plan.
+
+use super::cascade::{Beyond, Named, Reach};
+use super::settings::{self, SettingChange};
+use super::stacks::{Known, RecordChanges};
+use super::targets::{mark, still_becoming};
+use super::{safeguards, selection};
+use crate::access::authorise::Question;
+use crate::background::reap::Reaped;
+use crate::deploy::relocation::Relocations;
+use crate::formation::Ready;
+use crate::{
+    ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift,
+};
+use formwork_engine::Share;
+use formwork_forma::{DesireRequest, Forma, desired, stack_id};
+use formwork_iam::Srn;
+use formwork_model::{
+    Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Observation, OnFailure,
+    OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId, StackId, StackKey,
+    TARGET_STACK, is_target_stack, target_stack,
+};
+use formwork_planner::{Imports, KnownStacks, PlanRequest, Planning, plan};
+use formwork_store::ObjectWrite;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What planning takes of each stack.
+pub(crate) const PLAN: &str = "stacks:PlanStack";
+
+/// A forma's plan with what people see of it.
+#[derive(Clone, Debug)]
+pub struct PlannedForma {
+    /// The plan.
+    pub plan: Arc<Plan>,
+    /// What a person approves.
+    pub hash: PlanHash,
+    /// One change per resource and target, in the order of the plan.
+    pub changes: Vec<PlanChange>,
+    /// The policies and descriptions that it adds, changes or removes.
+    pub settings: Vec<SettingChange>,
+    /// What is worth a look.
+    pub warnings: Vec<Diagnostic>,
+    /// What was changed behind our back, and the forma does not say already.
+    pub drift: Vec<ResourceDrift>,
+    /// What the caller may not do.
+    pub unauthorized: Vec<DeniedAction>,
+}
+
+impl PlannedForma {
+    /// Whether applying the plan changes a resource or a setting.
+    pub fn changes_anything(&self) -> bool {
+        let counts = |change: &PlanChange| change.action != "no-op" || !change.details.settings.is_empty();
+        !self.settings.is_empty() || self.changes.iter().any(counts)
+    }
+}
+
+/// A plan's parts while it is being made: what should exist, and what is known of it.
+pub(crate) struct Making {
+    pub(crate) desired: Desired,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) known: KnownStacks,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    pub(crate) imports: Imports,
+    pub(crate) reach: Reach,
+    pub(super) relocations: Relocations,
+}
+
+impl Making {
+    pub(crate) fn new(desired: Desired) -> Self {
+        Self {
+            desired,
+            rows: Vec::new(),
+            known: KnownStacks::new(),
+            observed: BTreeMap::new(),
+            imports: Imports::new(),
+            reach: Reach::default(),
+            relocations: Relocations::default(),
+        }
+    }
+}
+
+/// Everything that applying a forma needs.
+pub(crate) struct ReadyForma {
+    pub(crate) ready: Ready,
+    /// The writes to the records of stacks and policies.
+    pub(crate) records: Vec<ObjectWrite>,
+    pub(crate) drift: Vec<ResourceDrift>,
+    /// What is changed of stacks that the forma does not name.
+    pub(crate) beyond: Vec<Beyond>,
+}
+
+impl Control {
+    /// The project that a request is for, by the name that it gives.
+    ///
+    /// # Errors
+    /// It names none and there is no default one, or the credential is confined to another.
+    pub fn project_named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
+        Self::project_of(p, named)
+    }
+
+    /// Whether formae may be applied in a project at all.
+    pub(crate) fn applying(project: &ProjectId) -> Question<'_> {
+        stack_question("stacks:ApplyStack", project, "*")
+    }
+
+    /// Whether formae may be planned in a project at all.
+    pub(crate) fn planning_formae(project: &ProjectId) -> Question<'_> {
+        stack_question(PLAN, project, "*")
+    }
+
+    /// Plans a forma. Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub async fn plan_forma(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+    ) -> Result<PlannedForma, ControlError> {
+        let (project, ReadyForma { ready, drift, .. }) = self.forma_to_show(p, request).await?;
+        self.shown(p, &project, &ready, drift).await
+    }
+
+    /// Plans for somebody who may look.
+    pub(super) async fn forma_to_show(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+    ) -> Result<(ProjectId, ReadyForma), ControlError> {
+        let project = Self::project_of(p, request.project_id.as_ref())?;
+        for label in stack_labels(&request.forma) {
+            Self::demand(p, &stack_question(PLAN, &project, &label))?;
+        }
+        self.demand_project(&project).await?;
+        let ready = self.forma_ready(p, &project, request).await?;
+        Ok((project, ready))
+    }
+
+    /// What people see of a plan.
+    pub(crate) async fn shown(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        ready: &Ready,
+        drift: Vec<ResourceDrift>,
+    ) -> Result<PlannedForma, ControlError> {
+        let changes = self.reviewed_changes(p, ready).await?;
+        self.with_changes(p, project, ready, drift, changes).await
+    }
+
+    /// The same, with changes that the caller has worked out.
+    pub(crate) async fn with_changes(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        ready: &Ready,
+        drift: Vec<ResourceDrift>,
+        changes: Vec<PlanChange>,
+    ) -> Result<PlannedForma, ControlError> {
+        let settings = SettingChange::of_plan(&ready.plan);
+        let unauthorized = self.demands(p, project, ready, &Decisions::new()).await?.denied;
+        let Ready { plan, hash, warnings, .. } = ready;
+        let (plan, warnings) = (Arc::clone(plan), warnings.clone());
+        Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
+    }
+
+    /// Observes and plans. The targets are part of it only if one of them changes, so that formae which
+    /// live at the same targets do not wait for each other.
+    pub(super) async fn forma_ready(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        request: &ApplyForma,
+    ) -> Result<ReadyForma, ControlError> {
+        let named = Named::of(&request.forma, project);
+        let narrowed = selection::narrowed(&request.forma)?;
+        let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
+        let request = narrowed.as_ref().unwrap_or(request);
+        let mut desired = desired(
+            &request.forma,
+            &DesireRequest {
+                project,
+                mode: request.mode,
+                on_failure: request.on_failure,
+                catalog: &*self.catalog,
+            },
+        );
+        let mut kept = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
+        kept.extend(self.check_outputs(p, project, &request.forma).await?);
+        let stacks = self.known_stacks(&desired, &request.forma).await?;
+        Self::demand_stacks(request, &stacks)?;
+        kept.extend(request.origin.check(request.mode, &Known::docs(&stacks)?, Some(&request.forma))?);
+        let targets = self.reader.rows(&target_stack(project)).await?;
+        Reaped::among(&targets).demand_declared(&request.forma)?;
+        self.demand_versions(&request.forma, &targets).await?;
+        let becoming = self.becoming(&request.forma, &targets)?;
+        mark(&mut desired, &becoming);
+        super::secret_settings::seal(&mut desired, &request.forma, &targets);
+        self.demand_sound(&request.forma, &desired, &targets)?;
+        if self.leaves_targets_alone(&desired, targets) {
+            desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+        }
+        let mut making = Making::new(desired);
+        self.allow_moves(p, request, &stacks, &mut making).await?;
+        self.load(p, &mut making).await?;
+        let becoming = still_becoming(becoming, &making.desired);
+        kept.extend(safeguards::inherit(request, &stacks, &mut making)?);
+        if request.mode == Mode::Patch {
+            kept.extend(self.complete_patch(&mut making).await?);
+            self.load(p, &mut making).await?;
+        }
+        if self.read_imports(p, &mut making).await? {
+            self.complete_patch(&mut making).await?;
+        }
+        let mut planning = self.forma_plan(&making)?;
+        self.demand_portable(&request.forma, &becoming, &planning.plan, &making.rows).await?;
+        if self.adopt_found(p, &mut making, &planning.plan).await? {
+            self.complete_patch(&mut making).await?;
+            planning = self.forma_plan(&making)?;
+        }
+        if making.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
+            && !changes_targets(&planning.plan)
+        {
+            making.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+            self.load(p, &mut making).await?;
+            planning = self.forma_plan(&making)?;
+        }
+        planning = self.with_reach(p, &mut making, planning, request.on_failure).await?;
+        self.demand_accepted(p, &making.desired, &planning.plan).await?;
+        let Making { rows, observed, .. } = making;
+        let Planning { mut plan, mut secrets, warnings } = planning;
+        let RecordChanges { writes: records, settings } =
+            self.records_for(project, request, &stacks, &plan).await?;
+        settings::attach(&mut plan, settings);
+        kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
+        self.add_row_secrets(&plan, &rows, &mut secrets).await?;
+        kept.extend(self.managed_elsewhere(&plan).await?);
+        let drift = self.drift_under(&plan, &rows, &observed);
+        let beyond = self.beyond(&plan, &named).await?;
+        let hash = plan.hash();
+        let warnings = warnings.iter().cloned().chain(kept).chain(super::cascade::warning(&beyond)).collect();
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
+        Ok(ReadyForma { ready, records, drift, beyond })
+    }
+
+    /// Whether the targets, planned by themselves, stay as they are: that spares planning all resources twice. Of one that
+    /// refers to a resource only the whole plan can tell.
+    fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
+        let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
+        let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
+        let planned = self.forma_plan(&Making { rows, ..Making::new(targets) });
+        planned.is_ok_and(|planning| !changes_targets(&planning.plan))
+    }
+
+    /// A plan with all that follows or goes along.
+    pub(crate) async fn with_reach(
+        &self,
+        p: &Principal,
+        making: &mut Making,
+        mut planning: Planning,
+        on_failure: OnFailure,
+    ) -> Result<Planning, ControlError> {
+        while self.extend(making, &planning.plan, on_failure).await? {
+            self.load(p, making).await?;
+            planning = self.forma_plan(making)?;
+        }
+        Ok(planning)
+    }
+
+    pub(crate) fn forma_plan(&self, making: &Making) -> Result<Planning, ControlError> {
+        plan(&PlanRequest {
+            kind: OperationKind::Update,
+            desired: &making.desired,
+            rows: &making.rows,
+            known: &making.known,
+            going: &making.reach.going,
+            moves: &making.relocations.facts,
+            observations: &making.observed,
+            imports: &making.imports,
+            catalog: &*self.catalog,
+            key: &self.key,
+            incomplete: false,
+        })
+        .map_err(|found| safeguards::unplannable(&found))
+    }
+
+    /// Loads the rows of the stacks that should exist and of those that they refer to, and looks at the objects of
+    /// what may change, once each.
+    pub(crate) async fn load(&self, p: &Principal, making: &mut Making) -> Result<(), ControlError> {
+        let desired = &making.desired;
+        let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
+        let mut known = referred(desired);
+        let reached = making.reach.known.iter().filter(|(_, id)| !is_own(id));
+        known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
+        let mut rows = Vec::new();
+        for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
+            let more = self.reader.rows(id).await?;
+            // Most formae have one stack, whose rows need not be moved.
+            if rows.is_empty() { rows = more } else { rows.extend(more) }
+        }
+        self.relocate(p, &mut making.desired, (&rows, &known), &mut making.relocations, &mut making.observed)
+            .await?;
+        let desired = &making.desired;
+        let moved: BTreeSet<&RowId> = making.relocations.moves.iter().map(|it| &it.row).collect();
+        let declares: BTreeSet<&StackId> = (desired.stacks.iter())
+            .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))
+            .map(|stack| &stack.id)
+            .collect();
+        let reaped =
+            Reaped::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
+        let to_see = |row: &&Row| {
+            let may_change =
+                declares.contains(&row.stack) || making.reach.has(&row.id) || moved.contains(&row.id);
+            may_change
+                && self.can_be_read(row)
+                && !reaped.hides(row)
+                && !making.observed.contains_key(&row.id)
+        };
+        let to_see = rows.iter().filter(to_see).cloned().collect();
+        let seen = self.observe_with(p, &desired.project, to_see, &rows, Share::Whole).await?;
+        making.observed.extend(seen);
+        (making.rows, making.known) = (rows, known);
+        Ok(())
+    }
+
+    /// Stacks that are only named must exist, and so must those that are patched.
+    fn demand_stacks(request: &ApplyForma, stacks: &[Known]) -> Result<(), ControlError> {
+        let mut found = Diagnostics::default();
+        let source = &request.forma.source_map;
+        for named in &request.forma.known_stacks {
+            let exists = stacks.iter().any(|it| it.label == *named.label && it.record.is_some());
+            if !exists && stacks.iter().any(|it| it.label == *named.label) {
+                let message = format!("The stack `{}` does not exist", named.label);
+                let place = source.place(&named.path);
+                let path = named.path.clone();
+                found.push(Diagnostic::error(DiagnosticCode::UnknownReference, path, message).at(place));
+            }
+        }
+        if request.mode == Mode::Patch {
+            for stack in stacks.iter().filter(|stack| stack.record.is_none()) {
+                let declared = request.forma.stacks.iter().find(|it| *it.label == *stack.label);
+                let path = declared.map(|it| it.path.clone()).unwrap_or_default();
+                let place = source.place(&path);
+                let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
+            }
+        }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+    }
+}
+
+/// Whether a target is among what should exist.
+fn declares_target(desired: &Desired, target: &Row) -> bool {
+    let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
+    stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
+}
+
+/// Whether a plan does anything to a target.
+fn changes_targets(plan: &Plan) -> bool {
+    plan.steps.iter().any(|step| is_target_stack(&step.stack) && step.action != Action::NoOp)
+}
+
+/// The stacks that a request refers to and does not declare, by name; the project's targets are one of them.
+pub(crate) fn referred(desired: &Desired) -> KnownStacks {
+    let declared: BTreeSet<&StackKey> = desired.stacks.iter().map(|stack| &stack.key).collect();
+    let targets = StackKey::new(desired.project.clone(), TARGET_STACK);
+    let mut known = KnownStacks::new();
+    if !declared.contains(&targets) {
+        known.insert(targets, target_stack(&desired.project));
+    }
+    for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
+        resource.properties.for_each_leaf(&mut |_, leaf| {
+            each_ref(leaf, &mut |reference| {
+                if let RefTarget::Resource { stack: Some(key), .. } = &reference.to
+                    && !declared.contains(key)
+                {
+                    known.insert(key.clone(), stack_id(&desired.project, &key.name));
+                }
+            });
+        });
+    }
+    known
+}
+
+pub(super) fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
+    match leaf {
+        ExprLeaf::Ref(reference) => visit(reference),
+        ExprLeaf::Template(parts) => {
+            for part in parts {
+                if let Part::Ref(reference) = part {
+                    visit(reference);
+                }
+            }
+        }
+        ExprLeaf::Once(inner) => inner.for_each_leaf(&mut |_, leaf| each_ref(leaf, visit)),
+        ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+    }
+}
+
+/// The stacks that a forma is about, each once.
+pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
+    let used = forma.resources.iter().map(|resource| resource.stack.to_string());
+    used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()
+}
+
+pub(crate) fn stack_question<'a>(action: &'a str, project: &'a ProjectId, label: &str) -> Question<'a> {
+    Question::new(action, project, Srn::new(project, super::SRN_TYPE, label))
+}

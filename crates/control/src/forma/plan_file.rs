@@ -1,0 +1,281 @@
+//! Plans in files: what was shown is what is carried out, whoever kept the file meanwhile.
+//!
+//! The plan is there for everybody to read. What it sends that is secret, and what else carrying it out takes, is
+//! sealed by the instance's key under the digest of all the rest, so that a file that was edited, damaged or made
+//! elsewhere opens nothing.
+
+use super::cascade::demand_asked_for;
+use super::drift::demand_no_drift;
+use super::plan::{ReadyForma, stack_question};
+use super::start::{CarryingOut, labels_of};
+use super::{APPLY, PLAN};
+use crate::formation::Ready;
+use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal};
+use formwork_model::{
+    Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId, RowRef,
+    RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
+    is_target_stack, read_stored, sha256_hex,
+};
+use formwork_secret::KeyId;
+use formwork_store::ObjectWrite;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The version of a file's shape.
+const FORMAT: u64 = 1;
+/// The member that tells a file of ours, and holds its version.
+const MARK: &str = "formwork_plan";
+/// The member with the secrets that are sent, each sealed by itself, so that they never stand together in the open.
+const SLOTS: &str = "sealed_secrets";
+/// The member with all else that carrying the plan out takes, sealed.
+const REST: &str = "sealed_rest";
+
+/// A plan in a file, to be carried out.
+#[derive(Clone, Debug)]
+pub struct ApplyPlanFile {
+    /// In which project; the file's own if nothing is said.
+    pub project_id: Option<ProjectId>,
+    /// What is in the file.
+    pub text: String,
+    /// Whether to only say what would be done.
+    pub simulate: bool,
+}
+
+/// What everybody may read.
+#[derive(Serialize, Deserialize)]
+struct Public {
+    formwork_plan: u64,
+    instance: KeyId,
+    project_id: ProjectId,
+    created_at: Timestamp,
+    mode: Mode,
+    force: bool,
+    plan_hash: PlanHash,
+    plan: Plan,
+}
+
+/// What carrying the plan out takes beside it and its secrets.
+#[derive(Serialize, Deserialize)]
+struct Rest {
+    /// The stacks whose rows it needs.
+    stacks: BTreeSet<StackId>,
+    /// The rows that it uses and does not change, with the revisions that they had.
+    used: BTreeMap<RowId, u64>,
+    /// What becomes of the records of its stacks.
+    records: Vec<ObjectWrite>,
+    /// What was there when it was made.
+    observed: Vec<Observation>,
+}
+
+/// A file that was opened.
+struct Opened {
+    public: Public,
+    secrets: SecretSlots,
+    rest: Rest,
+}
+
+impl Control {
+    /// Plans a forma and puts the plan in a text that [`apply_plan_file`](Self::apply_plan_file) carries out.
+    /// Nothing is changed.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that would be refused.
+    pub async fn seal_forma_plan(
+        &self,
+        p: &Principal,
+        request: &ApplyForma,
+    ) -> Result<(PlannedForma, String), ControlError> {
+        let (project, made) = self.forma_to_show(p, request).await?;
+        demand_asked_for(&made.beyond, request.cascade)?;
+        self.demand_hash(&made.ready, request.plan_hash).await?;
+        if request.mode == Mode::Reconcile && !request.force {
+            demand_no_drift(&request.forma, &made)?;
+        }
+        let ReadyForma { ready, records, drift, .. } = made;
+        let text = self.sealed(request, &project, &ready, records)?;
+        let planned = self.shown(p, &project, &ready, drift).await?;
+        Ok((planned, text))
+    }
+
+    fn sealed(
+        &self,
+        request: &ApplyForma,
+        project: &ProjectId,
+        ready: &Ready,
+        records: Vec<ObjectWrite>,
+    ) -> Result<String, ControlError> {
+        let public = Public {
+            formwork_plan: FORMAT,
+            instance: self.key.id(),
+            project_id: project.clone(),
+            created_at: self.clock.now(),
+            mode: request.mode,
+            force: request.force,
+            plan_hash: ready.hash,
+            plan: Plan::clone(&ready.plan),
+        };
+        let rest = Rest {
+            stacks: ready.rows.iter().map(|row| row.stack.clone()).chain(own_stacks(&ready.plan)).collect(),
+            used: used(&ready.plan, &ready.rows),
+            records,
+            observed: ready.observed.values().cloned().collect(),
+        };
+        let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
+        let seal = |under: &Json, slot: &str, value: &[u8]| self.key.seal(&bound(under, slot), value);
+        let slots = ready.secrets.iter().map(|(slot, secret)| {
+            (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
+        });
+        let slots: Vec<(SlotId, Sealed)> = slots.collect();
+        document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
+        // Under all that came before, so that no secret can be taken out either.
+        let rest = serde_json::to_vec(&rest).map_err(|_| unwritable())?;
+        document[REST] = Json::from(seal(&document, REST, &rest).as_str());
+        Ok(format!("{document:#}\n"))
+    }
+
+    /// Carries out the plan of a file, exactly as it is.
+    ///
+    /// # Errors
+    /// `VALIDATION_FAILED` for what is no plan, was damaged or edited, or is of another project;
+    /// `SECRET_NOT_DECRYPTABLE` for one of another instance; `PLAN_OUTDATED` if what it was made from changed since;
+    /// `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
+    pub async fn apply_plan_file(
+        &self,
+        p: &Principal,
+        request: ApplyPlanFile,
+        decisions: &Decisions,
+    ) -> Result<AppliedForma, ControlError> {
+        let Opened { public, secrets, rest } = self.opened(&request.text)?;
+        if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
+            let message = format!("The plan is of the project '{}', not of '{named}'.", public.project_id);
+            return Err(ControlError::validation(message));
+        }
+        let project = self.project_to_write(p, Some(&public.project_id), APPLY).await?;
+        let labels = labels_of(&public.plan);
+        if request.simulate {
+            for label in &labels {
+                Self::demand(p, &stack_question(PLAN, &project, label))?;
+            }
+        }
+        let permits = if request.simulate {
+            None
+        } else {
+            Some(self.permit_stacks(p, APPLY, &project, &labels).await?)
+        };
+        self.demand_project(&project).await?;
+        let mut rows = Vec::new();
+        for stack in &rest.stacks {
+            rows.extend(self.reader.rows(stack).await?);
+        }
+        demand_unmoved(&public.plan, &rest.used, &rows)?;
+        let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
+        let Public { plan, plan_hash: hash, .. } = public;
+        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
+        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        crate::check_decisions(&ready.plan, decisions)?;
+        let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
+        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
+        let (kind, records) = (OperationKind::Update, rest.records);
+        self.carry_out(
+            p,
+            CarryingOut { project: &project, kind, ready, planned, records, permitted },
+            decisions,
+        )
+        .await
+    }
+
+    fn opened(&self, text: &str) -> Result<Opened, ControlError> {
+        let refused = |why: &str| ControlError::validation(format!("The plan file can't be used: {why}."));
+        let mut document: Json = read_stored(text).map_err(|_| refused("it is no plan of Formwork"))?;
+        let format = document[MARK].as_u64();
+        match format {
+            Some(FORMAT) => {}
+            Some(_) => return Err(refused("it was made by another version of Formwork; plan again")),
+            None => return Err(refused("it is no plan of Formwork")),
+        }
+        let edited = || refused("it was damaged or edited; plan again");
+        let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
+        if instance != self.key.id() {
+            return Err(ControlError::new(
+                WireCode::SecretNotDecryptable,
+                "The plan file was made by another instance: only the one that made a plan can carry it out.",
+            ));
+        }
+        let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
+        let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
+        let rest = self.key.open(&bound(&document, REST), &rest).map_err(|_| edited())?;
+        let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
+        let slots: Vec<(SlotId, Sealed)> =
+            serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
+        let mut secrets = SecretSlots::new();
+        for (slot, sealed) in &slots {
+            let opened = self.key.open(&bound(&document, slot.as_str()), sealed).map_err(|_| edited())?;
+            let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
+            secrets.insert(slot.clone(), Secret::new(secret));
+        }
+        let other = || refused("it was made by another version of Formwork; plan again");
+        let rest: Rest = serde_json::from_slice(rest.expose()).map_err(|_| other())?;
+        let public: Public = serde_json::from_value(document).map_err(|_| other())?;
+        if public.plan.format != PLAN_FORMAT {
+            return Err(other());
+        }
+        // What the digest takes for the same may still be another plan.
+        if public.plan.hash() != public.plan_hash {
+            return Err(edited());
+        }
+        Ok(Opened { public, secrets, rest })
+    }
+}
+
+fn unwritable() -> ControlError {
+    ControlError::new(WireCode::InternalError, "The plan can't be written.")
+}
+
+/// What a sealed part of a file belongs to: all of the file that was there before it, and its place.
+fn bound(before: &Json, place: &str) -> Vec<u8> {
+    format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
+}
+
+fn own_stacks(plan: &Plan) -> impl Iterator<Item = StackId> {
+    plan.stacks.iter().map(|stack| stack.id.clone())
+}
+
+/// The rows that a plan uses and does not change: what its steps refer to, and where they do it.
+fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
+    let mut ids: BTreeSet<&RowId> = BTreeSet::new();
+    let mut targets: BTreeSet<&str> = BTreeSet::new();
+    for step in &plan.steps {
+        targets.insert(step.target.name.as_str());
+        ids.extend(step.references.iter().filter_map(|reference| match reference {
+            RowRef::Existing(id) => Some(id),
+            RowRef::New(_) => None,
+        }));
+    }
+    let is_used = |row: &&Row| {
+        ids.contains(&row.id) || (is_target_stack(&row.stack) && targets.contains(row.label.as_str()))
+    };
+    rows.iter().filter(is_used).map(|row| (row.id.clone(), row.revision)).collect()
+}
+
+/// Refuses a plan that was made from what is no longer so.
+fn demand_unmoved(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
+    let states = |stack: &StackId| {
+        let of_stack = rows.iter().filter(|row| row.stack == *stack);
+        let state =
+            |row: &Row| RowState { id: row.id.clone(), label: row.label.clone(), revision: row.revision };
+        Ok::<_, ControlError>(of_stack.map(state).collect())
+    };
+    if let Some(step) = plan.first_moved(states)? {
+        return Err(ControlError::moved(step, plan));
+    }
+    for (id, revision) in used {
+        let row = rows.iter().find(|row| row.id == *id);
+        if row.is_none_or(|row| row.revision != *revision) {
+            let label = row.map_or(id.as_str(), |row| row.label.as_str());
+            let message =
+                format!("`{label}`, which the plan uses, changed since the plan was made. Plan again.");
+            return Err(ControlError::new(WireCode::PlanOutdated, message));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,90 @@
+//! From a plan of formae to an operation: asked for, allowed, begun.
+
+use super::plan::stack_question;
+use crate::access::authorise::Permits;
+use crate::formation::{Beginning, PermittedPlan, Ready};
+use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
+use formwork_forma::stack_id;
+use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
+use formwork_store::ObjectWrite;
+use std::collections::BTreeSet;
+
+/// What carrying a plan out takes.
+pub(crate) struct CarryingOut<'a> {
+    pub(crate) project: &'a ProjectId,
+    pub(crate) kind: OperationKind,
+    pub(crate) ready: Ready,
+    /// What it is shown as.
+    pub(crate) planned: PlannedForma,
+    /// What becomes of the records of its stacks.
+    pub(crate) records: Vec<ObjectWrite>,
+    pub(crate) permitted: PermittedPlan,
+}
+
+impl Control {
+    /// Asks for an action on each of these stacks, or on any where there is none. Each decision is written down.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; that is in the audit by then.
+    pub(crate) async fn permit_stacks(
+        &self,
+        p: &Principal,
+        action: &str,
+        project: &ProjectId,
+        labels: &BTreeSet<String>,
+    ) -> Result<Permits, ControlError> {
+        let mut permits = Vec::new();
+        for label in labels {
+            permits.push(self.permit(p, &stack_question(action, project, label), label).await?);
+        }
+        let mut permits = permits.into_iter();
+        let first = match permits.next() {
+            Some(first) => first,
+            None => self.permit(p, &stack_question(action, project, "*"), "*").await?,
+        };
+        Ok(Permits::of_named(first, permits.collect()))
+    }
+
+    /// Carries a plan out, if it does anything.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub(crate) async fn carry_out(
+        &self,
+        p: &Principal,
+        work: CarryingOut<'_>,
+        decisions: &Decisions,
+    ) -> Result<AppliedForma, ControlError> {
+        let CarryingOut { project, kind, ready, planned, records, permitted } = work;
+        crate::check_decisions(&ready.plan, decisions)?;
+        if is_idle(&ready.plan) && records.is_empty() {
+            return Ok(AppliedForma { operation: None, planned });
+        }
+        let operation = OperationId::from(ids::mint("op"));
+        // What the operation is said to be on; a plan of records alone has no stack.
+        let first = ready.plan.stacks.first().map(|stack| stack.id.clone());
+        let beginning = Beginning {
+            principal: p,
+            project,
+            stack: first.unwrap_or_else(|| stack_id(project, "*")),
+            operation: operation.clone(),
+            kind,
+            records,
+            permitted,
+            decisions,
+        };
+        self.begin(ready, beginning).await?;
+        Ok(AppliedForma { operation: Some(operation), planned })
+    }
+}
+
+/// Whether a plan does nothing.
+fn is_idle(plan: &Plan) -> bool {
+    plan.steps.iter().all(|step| step.action == Action::NoOp)
+}
+
+/// The stacks that a plan changes, by label.
+pub(super) fn labels_of(plan: &Plan) -> BTreeSet<String> {
+    let names = plan.stacks.iter().map(|stack| &*stack.key.name);
+    names.filter(|name| *name != TARGET_STACK).map(str::to_owned).collect()
+}

@@ -1,0 +1,151 @@
+//! A formation as a template that needs no parameters and plans to no change.
+
+use super::output::one_file;
+use super::template::{Names, secret_parameter};
+use super::{ExtractForma, ExtractFormat, ExtractedForma};
+use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::inventory::lists::Listed;
+use crate::query::Query;
+use crate::{Control, ControlError, Principal};
+use formwork_forma::extract::write::{Loss, Report};
+use formwork_formation::expression_kind;
+use formwork_model::{Json, Path, ProjectId, Row};
+use formwork_store::ListQuery;
+use serde_json::{Map, json};
+
+/// The most formations of a project that are looked through.
+const MOST: usize = 100_000;
+
+impl Control {
+    /// Writes the one formation in which a query finds something, whole. Its name counts as that of a stack.
+    pub(super) async fn extract_formation(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+        request: &ExtractForma,
+    ) -> Result<ExtractedForma, ControlError> {
+        let why_not = match &self.first_formations(p, project, query).await?[..] {
+            [] => return Err(ControlError::not_found("Resource", request.query.as_deref().unwrap_or("*"))),
+            [one, ..] if request.format != ExtractFormat::Formation => {
+                format!("`{}` is a formation: extract it with the output schema `formation`", one.doc.name)
+            }
+            [one] => {
+                let view = self.get_formation(p, &one.id).await?;
+                let declared = one.template(&self.key)?;
+                if let Some((template, reports)) =
+                    standalone(&view.template, &declared, view.resolved_parameters.as_ref())
+                {
+                    return one_file(request.format, &template, reports);
+                }
+                format!("the template of the formation `{}` can no longer be read", view.name)
+            }
+            [one, other, ..] => format!(
+                "a template is of one formation, but the query finds `{}` and `{}`: choose with `stack:NAME`",
+                one.doc.name, other.doc.name
+            ),
+        };
+        Err(ControlError::validation(why_not))
+    }
+
+    /// Up to two formations that the principal may read and in which a query finds something.
+    async fn first_formations(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<FormationRecord>, ControlError> {
+        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
+        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: MOST, offset: 0 };
+        let mut found = Vec::new();
+        for object in self.reader.objects(&live).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            let passes = |row: &Row| row.is_live() && query.passes(&Listed { stack: &record.doc.name, row });
+            if Self::may(p, &record.question("formations:GetFormation"))
+                && self.reader.rows(&record.id).await?.iter().any(passes)
+            {
+                found.push(record);
+            }
+            if found.len() == 2 {
+                break;
+            }
+        }
+        Ok(found)
+    }
+}
+
+/// A masked template whose parameters default to what they were given, and whose secrets keep their values.
+fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(Json, Vec<Report>)> {
+    let mut template = masked.as_object()?.clone();
+    let mut parameters = template.get("parameters").and_then(Json::as_object).cloned().unwrap_or_default();
+    for (name, parameter) in &mut parameters {
+        settle(parameter.as_object_mut()?, given.and_then(|given| given.get(name)));
+    }
+    let resources = template.get_mut("resources")?.as_object_mut()?;
+    let mut names = Names::beside(parameters.keys().chain(resources.keys()).cloned());
+    let mut reports = Vec::new();
+    for (label, resource) in resources {
+        let type_name = resource["type"].as_str().map(str::to_owned);
+        let Some(properties) = resource.get_mut("properties") else { continue };
+        replace_masks(properties, &Path::root(), &mut |path| {
+            let was = path.get(&declared["resources"][label]["properties"]);
+            if let Some(expression) = was.filter(|was| is_name(was)) {
+                let parameter = expression["param"].as_str().and_then(|name| parameters.get_mut(name));
+                if let Some(Json::Object(parameter)) = parameter {
+                    parameter.insert("no_echo".to_owned(), true.into());
+                    settle(parameter, None);
+                }
+                return expression.clone();
+            }
+            let name = names.free(&format!("{label}_{path}"));
+            parameters.insert(name.clone(), secret_parameter());
+            reports.push(Report {
+                label: label.clone(),
+                type_name: type_name.clone(),
+                stack: None,
+                path: path.to_string(),
+                loss: Loss::Secret { flag: None },
+                message: format!("it is a secret: the parameter `{name}` keeps the one that it has"),
+            });
+            json!({ "param": name })
+        });
+    }
+    if !parameters.is_empty() {
+        template.shift_insert(0, "parameters".to_owned(), parameters.into());
+    }
+    Some((template.into(), reports))
+}
+
+/// Whether a value only names something, and so has no part of a secret in it.
+fn is_name(value: &Json) -> bool {
+    matches!(expression_kind(value), Some("param" | "ref" | "ref_attr"))
+}
+
+/// Lets a parameter have the value of the last deploy where none is given.
+fn settle(parameter: &mut Map<String, Json>, given: Option<&Json>) {
+    if let Some(value) = given.filter(|_| parameter.get("no_echo") != Some(&Json::Bool(true))) {
+        parameter.insert("default".to_owned(), value.clone());
+    } else {
+        parameter.shift_remove("default");
+        parameter.insert("use_previous_value".to_owned(), true.into());
+    }
+}
+
+fn replace_masks(value: &mut Json, path: &Path, with: &mut impl FnMut(&Path) -> Json) {
+    match value {
+        Json::Object(members) if members.len() == 1 && members.get("no_echo") == Some(&Json::Bool(true)) => {
+            *value = with(path);
+        }
+        Json::Object(members) => {
+            for (key, member) in members {
+                replace_masks(member, &path.key(key.as_str()), with);
+            }
+        }
+        Json::Array(items) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                replace_masks(item, &path.index(index), with);
+            }
+        }
+        _ => {}
+    }
+}

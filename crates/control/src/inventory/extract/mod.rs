@@ -1,0 +1,263 @@
+//! What exists, as a forma that declares it.
+
+mod formation;
+mod output;
+mod template;
+
+use super::lists::Listed;
+use crate::background::discovery::FoundDoc;
+use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::forma::api_versions::of_row;
+use crate::forma::from_rows::{Rows, by_id};
+use crate::forma::plan::stack_question;
+use crate::query::{Query, RESOURCES, Searchable, truth};
+use crate::{Control, ControlError, Principal};
+use formwork_forma::Annotations;
+use formwork_forma::extract::write::{
+    Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs, Split, UNMANAGED,
+    from_stored,
+};
+use formwork_forma::versions::{Configs, SchemaLocation};
+use formwork_model::{Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack};
+use output::Output;
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// What is to be written.
+#[derive(Clone, Debug)]
+pub struct ExtractForma {
+    /// Of which project.
+    pub project_id: Option<ProjectId>,
+    /// Which resources (`forma-behaviour.md` §7.1); all if nothing is said.
+    pub query: Option<String>,
+    /// In how many files.
+    pub split: Split,
+    /// The stack of what nobody is in charge of.
+    pub new_stack: String,
+    /// As what.
+    pub format: ExtractFormat,
+    /// Where a forma in Pkl takes its schema packages from.
+    pub location: SchemaLocation,
+    /// What stands for a secret in Pkl.
+    pub secrets: SecretsAs,
+}
+
+/// What is written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ExtractFormat {
+    /// A forma in Pkl.
+    #[default]
+    Pkl,
+    /// An evaluated forma in JSON.
+    Json,
+    /// The same in YAML.
+    Yaml,
+    /// The template of a formation, in YAML.
+    Formation,
+}
+
+impl ExtractForma {
+    fn demand_valid(&self) -> Result<(), ControlError> {
+        if self.split != Split::None && self.format != ExtractFormat::Pkl {
+            return Err(ControlError::validation("only a forma in Pkl can be split into several files"));
+        }
+        if self.new_stack.is_empty() || self.new_stack.starts_with('$') {
+            return Err(ControlError::validation("the label of a stack must not be empty or begin with `$`"));
+        }
+        let refused = |problem| Err(ControlError::validation(format!("the label of a stack {problem}")));
+        name_problem(&self.new_stack).map_or(Ok(()), refused)
+    }
+}
+
+/// A forma that was written, and what its modules import.
+#[derive(Clone, Debug)]
+pub struct ExtractedForma {
+    /// Files and reports.
+    pub forma: Extracted,
+    /// The schema packages that it is written with, by the names that it imports them by.
+    pub packages: Vec<String>,
+    /// The URI of each of them, if they are taken from where they are published.
+    pub published: BTreeMap<String, String>,
+}
+
+/// What a forma is written from.
+#[derive(Default)]
+struct Material {
+    stacks: Vec<FoundStack>,
+    targets: Vec<FoundTarget>,
+    policies: Vec<FoundPolicy>,
+    resources: Vec<FoundResource>,
+    /// Of all targets of the resources, also those that the principal may not see.
+    configs: Configs,
+}
+
+impl Control {
+    /// Writes what exists as a forma, of what the principal may see: resources as they were last applied, and what
+    /// discovery found and nobody declares as it was seen. Secrets are never in it. A query that finds none of these
+    /// may name a formation, which is written as a template.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND` if the query finds nothing; `VALIDATION_FAILED` for a query that can't be understood, for
+    /// targets of one namespace that speak different versions, and for schemas that can't be read.
+    pub async fn extract_forma(
+        &self,
+        p: &Principal,
+        request: ExtractForma,
+    ) -> Result<ExtractedForma, ControlError> {
+        let project = Self::project_of(p, request.project_id.as_ref())?;
+        let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
+        request.demand_valid()?;
+        let mut material = Material::default();
+        self.add_managed(p, &project, &query, &mut material).await?;
+        let sees_all = Self::may(p, &stack_question("stacks:ListStacks", &project, "*"));
+        if sees_all {
+            self.add_found(&project, &query, &mut material).await?;
+        }
+        if material.resources.is_empty() {
+            return self.extract_formation(p, &project, &query, &request).await;
+        }
+        self.add_targets(&project, &mut material).await?;
+        if !sees_all {
+            material.targets.clear();
+        }
+        self.add_policies(&project, &mut material).await?;
+        let output =
+            Output { request, project, catalog: self.catalog.clone(), schemas: self.schemas.clone() };
+        let written = tokio::task::spawn_blocking(move || output.of(material)).await;
+        written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?
+    }
+
+    /// The resources of stacks that a query finds, and their stacks.
+    async fn add_managed(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+        material: &mut Material,
+    ) -> Result<(), ControlError> {
+        let reaped = self.reaped(project).await?;
+        for stack in self.visible_stacks(p, project, query, "stack").await? {
+            let label: Arc<str> = stack.doc.label.as_str().into();
+            let before = material.resources.len();
+            let rows = self.reader.rows(&stack.id).await?;
+            let mut known = by_id(&rows);
+            for row in &rows {
+                if row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack: &label, row }) {
+                    let properties = self.properties_of(project, row, &mut known).await?;
+                    material.resources.extend(managed(&label, row, properties));
+                }
+            }
+            if material.resources.len() > before {
+                material.stacks.push(FoundStack {
+                    label,
+                    description: stack.doc.description,
+                    policies: Some(stack.doc.policies),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// What was found and nobody declares.
+    async fn add_found(
+        &self,
+        project: &ProjectId,
+        query: &Query,
+        material: &mut Material,
+    ) -> Result<(), ControlError> {
+        let mut scopes = Scopes::new(self, ScopeSource::Records);
+        for doc in self.found_docs(project).await? {
+            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
+                material.resources.push(FoundResource {
+                    label: doc.label.as_str().into(),
+                    type_name: doc.type_name,
+                    stack: None,
+                    target: doc.target,
+                    version: None,
+                    native_id: Some(doc.native_id),
+                    group: None,
+                    alias: None,
+                    replace_order: None,
+                    properties: from_stored(&doc.properties),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// The targets where what was found is.
+    async fn add_targets(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
+        let used: BTreeSet<TargetName> = material.resources.iter().map(|it| it.target.clone()).collect();
+        for row in self.reader.rows(&target_stack(project)).await? {
+            let label = TargetName::from(row.label.as_str());
+            let Some(object) = row.current.as_ref().filter(|_| used.contains(&label)) else { continue };
+            let at = |key| object.sent.at(&Path::of([key])).unwrap_or_default();
+            let namespace: Arc<str> = text(&at("namespace")).into();
+            let declared = self.properties_of(project, &row, &mut Rows::new()).await?;
+            material.configs.extend(of_row(&row));
+            material.targets.push(FoundTarget {
+                label,
+                namespace,
+                config: declared.at(&Path::of(["config"])).unwrap_or_default(),
+                discoverable: at("discoverable") != Stored::Plain(Json::Bool(false)),
+                reaping: Some(at("reaping").masked()).filter(|reaping| !reaping.is_null()),
+            });
+        }
+        Ok(())
+    }
+
+    /// The policies that the stacks share.
+    async fn add_policies(&self, project: &ProjectId, material: &mut Material) -> Result<(), ControlError> {
+        let references = material.stacks.iter().flat_map(|stack| stack.policies.iter().flatten());
+        let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
+        let names: BTreeSet<&str> = names.collect();
+        if !names.is_empty() {
+            let named = self.named_policies(project).await?;
+            let shared = named.into_iter().filter(|(label, _)| names.contains(label.as_str()));
+            material.policies =
+                shared.map(|(label, config)| FoundPolicy { label: label.into(), config }).collect();
+        }
+        Ok(())
+    }
+}
+
+impl Searchable for FoundDoc {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        let value = match field {
+            "stack" => UNMANAGED,
+            "type" => self.type_name.as_str(),
+            "label" => &self.label,
+            "target" => self.target.as_str(),
+            "native_id" => self.native_id.as_str(),
+            "managed" => return vec![truth(false)],
+            _ => return Vec::new(),
+        };
+        vec![Cow::Borrowed(value)]
+    }
+}
+
+/// A resource as it was last applied; `None` if it has no object.
+fn managed(stack: &Arc<str>, row: &Row, properties: Observed) -> Option<FoundResource> {
+    let object = row.current.as_ref()?;
+    let annotations = Annotations::of_row(row);
+    Some(FoundResource {
+        label: row.label.clone(),
+        type_name: row.type_name.clone(),
+        stack: Some(Arc::clone(stack)),
+        target: object.target.name.clone(),
+        native_id: Some(object.native_id.clone()),
+        version: None,
+        properties,
+        group: annotations.group,
+        alias: None,
+        replace_order: annotations.replace_order,
+    })
+}
+
+fn text(value: &Stored) -> String {
+    match value {
+        Stored::Plain(Json::String(text)) => text.clone(),
+        _ => String::new(),
+    }
+}

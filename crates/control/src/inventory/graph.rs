@@ -1,0 +1,276 @@
+//! What waits for what in a forma.
+
+use crate::forma::plan::{Making, PLAN, referred, stack_labels, stack_question};
+use crate::{Control, ControlError, Principal};
+use formwork_forma::{DesireRequest, Forma, desired};
+use formwork_model::{
+    Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, Row, RowRef,
+    Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What waits for what, in the order in which it is made where nothing of it is there yet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormaGraph {
+    /// The targets and resources.
+    pub nodes: Vec<FormaNode>,
+    /// What waits for what.
+    pub edges: Vec<FormaEdge>,
+}
+
+/// A target or a resource.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormaNode {
+    /// Its stack, by name.
+    pub stack: String,
+    /// Its type.
+    pub type_name: String,
+    /// Its label.
+    pub label: String,
+}
+
+/// That one waits for another, by their places among the nodes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FormaEdge {
+    /// What waits.
+    pub from: usize,
+    /// For what.
+    pub to: usize,
+    /// How.
+    pub kind: FormaEdgeKind,
+}
+
+/// How one waits for another (seed 1, "EdgeKind").
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FormaEdgeKind {
+    /// It refers to it.
+    Dependency,
+    /// It is reached through it.
+    AttachesTo,
+    /// It uses it while it runs, or what is part of that.
+    RuntimeDependency,
+    /// It lives there.
+    Target,
+}
+
+impl FormaEdgeKind {
+    /// As it is written.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Dependency => "dependency",
+            Self::AttachesTo => "attachesTo",
+            Self::RuntimeDependency => "runtimeDependency",
+            Self::Target => "target",
+        }
+    }
+}
+
+impl From<EdgeKind> for FormaEdgeKind {
+    fn from(kind: EdgeKind) -> Self {
+        match kind {
+            EdgeKind::Dependency => Self::Dependency,
+            EdgeKind::AttachesTo => Self::AttachesTo,
+            EdgeKind::RuntimeDependency => Self::RuntimeDependency,
+        }
+    }
+}
+
+impl Control {
+    /// What waits for what in a forma. What it refers to and does not declare must be there.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub async fn forma_graph(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        forma: &Forma,
+    ) -> Result<FormaGraph, ControlError> {
+        let project = Self::project_of(p, project)?;
+        for label in stack_labels(forma) {
+            Self::demand(p, &stack_question(PLAN, &project, &label))?;
+        }
+        self.demand_project(&project).await?;
+        let desired = desired(
+            forma,
+            &DesireRequest {
+                project: &project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            },
+        );
+        let rows = self.rows_around(&desired).await?;
+        let known = referred(&desired);
+        let making = Making { rows, known, ..Making::new(desired) };
+        Ok(graph(&self.forma_plan(&making)?.plan))
+    }
+
+    /// The rows of what is referred to and not declared.
+    async fn rows_around(&self, desired: &Desired) -> Result<Vec<Row>, ControlError> {
+        let targets = target_stack(&desired.project);
+        let mut rows = Vec::new();
+        for id in referred(desired).values().filter(|id| **id != targets) {
+            rows.extend(self.reader.rows(id).await?);
+        }
+        let declared = desired.stacks.iter().filter(|stack| stack.id == targets);
+        let declared: BTreeSet<_> =
+            declared.flat_map(|stack| &stack.resources).map(|target| &target.label).collect();
+        let known = self.reader.rows(&targets).await?;
+        rows.extend(known.into_iter().filter(|row| !declared.contains(&row.label)));
+        Ok(rows)
+    }
+}
+
+/// The graph of a plan that makes everything.
+fn graph(plan: &Plan) -> FormaGraph {
+    let made: Vec<&Step> = plan.steps.iter().filter(|step| step.action == Action::Create).collect();
+    let place: BTreeMap<StepId, usize> = made.iter().enumerate().map(|(at, step)| (step.id, at)).collect();
+    let of_row: BTreeMap<&RowRef, usize> =
+        made.iter().enumerate().map(|(at, step)| (&step.row, at)).collect();
+    let mut edges: BTreeMap<(usize, usize), FormaEdgeKind> = BTreeMap::new();
+    for (from, step) in made.iter().enumerate() {
+        for (to, kind) in references(plan, step, &of_row) {
+            let known = edges.entry((from, to)).or_insert(kind);
+            *known = kind.max(*known);
+        }
+        for to in step.after_steps.iter().filter_map(|id| place.get(id)) {
+            // What it waits for and does not name: where it lives, or a part of what it uses while it runs.
+            let is_target = made[*to].type_name.as_str() == TARGET_TYPE;
+            let kind = if is_target { FormaEdgeKind::Target } else { FormaEdgeKind::RuntimeDependency };
+            edges.entry((from, *to)).or_insert(kind);
+        }
+    }
+    FormaGraph {
+        nodes: made.iter().map(|step| node(plan, step)).collect(),
+        edges: edges.into_iter().map(|((from, to), kind)| FormaEdge { from, to, kind }).collect(),
+    }
+}
+
+fn node(plan: &Plan, step: &Step) -> FormaNode {
+    let stack = plan.stacks.iter().find(|stack| stack.id == step.stack && !is_target_stack(&stack.id));
+    FormaNode {
+        stack: stack.map(|stack| stack.key.name.to_string()).unwrap_or_default(),
+        type_name: step.type_name.to_string(),
+        label: step.label.to_string(),
+    }
+}
+
+/// What a step refers to of what is made, each with what the type says of the place where it does.
+fn references(plan: &Plan, step: &Step, of_row: &BTreeMap<&RowRef, usize>) -> Vec<(usize, FormaEdgeKind)> {
+    let mut found = Vec::new();
+    let Some(inputs) = &step.inputs else { return found };
+    let schema = plan.types.get(&step.type_name).map(|pinned| &pinned.schema);
+    inputs.for_each_leaf(&mut |path, leaf| {
+        let kind = schema.map_or(EdgeKind::Dependency, |schema| schema.edge_kind(path));
+        each_row(leaf, &mut |reference| {
+            found.extend(of_row.get(&reference.row).map(|to| (*to, kind.into())));
+        });
+    });
+    found
+}
+
+fn each_row(leaf: &InputLeaf, visit: &mut dyn FnMut(&BoundRef)) {
+    match leaf {
+        InputLeaf::Ref(reference) => visit(reference),
+        InputLeaf::Template(parts) => {
+            for part in parts {
+                if let InputPart::Ref(reference) = part {
+                    visit(reference);
+                }
+            }
+        }
+        InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{
+        Kind, OperationKind, PLAN_FORMAT, PinnedType, PropertySchema, Ref, RefPath, Schema, Tree,
+        TypeCapabilities, Visibility,
+    };
+    use serde_json::json;
+    use std::sync::Arc;
+
+    fn step(id: u32, type_name: &str, label: &str, after: &[u32]) -> Step {
+        let step = json!({
+            "id": id, "row": { "new": id }, "stack": "stk_a", "label": label, "type_name": type_name,
+            "action": { "do": "create" }, "target": { "name": "", "revision": 0 }, "cause": [],
+            "after_steps": after,
+        });
+        serde_json::from_value(step).expect("a step")
+    }
+
+    fn to(row: u32) -> BoundRef {
+        let to = formwork_model::RefTarget::Resource { stack: None, type_name: None, label: "x".into() };
+        let (path, visibility) = (RefPath::NativeId, Visibility::default());
+        BoundRef { row: RowRef::New(row), reference: Ref { to, path, json: None, visibility }.into() }
+    }
+
+    /// The properties of the type `App`, each with what it says of order.
+    fn app() -> PinnedType {
+        let property = |name: &'static str, kind| {
+            let mut property = PropertySchema::new(Kind::String, "");
+            property.hint.edge_kind = kind;
+            (Arc::from(name), property)
+        };
+        let properties = [
+            property("through", EdgeKind::AttachesTo),
+            property("runs", EdgeKind::RuntimeDependency),
+            property("text", EdgeKind::Dependency),
+        ];
+        let schema =
+            Schema { type_name: "App".into(), doc: "".into(), properties: properties.into_iter().collect() };
+        PinnedType {
+            schema: Arc::new(schema),
+            capabilities: TypeCapabilities::of_plugin(),
+            list_parameters: Vec::new(),
+        }
+    }
+
+    /// Seed 1, "EdgeKind": the strongest kind is shown, and what is waited for without a reference is told, too.
+    #[test]
+    fn edges_say_how_one_waits_for_another() {
+        let mut steps = vec![
+            step(0, TARGET_TYPE, "here", &[]),
+            step(1, "Host", "host", &[0]),
+            step(2, "Net", "net", &[0]),
+            step(3, "Part", "part", &[2]),
+            step(4, "App", "app", &[0, 1, 2, 3]),
+        ];
+        let text = InputLeaf::Template(vec![InputPart::Text("at ".into()), InputPart::Ref(to(1))]);
+        let leaf = |leaf| Tree::Leaf(leaf);
+        let members = [
+            ("text", leaf(text)),
+            ("through", leaf(InputLeaf::Ref(to(1)))),
+            ("runs", leaf(InputLeaf::Ref(to(2)))),
+        ];
+        let members = members.into_iter().map(|(name, value)| (Arc::from(name), value));
+        steps[4].inputs = Some(Tree::object(members.collect()));
+        let plan = Plan {
+            format: PLAN_FORMAT,
+            kind: OperationKind::Update,
+            project: "proj".into(),
+            stacks: Vec::new(),
+            steps,
+            bases: Vec::new(),
+            types: BTreeMap::from([("App".into(), app())]),
+        };
+        let graph = graph(&plan);
+        let labels: Vec<&str> = graph.nodes.iter().map(|node| node.label.as_str()).collect();
+        assert_eq!(labels, ["here", "host", "net", "part", "app"]);
+        let edges = graph.edges.iter().map(|edge| (labels[edge.from], labels[edge.to], edge.kind.as_str()));
+        let edges: Vec<_> = edges.filter(|(from, ..)| *from == "app").collect();
+        assert_eq!(
+            edges,
+            [
+                ("app", "here", "target"),
+                ("app", "host", "attachesTo"),
+                ("app", "net", "runtimeDependency"),
+                ("app", "part", "runtimeDependency"),
+            ]
+        );
+    }
+}

@@ -1,0 +1,395 @@
+//! What formae have made, as people read it and ask for it.
+
+use crate::background::discovery::{FoundDoc, found_id};
+use crate::background::health::TargetHealth;
+use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::forma::plan::stack_question;
+use crate::forma::stacks::StackRecord;
+use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, TARGETS, truth};
+use crate::{Control, ControlError, Principal};
+use formwork_forma::extract::write::UNMANAGED;
+use formwork_model::{Json, NativeId, Path, ProjectId, Row, TargetName, Timestamp, TypeName, target_stack};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+/// What an inventory is of.
+#[derive(Clone, Debug, Default)]
+pub struct InventoryQuery {
+    /// In which project.
+    pub project_id: Option<ProjectId>,
+    /// Which of them (`forma-behaviour.md` §7.1); all if nothing is said.
+    pub query: Option<String>,
+}
+
+/// A resource, secrets masked.
+#[derive(Clone, Debug)]
+pub struct InventoryResource {
+    /// Its row, or the record of its discovery.
+    pub id: String,
+    /// Its stack; `$unmanaged` for what was discovered.
+    pub stack: String,
+    /// Its label.
+    pub label: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its target.
+    pub target: String,
+    /// The provider's id.
+    pub native_id: Option<NativeId>,
+    /// The name that groups it with others.
+    pub group: Option<String>,
+    /// Whether a forma declares it.
+    pub managed: bool,
+    /// What was last applied, or discovered.
+    pub properties: Json,
+}
+
+impl InventoryResource {
+    fn managed(stack: &str, row: &Row) -> Self {
+        let object = row.current.as_ref();
+        Self {
+            id: row.id.to_string(),
+            stack: stack.to_owned(),
+            label: row.label.to_string(),
+            type_name: row.type_name.clone(),
+            target: row.target().map(ToString::to_string).unwrap_or_default(),
+            native_id: object.map(|object| object.native_id.clone()),
+            group: group_of(row),
+            managed: true,
+            properties: object.map(|object| object.sent.masked()).unwrap_or_default(),
+        }
+    }
+
+    fn found(project: &ProjectId, doc: FoundDoc) -> Self {
+        Self {
+            id: found_id(project, &doc.target, &doc.type_name, &doc.native_id),
+            stack: UNMANAGED.to_owned(),
+            label: doc.label,
+            type_name: doc.type_name,
+            target: doc.target.to_string(),
+            native_id: Some(doc.native_id),
+            group: None,
+            managed: false,
+            properties: doc.properties.masked(),
+        }
+    }
+}
+
+/// A stack.
+#[derive(Clone, Debug)]
+pub struct InventoryStack {
+    /// Its id.
+    pub id: String,
+    /// Its label.
+    pub label: String,
+    /// What it is for.
+    pub description: Option<String>,
+    /// Its policies.
+    pub policies: Vec<Json>,
+    /// How many resources it has.
+    pub resources: usize,
+    /// When it was made.
+    pub created_at: Timestamp,
+}
+
+/// A target, secrets masked.
+#[derive(Clone, Debug)]
+pub struct InventoryTarget {
+    /// Its label.
+    pub label: String,
+    /// The namespace of the types that live there.
+    pub namespace: String,
+    /// Its configuration.
+    pub config: Json,
+    /// Whether resources are discovered there.
+    pub discoverable: bool,
+    /// When its resources are given up if it can't be reached; `None`: nothing is said.
+    pub reaping: Option<Json>,
+    /// Whether it can be reached.
+    pub health: TargetHealth,
+}
+
+/// A policy.
+#[derive(Clone, Debug, PartialEq)]
+pub struct InventoryPolicy {
+    /// Its label; a stack's own needs none.
+    pub label: Option<String>,
+    /// Its type; `None` for one that stacks only refer to.
+    pub type_name: Option<String>,
+    /// What it says.
+    pub config: Json,
+    /// The stacks that have it, by label.
+    pub stacks: Vec<String>,
+}
+
+/// A resource's row, as it is asked for.
+pub(crate) struct Listed<'a> {
+    pub(crate) stack: &'a str,
+    pub(crate) row: &'a Row,
+}
+
+impl Searchable for Listed<'_> {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        let object = self.row.current.as_ref();
+        let value = match field {
+            "stack" => Some(self.stack),
+            "type" => return formwork_forma::platform::spellings(self.row.type_name.as_str()),
+            "label" => Some(self.row.label.as_str()),
+            "target" => self.row.target().map(TargetName::as_str),
+            "native_id" => object.map(|object| object.native_id.as_str()),
+            "managed" => return vec![truth(true)],
+            _ => None,
+        };
+        value.into_iter().map(Cow::Borrowed).collect()
+    }
+}
+
+impl Searchable for InventoryTarget {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        match field {
+            "label" => vec![Cow::Borrowed(&*self.label)],
+            "namespace" => vec![Cow::Borrowed(&*self.namespace)],
+            "health" => vec![Cow::Borrowed(self.health.state.name())],
+            "discoverable" => vec![truth(self.discoverable)],
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Searchable for StackRecord {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        match field {
+            "label" => vec![Cow::Borrowed(&*self.doc.label)],
+            "policy" => self.doc.policies.iter().filter_map(label_of).map(Cow::Owned).collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+impl Searchable for InventoryPolicy {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        match field {
+            "label" => self.label.iter().map(|label| Cow::Borrowed(&**label)).collect(),
+            "type" => self.type_name.iter().map(|name| Cow::Borrowed(&**name)).collect(),
+            "stack" => self.stacks.iter().map(|stack| Cow::Borrowed(&**stack)).collect(),
+            _ => Vec::new(),
+        }
+    }
+}
+
+/// How a stack refers to a policy that it shares.
+const SHARED: &str = "policy://";
+
+/// The label of a stack's policy: its own, or that of the one that it refers to.
+fn label_of(policy: &Json) -> Option<String> {
+    let shared = policy["$ref"].as_str().and_then(|reference| reference.strip_prefix(SHARED));
+    shared.or(policy["Label"].as_str()).map(str::to_owned)
+}
+
+impl Control {
+    /// The stacks of a project that the principal may see, by label.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn forma_stacks(
+        &self,
+        p: &Principal,
+        asked: &InventoryQuery,
+    ) -> Result<Vec<InventoryStack>, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
+        let reaped = self.reaped(&project).await?;
+        let mut stacks = Vec::new();
+        for record in self.visible_stacks(p, &project, &query, "label").await? {
+            if !query.passes(&record) {
+                continue;
+            }
+            let rows = self.reader.rows(&record.id).await?;
+            let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
+            if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
+                continue;
+            }
+            stacks.push(InventoryStack {
+                id: record.id.to_string(),
+                label: record.doc.label,
+                description: record.doc.description,
+                policies: record.doc.policies,
+                resources,
+                created_at: record.created_at,
+            });
+        }
+        Ok(stacks)
+    }
+
+    pub(crate) async fn visible_stacks(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+        field: &str,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let mut stacks = self.stack_records(project, query, field).await?;
+        let may = |label: &str| Self::may(p, &stack_question("stacks:ListStacks", project, label));
+        stacks.retain(|stack| may(&stack.doc.label));
+        Ok(stacks)
+    }
+
+    /// The resources of a project's stacks that the principal may see, by stack, label and type; then, for who may
+    /// list all stacks, what was discovered. Nothing at a reaped target is among them.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn forma_resources(
+        &self,
+        p: &Principal,
+        asked: &InventoryQuery,
+    ) -> Result<Vec<InventoryResource>, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
+        let reaped = self.reaped(&project).await?;
+        let mut resources = Vec::new();
+        for record in self.visible_stacks(p, &project, &query, "stack").await? {
+            let stack = &record.doc.label;
+            let mut rows = self.reader.rows(&record.id).await?;
+            rows.retain(|row| row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack, row }));
+            rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
+            resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
+        }
+        if Self::may(p, &stack_question("stacks:ListStacks", &project, "*")) {
+            let found = self.unmanaged(&project, &query).await?;
+            resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
+        }
+        Ok(resources)
+    }
+
+    /// One of the [resources](Self::forma_resources), by its id.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `RESOURCE_NOT_FOUND`, also for one that the principal may not see.
+    pub async fn forma_resource(
+        &self,
+        p: &Principal,
+        project_id: Option<ProjectId>,
+        id: &str,
+    ) -> Result<InventoryResource, ControlError> {
+        let all = self.forma_resources(p, &InventoryQuery { project_id, query: None }).await?;
+        all.into_iter()
+            .find(|resource| resource.id == id)
+            .ok_or_else(|| ControlError::not_found("Resource", id))
+    }
+
+    /// What was discovered, passes a query, and is still nobody's.
+    pub(super) async fn unmanaged(
+        &self,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<FoundDoc>, ControlError> {
+        let mut unmanaged = Vec::new();
+        if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
+            return Ok(unmanaged);
+        }
+        let mut scopes = Scopes::new(self, ScopeSource::Records);
+        for doc in self.found_docs(project).await? {
+            if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
+                unmanaged.push(doc);
+            }
+        }
+        Ok(unmanaged)
+    }
+
+    /// The targets of a project, by label. Who may list its stacks may see them.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn forma_targets(
+        &self,
+        p: &Principal,
+        asked: &InventoryQuery,
+    ) -> Result<Vec<InventoryTarget>, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
+        Self::demand(p, &stack_question("stacks:ListStacks", &project, "*"))?;
+        let mut targets = Vec::new();
+        for row in self.reader.rows(&target_stack(&project)).await? {
+            let Some(object) = &row.current else { continue };
+            let at = |key| object.sent.at(&Path::of([key])).map(|value| value.masked()).unwrap_or_default();
+            targets.push(InventoryTarget {
+                label: row.label.to_string(),
+                namespace: at("namespace").as_str().unwrap_or_default().to_owned(),
+                config: at("config"),
+                discoverable: at("discoverable") != Json::Bool(false),
+                reaping: Some(at("reaping")).filter(|reaping| !reaping.is_null()),
+                health: self.health(&row).await?,
+            });
+        }
+        targets.retain(|target| query.passes(target));
+        targets.sort_by(|left, right| left.label.cmp(&right.label));
+        Ok(targets)
+    }
+
+    /// The policies of a project's stacks that the principal may see: first those that stacks share, by label, then
+    /// those of their own, by stack.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn forma_policies(
+        &self,
+        p: &Principal,
+        asked: &InventoryQuery,
+    ) -> Result<Vec<InventoryPolicy>, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
+        // A policy that is asked for by one stack is shown with all that have it.
+        let stacks = self.visible_stacks(p, &project, &Query::default(), "stack").await?;
+        // One that no stack has is shown to who may list them all.
+        let mut named = self.named_policies(&project).await?;
+        if !Self::may(p, &stack_question("stacks:ListStacks", &project, "*")) {
+            let has = |label: &str| {
+                stacks
+                    .iter()
+                    .any(|stack| stack.doc.policies.iter().any(|it| label_of(it).as_deref() == Some(label)))
+            };
+            named.retain(|label, _| has(label));
+        }
+        let mut policies = policies_of(&stacks, named);
+        policies.retain(|policy| query.passes(policy));
+        Ok(policies)
+    }
+}
+
+/// The policies that stacks have, and those that they can refer to.
+fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<InventoryPolicy> {
+    let policy = |(label, config): (String, Json)| {
+        let type_name = config["Type"].as_str().map(str::to_owned);
+        let policy = InventoryPolicy { label: Some(label.clone()), type_name, config, stacks: Vec::new() };
+        (label, policy)
+    };
+    let mut shared: BTreeMap<String, InventoryPolicy> = named.into_iter().map(policy).collect();
+    let mut own = Vec::new();
+    for stack in stacks {
+        let label = &stack.doc.label;
+        for policy in &stack.doc.policies {
+            if let (Some(name), true) = (label_of(policy), policy["$ref"].is_string()) {
+                let known = shared.entry(name.clone()).or_insert_with(|| InventoryPolicy {
+                    label: Some(name),
+                    type_name: None,
+                    config: Json::Null,
+                    stacks: Vec::new(),
+                });
+                known.stacks.push(label.clone());
+            } else {
+                own.push(InventoryPolicy {
+                    label: label_of(policy),
+                    type_name: policy["Type"].as_str().map(str::to_owned),
+                    config: policy.clone(),
+                    stacks: vec![label.clone()],
+                });
+            }
+        }
+    }
+    shared.into_values().chain(own).collect()
+}
+
+fn group_of(row: &Row) -> Option<String> {
+    formwork_forma::Annotations::of_row(row).group.as_deref().map(str::to_owned)
+}

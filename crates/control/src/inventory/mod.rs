@@ -1,0 +1,13 @@
+//! Read-only views of a project: lists, statistics, drift, dependency graphs, and code extracted from the state.
+
+mod drift;
+mod extract;
+mod graph;
+pub(crate) mod lists;
+mod stats;
+
+pub use drift::ProjectDrift;
+pub use extract::{ExtractForma, ExtractFormat, ExtractedForma};
+pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaNode};
+pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
+pub use stats::Stats;

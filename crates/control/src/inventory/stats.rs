@@ -1,0 +1,51 @@
+//! How much a project has (`forma-behaviour.md` §6.7).
+
+use crate::forma::plan::stack_question;
+use crate::query::Query;
+use crate::{Control, ControlError, InventoryQuery, Principal};
+use formwork_model::{ProjectId, TypeName};
+use std::collections::BTreeMap;
+
+/// How much a project has.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Stats {
+    /// Stacks of formae that have resources.
+    pub stacks: u64,
+    /// Their resources, by type.
+    pub managed: BTreeMap<TypeName, u64>,
+    /// What was discovered, by type.
+    pub unmanaged: BTreeMap<TypeName, u64>,
+    /// Resources at reaped targets, which count nowhere else.
+    pub reaped: u64,
+    /// Targets, by the name of their health.
+    pub targets: BTreeMap<&'static str, u64>,
+}
+
+impl Control {
+    /// Counts what a project has. Who may list all its stacks may know.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
+    pub async fn stats(&self, p: &Principal, project_id: Option<ProjectId>) -> Result<Stats, ControlError> {
+        let project = Self::project_of(p, project_id.as_ref())?;
+        Self::demand(p, &stack_question("stacks:ListStacks", &project, "*"))?;
+        let (mut stats, all) = (Stats::default(), Query::default());
+        for target in self.forma_targets(p, &InventoryQuery { project_id, query: None }).await? {
+            *stats.targets.entry(target.health.state.name()).or_default() += 1;
+        }
+        let reaped = self.reaped(&project).await?;
+        for stack in self.visible_stacks(p, &project, &all, "stack").await? {
+            let mut rows = self.reader.rows(&stack.id).await?;
+            stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
+            rows.retain(|row| row.is_live() && !reaped.hides(row));
+            stats.stacks += u64::from(!rows.is_empty());
+            for row in rows {
+                *stats.managed.entry(row.type_name).or_default() += 1;
+            }
+        }
+        for found in self.unmanaged(&project, &all).await? {
+            *stats.unmanaged.entry(found.type_name).or_default() += 1;
+        }
+        Ok(stats)
+    }
+}

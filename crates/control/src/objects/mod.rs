@@ -1,0 +1,10 @@
+//! Direct reads and writes of projects and of the platform's resources, outside any deploy.
+
+mod files;
+mod orchestrations;
+mod owners;
+pub(crate) mod projects;
+mod resources;
+
+pub use owners::Owner;
+pub use projects::Project;

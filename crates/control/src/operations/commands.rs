@@ -1,0 +1,415 @@
+//! Commands: operations as the forma side shows them, finds them and stops them (`forma-behaviour.md` §2.8, §8.4).
+//! Those on formations are among them, since there is one table of operations.
+
+use crate::background::stack_policies::source;
+use crate::operations::{follows, stacks_of};
+use crate::query::{COMMANDS, Query, Searchable, truth};
+use crate::{Control, ControlError, Principal};
+use formwork_model::{
+    Action, Entry, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind, OperationRecord,
+    OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
+};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// How many operations are looked at in one go.
+const BATCH: usize = 100;
+
+/// Which commands.
+#[derive(Clone, Debug, Default)]
+pub struct CommandQuery {
+    /// In which project.
+    pub project_id: Option<ProjectId>,
+    /// Which of them (`forma-behaviour.md` §7.1); all if nothing is said.
+    pub query: Option<String>,
+}
+
+/// Which commands are to stop.
+#[derive(Clone, Debug)]
+pub enum Canceling {
+    /// This one, in whichever project.
+    One(OperationId),
+    /// Those that are found; the principal's last one if no query is given.
+    Found(CommandQuery),
+}
+
+/// Commands, newest first.
+#[derive(Clone, Debug)]
+pub struct CommandList {
+    /// The newest ones.
+    pub commands: Vec<CommandView>,
+    /// Whether there are more.
+    pub more: bool,
+}
+
+/// A command.
+#[derive(Clone, Debug)]
+pub struct CommandView {
+    /// Its operation.
+    pub record: OperationRecord,
+    /// How far it is.
+    pub state: CommandState,
+    /// What becomes of each resource; `None` in lists.
+    pub updates: Option<Vec<ResourceUpdate>>,
+}
+
+impl CommandView {
+    /// `apply` or `destroy`.
+    pub fn command(&self) -> &'static str {
+        command(self.record.kind)
+    }
+
+    /// What asked for it: `user`, or what acts for policies.
+    pub fn source(&self) -> &'static str {
+        source(&self.record.actor)
+    }
+
+    /// Its stacks, by name.
+    pub fn stacks(&self) -> impl Iterator<Item = &str> {
+        stacks_of(&self.record)
+    }
+}
+
+fn command(kind: OperationKind) -> &'static str {
+    match kind {
+        OperationKind::Create | OperationKind::Update => "apply",
+        OperationKind::Delete => "destroy",
+    }
+}
+
+/// How far a command is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CommandState {
+    /// It was accepted.
+    NotStarted,
+    /// It runs, or its process is gone and nobody has taken it over yet.
+    InProgress,
+    /// It was asked to stop, and what is under way is awaited. A query finds it as `InProgress`.
+    Canceling,
+    /// All was done.
+    Success,
+    /// Something was not done.
+    Failed,
+    /// It was stopped.
+    Canceled,
+}
+
+impl CommandState {
+    /// As it is written.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NotStarted => "NotStarted",
+            Self::InProgress => "InProgress",
+            Self::Canceling => "Canceling",
+            Self::Success => "Success",
+            Self::Failed => "Failed",
+            Self::Canceled => "Canceled",
+        }
+    }
+
+    fn of(record: &OperationRecord) -> Self {
+        let canceled = WireCode::Canceled.as_str();
+        match (record.status, &record.failure) {
+            (OperationStatus::Pending, _) => Self::NotStarted,
+            (OperationStatus::Running, _) => Self::InProgress,
+            (OperationStatus::Succeeded, _) => Self::Success,
+            (OperationStatus::Failed, Some(failure)) if failure.code == canceled => Self::Canceled,
+            (OperationStatus::Failed, _) => Self::Failed,
+        }
+    }
+}
+
+/// What becomes of one resource.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ResourceUpdate {
+    /// Its stack, by name.
+    pub stack: String,
+    /// Its type.
+    pub type_name: TypeName,
+    /// Its label.
+    pub label: String,
+    /// What is done (`create`, `update`, `replace`, `delete`, …).
+    pub operation: &'static str,
+    /// How far that is.
+    pub state: UpdateState,
+    /// Its object.
+    pub native_id: Option<NativeId>,
+    /// Why it failed, or was not begun.
+    pub error: Option<String>,
+    /// What is awaited, or what a rollback did.
+    pub message: Option<String>,
+    /// The attempt, from 1.
+    pub attempt: Option<u32>,
+    /// When it began.
+    pub started_at: Option<Timestamp>,
+    /// When it last changed.
+    pub changed_at: Option<Timestamp>,
+}
+
+/// How far the update of a resource is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpdateState {
+    /// It was not begun.
+    NotStarted,
+    /// It was begun.
+    InProgress,
+    /// It was done.
+    Success,
+    /// It was tried in vain.
+    Failed,
+    /// It was not begun, because what it needs failed.
+    Rejected,
+    /// It was not begun, because the command was stopped.
+    Canceled,
+}
+
+impl UpdateState {
+    /// As it is written.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::NotStarted => "NotStarted",
+            Self::InProgress => "InProgress",
+            Self::Success => "Success",
+            Self::Failed => "Failed",
+            Self::Rejected => "Rejected",
+            Self::Canceled => "Canceled",
+        }
+    }
+}
+
+impl Searchable for OperationRecord {
+    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
+        let value = match field {
+            "id" => self.id.as_str(),
+            "client" => self.actor.as_str(),
+            "command" => command(self.kind),
+            "status" => CommandState::of(self).as_str(),
+            "stack" => return stacks_of(self).map(Cow::Borrowed).collect(),
+            "managed" => return vec![truth(true)],
+            _ => return Vec::new(),
+        };
+        vec![Cow::Borrowed(value)]
+    }
+}
+
+impl Control {
+    /// The newest commands of a project that the principal may follow.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    pub async fn commands(
+        &self,
+        p: &Principal,
+        asked: &CommandQuery,
+        limit: usize,
+    ) -> Result<CommandList, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Self::command_query(p, asked)?;
+        let mut found = match query.only("id") {
+            Some(ids) => self.operations_named(ids).await?,
+            None => {
+                self.latest(&project, limit.saturating_add(1), |record| passes(p, &query, record)).await?
+            }
+        };
+        found.retain(|record| record.project == project && passes(p, &query, record));
+        let more = found.len() > limit;
+        found.truncate(limit);
+        let mut commands = Vec::with_capacity(found.len());
+        for record in found {
+            let state = self.command_state(&record).await?;
+            commands.push(CommandView { state, record, updates: None });
+        }
+        Ok(CommandList { commands, more })
+    }
+
+    /// One command with what becomes of each resource.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
+    pub async fn command(&self, p: &Principal, id: &OperationId) -> Result<CommandView, ControlError> {
+        let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
+        let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
+        let view = self.operation_view(record).await?;
+        let state = self.command_state(&view.record).await?;
+        let updates = view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
+        Ok(CommandView { record: view.record, state, updates: Some(updates) })
+    }
+
+    /// How far a command is. Whether one that runs was asked to stop is in its journal.
+    async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
+        let state = CommandState::of(record);
+        if state != CommandState::InProgress {
+            return Ok(state);
+        }
+        let journal = self.reader.journal(&record.id).await?;
+        let asked = journal.iter().any(|it| matches!(it.entry, Entry::CancelRequested { .. }));
+        Ok(if asked { CommandState::Canceling } else { state })
+    }
+
+    /// Asks commands to stop that are not over. Answers which.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND` if there is none; as of [`cancel`](Self::cancel) for the first that can't be stopped.
+    pub async fn cancel_commands(
+        &self,
+        p: &Principal,
+        which: &Canceling,
+        force: bool,
+    ) -> Result<Vec<OperationId>, ControlError> {
+        let running = match which {
+            Canceling::One(id) => self.running_one(p, id).await?,
+            Canceling::Found(asked) => self.running_of(p, asked).await?,
+        };
+        let mut canceled = Vec::new();
+        for record in running {
+            self.cancel(p, &record.id, force).await?;
+            canceled.push(record.id);
+        }
+        Ok(canceled)
+    }
+
+    async fn running_one(
+        &self,
+        p: &Principal,
+        id: &OperationId,
+    ) -> Result<Vec<OperationRecord>, ControlError> {
+        let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
+        let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
+        if record.status.is_final() {
+            let message = format!("Command '{id}' is not in progress any more.");
+            return Err(ControlError::new(WireCode::ResourceNotFound, message));
+        }
+        Ok(vec![record])
+    }
+
+    async fn running_of(
+        &self,
+        p: &Principal,
+        asked: &CommandQuery,
+    ) -> Result<Vec<OperationRecord>, ControlError> {
+        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let query = Self::command_query(p, asked)?;
+        let open = self.reader.open_operations().await?;
+        let mut running: Vec<OperationRecord> =
+            open.into_iter().filter_map(|open| open.record.ok()).collect();
+        running.retain(|record| record.project == project && passes(p, &query, record));
+        if asked.query.is_none() {
+            // The newest comes last.
+            running.retain(|record| record.actor == p.actor);
+            running.drain(..running.len().saturating_sub(1));
+        }
+        if running.is_empty() {
+            let message = match asked.query {
+                Some(_) => "No command that the query finds is in progress.",
+                None => "No command of yours is in progress.",
+            };
+            return Err(ControlError::new(WireCode::ResourceNotFound, message));
+        }
+        Ok(running)
+    }
+
+    fn command_query(p: &Principal, asked: &CommandQuery) -> Result<Query, ControlError> {
+        Ok(Query::maybe(asked.query.as_deref(), &COMMANDS)?.meaning("client", "me", p.actor.as_str()))
+    }
+
+    async fn operations_named(&self, ids: Vec<&str>) -> Result<Vec<OperationRecord>, ControlError> {
+        let mut found = Vec::new();
+        for id in BTreeSet::from_iter(ids) {
+            found.extend(self.reader.operation(&id.into()).await?);
+        }
+        found.sort_by_key(|record| std::cmp::Reverse(record.started_at));
+        Ok(found)
+    }
+
+    /// The newest of a project's operations that pass.
+    async fn latest(
+        &self,
+        project: &ProjectId,
+        most: usize,
+        passes: impl Fn(&OperationRecord) -> bool,
+    ) -> Result<Vec<OperationRecord>, ControlError> {
+        let (mut found, mut before) = (Vec::new(), None);
+        while found.len() < most {
+            let batch = self.reader.latest_operations(project, before, BATCH).await?;
+            let Some((last, _)) = batch.last() else { break };
+            before = Some(*last);
+            for (number, record) in batch {
+                match record {
+                    Ok(record) if passes(&record) => found.push(record),
+                    Ok(_) => {}
+                    // A damaged record is a fault of its own wherever it is asked for.
+                    Err(error) => tracing::warn!(number, %error, "an operation is not listed"),
+                }
+            }
+        }
+        found.truncate(most);
+        Ok(found)
+    }
+}
+
+fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
+    query.passes(record) && follows(p, record)
+}
+
+/// What a plan does to each resource, with how far that is.
+fn updates(plan: &Plan, events: &[Event], state: CommandState) -> Vec<ResourceUpdate> {
+    let mut of_step: BTreeMap<StepId, Vec<&Event>> = BTreeMap::new();
+    for event in events {
+        if let Some(subject) = &event.subject {
+            of_step.entry(subject.step).or_default().push(event);
+        }
+    }
+    let shown = plan.steps.iter().filter(|step| is_shown(step));
+    shown.map(|step| update(plan, step, of_step.get(&step.id).map_or(&[], Vec::as_slice), state)).collect()
+}
+
+/// Whether a step is one that people count: neither nothing nor a part of a replacement.
+fn is_shown(step: &Step) -> bool {
+    !matches!(
+        step.action,
+        Action::NoOp
+            | Action::Read
+            | Action::Record
+            | Action::Cleanup { .. }
+            | Action::Delete { replacing: true }
+    )
+}
+
+fn update(plan: &Plan, step: &Step, events: &[&Event], state: CommandState) -> ResourceUpdate {
+    let name = plan.stacks.iter().find(|stack| stack.id == step.stack).map(|stack| &*stack.key.name);
+    let last = events.last();
+    let undone = last.is_some_and(|event| event.action == EventAction::Rollback);
+    ResourceUpdate {
+        stack: name.unwrap_or_default().to_owned(),
+        type_name: step.type_name.clone(),
+        label: step.label.to_string(),
+        operation: step.action.name(),
+        state: state_of(last.copied(), state),
+        native_id: events.iter().rev().find_map(|event| event.native_id.clone()),
+        error: last.and_then(|event| match (&event.failure, event.status) {
+            (Some(failure), _) => Some(failure.message.clone()),
+            (None, EventStatus::Skipped) => event.note.clone(),
+            (None, _) => None,
+        }),
+        message: match last {
+            Some(_) if undone => Some("undone".to_owned()),
+            Some(event) if event.status == EventStatus::Waiting => event.note.clone(),
+            _ => None,
+        },
+        attempt: events.iter().filter_map(|event| event.attempt).max(),
+        started_at: events.first().map(|event| event.at),
+        changed_at: last.map(|event| event.at),
+    }
+}
+
+fn state_of(last: Option<&Event>, command: CommandState) -> UpdateState {
+    let canceled = matches!(command, CommandState::Canceling | CommandState::Canceled);
+    match last.map(|event| event.status) {
+        None | Some(EventStatus::Skipped) if canceled => UpdateState::Canceled,
+        None => UpdateState::NotStarted,
+        Some(EventStatus::Started | EventStatus::Waiting) => UpdateState::InProgress,
+        Some(EventStatus::Succeeded) => UpdateState::Success,
+        Some(EventStatus::Failed) => UpdateState::Failed,
+        Some(EventStatus::Skipped) => UpdateState::Rejected,
+    }
+}
