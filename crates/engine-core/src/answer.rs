@@ -1,6 +1,6 @@
 //! What follows from an answer.
 
-use crate::facts::{End, Key, Phase};
+use crate::durable_state::{End, Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
 use crate::{Act, Answer, CallId, Class, Timer, TimerKey, backoff, classify};

@@ -1,7 +1,7 @@
 //! How long to wait before trying again: doubling, bounded, with jitter from the operation's seed.
 
 use crate::Limits;
-use crate::facts::Key;
+use crate::durable_state::Key;
 
 /// The pause before the next attempt, in milliseconds: between half of the doubled pause and all
 /// of it. The same seed, step and attempt give the same pause.

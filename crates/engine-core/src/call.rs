@@ -1,9 +1,9 @@
 //! How a call is made: the permit, the intent, the call.
 
-use crate::facts::Key;
-use crate::inputs::{Prepared, comparable_part, digest_part};
-use crate::live::{Errand, State};
+use crate::durable_state::Key;
+use crate::live::{PendingCall, State};
 use crate::operation::Operation;
+use crate::step_properties::{Prepared, comparable_part, digest_part};
 use crate::{Act, Call, CallId, CallKind};
 use formwork_model::{
     Action, ClientToken, Entry, Failure, IntentKind, Lookup, LookupRule, NativeId, Object, OpenIntent,
@@ -17,8 +17,8 @@ impl Operation {
         if !matches!(self.state(key), Some(State::Permit(_))) {
             return;
         }
-        let Some(State::Permit(errand)) = self.take_live(key) else { return };
-        self.issue(now, key, *errand);
+        let Some(State::Permit(pending_call)) = self.take_live(key) else { return };
+        self.issue(now, key, *pending_call);
     }
 
     /// Makes a call that was put off.
@@ -33,22 +33,26 @@ impl Operation {
                 return;
             }
         }
-        let errand = match (self.kind(key), self.intent(key)) {
+        let pending_call = match (self.kind(key), self.intent(key)) {
             (IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo, Some(intent)) => {
-                intent.native_id.clone().map(Errand::Delete)
+                intent.native_id.clone().map(PendingCall::Delete)
             }
-            (IntentKind::Undo, None) => self.made_by(key.step).map(Errand::Delete),
+            (IntentKind::Undo, None) => self.made_by(key.step).map(PendingCall::Delete),
             (_, Some(intent)) if step.action == Action::Resolve => {
                 let fills = self.refill(key.step, &intent.sent).unwrap_or_default();
-                Some(Errand::Repeat(Prepared { sent: intent.sent.clone(), fills, ..Prepared::default() }))
+                Some(PendingCall::Repeat(Prepared {
+                    sent: intent.sent.clone(),
+                    fills,
+                    ..Prepared::default()
+                }))
             }
             _ => match self.prepare(step) {
-                Ok(prepared) => Some(Errand::Send(prepared)),
+                Ok(prepared) => Some(PendingCall::Send(prepared)),
                 Err(failure) => return self.fail(now, key, failure),
             },
         };
-        match errand {
-            Some(errand) => self.request_permit(now, key, errand),
+        match pending_call {
+            Some(pending_call) => self.request_permit(now, key, pending_call),
             None => self.fail(now, key, missing_object(step)),
         }
     }
@@ -57,10 +61,10 @@ impl Operation {
         step.action == Action::Resolve && self.row_for(&step.row).is_some_and(|row| row.intent.is_some())
     }
 
-    fn issue(&mut self, now: Timestamp, key: Key, errand: Errand) {
+    fn issue(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
-        let (intent, call) = match self.compose(now, key, step, errand) {
+        let (intent, call) = match self.compose(now, key, step, pending_call) {
             Ok(composed) => composed,
             Err(failure) => return self.fail(now, key, failure),
         };
@@ -77,12 +81,12 @@ impl Operation {
         now: Timestamp,
         key: Key,
         step: &Step,
-        errand: Errand,
+        pending_call: PendingCall,
     ) -> Result<(OpenIntent, Call), Failure> {
         let row = self.row_for(&step.row).ok_or_else(|| missing_object(step))?;
         let kind = self.kind(key);
         let earlier = self.intent(key);
-        let object = acted_on(row, kind, &errand);
+        let object = acted_on(row, kind, &pending_call);
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));
         }
@@ -94,9 +98,9 @@ impl Operation {
         let pinned = self.pinned(type_name).or_else(|| self.pinned(&step.type_name));
         let PinnedType { schema, capabilities, .. } = pinned.ok_or_else(|| missing_object(step))?;
         let native_id = object.map(|object| object.native_id.clone());
-        let sent = match &errand {
-            Errand::Send(prepared) | Errand::Repeat(prepared) => prepared.sent.clone(),
-            Errand::Delete(_) => Stored::empty_object(),
+        let sent = match &pending_call {
+            PendingCall::Send(prepared) | PendingCall::Repeat(prepared) => prepared.sent.clone(),
+            PendingCall::Delete(_) => Stored::empty_object(),
         };
         let target = match (earlier, object) {
             (Some(earlier), _) => &earlier.target,
@@ -135,7 +139,7 @@ impl Operation {
             target: intent.target.clone(),
             token: intent.token,
             not_after: intent.not_after,
-            kind: ask(kind, object, (schema, self.ownership(step)), errand),
+            kind: ask(kind, object, (schema, self.ownership(step)), pending_call),
         };
         Ok((intent, call))
     }
@@ -187,13 +191,13 @@ impl Operation {
 }
 
 /// The object that a call acts on; none for a create.
-fn acted_on<'r>(row: &'r Row, kind: IntentKind, errand: &Errand) -> Option<&'r Object> {
-    match errand {
-        Errand::Delete(native_id) => {
+fn acted_on<'r>(row: &'r Row, kind: IntentKind, pending_call: &PendingCall) -> Option<&'r Object> {
+    match pending_call {
+        PendingCall::Delete(native_id) => {
             row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id)
         }
-        Errand::Send(_) | Errand::Repeat(_) if kind == IntentKind::Update => row.current.as_ref(),
-        Errand::Send(_) | Errand::Repeat(_) => None,
+        PendingCall::Send(_) | PendingCall::Repeat(_) if kind == IntentKind::Update => row.current.as_ref(),
+        PendingCall::Send(_) | PendingCall::Repeat(_) => None,
     }
 }
 
@@ -227,11 +231,13 @@ fn ask(
     kind: IntentKind,
     object: Option<&Object>,
     (schema, ownership): (&Arc<Schema>, Ownership),
-    errand: Errand,
+    pending_call: PendingCall,
 ) -> CallKind {
-    match (errand, object) {
-        (Errand::Delete(native_id), _) => CallKind::Delete { native_id },
-        (Errand::Send(prepared) | Errand::Repeat(prepared), Some(object)) if kind == IntentKind::Update => {
+    match (pending_call, object) {
+        (PendingCall::Delete(native_id), _) => CallKind::Delete { native_id },
+        (PendingCall::Send(prepared) | PendingCall::Repeat(prepared), Some(object))
+            if kind == IntentKind::Update =>
+        {
             CallKind::Update {
                 native_id: object.native_id.clone(),
                 prior: prepared.observed.unwrap_or_else(|| object.echo.clone()),
@@ -242,7 +248,7 @@ fn ask(
                 kept: prepared.kept,
             }
         }
-        (Errand::Send(prepared) | Errand::Repeat(prepared), _) => {
+        (PendingCall::Send(prepared) | PendingCall::Repeat(prepared), _) => {
             CallKind::Create { properties: prepared.sent, secrets: prepared.fills }
         }
     }

@@ -1,6 +1,6 @@
 //! What people see of an operation.
 
-use crate::facts::{End, Key};
+use crate::durable_state::{End, Key};
 use crate::operation::Operation;
 use formwork_model::{
     Action, Condition, Event, EventAction, EventStatus, EventSubject, Failure, NativeId, Outcome, RowId,

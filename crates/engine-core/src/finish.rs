@@ -1,7 +1,7 @@
 //! How an operation ends, and what it says then.
 
 use crate::Act;
-use crate::facts::{FirstFailure, Key};
+use crate::durable_state::{FirstFailure, Key};
 use crate::operation::Operation;
 use crate::stop::canceled;
 use formwork_model::{

@@ -1,9 +1,9 @@
 //! Calls that were cut off: when they are over, and what became of an update.
 
-use crate::facts::{Key, Phase};
-use crate::inputs::{Prepared, as_planned};
-use crate::live::{Errand, State};
+use crate::durable_state::{Key, Phase};
+use crate::live::{PendingCall, State};
 use crate::operation::Operation;
+use crate::step_properties::{Prepared, as_planned};
 use crate::{Act, ReadAnswer, ReadCall, backoff};
 use formwork_model::{
     Action, Certainty, Entry, Object, OpenIntent, Patch, PatchOp, Replacement, Step, Stored, Timestamp,
@@ -86,7 +86,11 @@ impl Operation {
             Some(Verdict::Update { patch })
                 if may_resend && patch.iter().all(|it| is_own(step, &prepared, it)) =>
             {
-                self.request_permit(now, key, Errand::Send(Prepared { observed: Some(seen), ..prepared }));
+                self.request_permit(
+                    now,
+                    key,
+                    PendingCall::Send(Prepared { observed: Some(seen), ..prepared }),
+                );
             }
             _ => self.stay_uncertain(now, key),
         }

@@ -13,14 +13,12 @@ mod call;
 mod classify;
 mod decision;
 mod delete_guard;
-mod doubt;
 mod draft;
+mod durable_state;
 mod events;
-mod facts;
 mod finish;
 mod fold;
 mod input;
-mod inputs;
 mod interrupted;
 mod limits;
 mod live;
@@ -28,11 +26,13 @@ mod operation;
 mod outputs;
 mod reading;
 mod retry;
+mod rollback;
 mod schedule;
 mod spec;
 mod step;
+mod step_properties;
 mod stop;
-mod undo;
+mod unknown_outcome;
 mod unremoved;
 mod waiting;
 
@@ -44,11 +44,11 @@ pub use classify::{Class, classify};
 pub use decision::decision_names;
 pub use fold::fold;
 pub use input::{Answer, CallId, Found, Input, ReadAnswer};
-pub use inputs::{select, shown_by};
 pub use limits::{Limits, TypeLimits};
 pub use operation::Operation;
 pub use outputs::resolve_outputs;
 pub use spec::{Opening, OperationSpec, ReplayError};
+pub use step_properties::{select, shown_by};
 pub use waiting::{Waiting, WaitsFor};
 
 #[cfg(test)]
@@ -56,4 +56,4 @@ mod classify_tests;
 #[cfg(test)]
 mod fold_tests;
 #[cfg(test)]
-mod inputs_tests;
+mod step_properties_tests;

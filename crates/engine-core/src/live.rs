@@ -1,8 +1,8 @@
 //! What is outstanding in this process: volatile, and empty after a replay.
 
-use crate::facts::{Key, Phase};
-use crate::inputs::Prepared;
+use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
+use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
 use formwork_model::{Failure, NativeId, Timestamp};
 
@@ -19,7 +19,7 @@ pub(crate) enum State {
     /// An object is being read.
     Reading(Box<Prepared>),
     /// A permit was asked for, to do this.
-    Permit(Box<Errand>),
+    Permit(Box<PendingCall>),
     /// A call is under way.
     Calling,
     /// The provider works on it; the next poll is due later.
@@ -40,14 +40,14 @@ pub(crate) enum State {
     Doubt,
 }
 
-/// What to do once a call is permitted.
+/// A call that is waiting for its permit.
 #[derive(Debug)]
-pub(crate) enum Errand {
-    /// Send this.
+pub(crate) enum PendingCall {
+    /// Create or update with these properties.
     Send(Prepared),
-    /// Delete this.
+    /// Delete the object with this id.
     Delete(NativeId),
-    /// Make the call of an earlier intent again.
+    /// Repeat the call of an earlier intent.
     Repeat(Prepared),
 }
 

@@ -1,11 +1,11 @@
 //! The operation: its durable state, what is outstanding, and the loop that moves it on.
 
 use crate::draft::Draft;
-use crate::facts::{Facts, Key, Phase};
+use crate::durable_state::{Facts, Key, Phase};
 use crate::fold::fold;
 use crate::live::{Live, State};
+use crate::rollback::Rollback;
 use crate::schedule::{Consequence, Layout, Place, Schedule};
-use crate::undo::Rollback;
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
@@ -233,7 +233,7 @@ impl Operation {
         for at in 0..self.plan.steps.len() {
             let step = self.plan.steps[at].id;
             for key in [Key::forward(step), Key { step, undo: true }] {
-                if self.facts.track(key).is_some_and(crate::facts::Track::is_open) {
+                if self.facts.track(key).is_some_and(crate::durable_state::Track::is_open) {
                     self.take_up(now, key);
                 }
             }

@@ -1,6 +1,6 @@
 //! The outputs and metadata of a stack, once all is done.
 
-use crate::inputs::{Rows, value_of};
+use crate::step_properties::{Rows, value_of};
 use formwork_model::{
     InputLeaf, InputPart, Inputs, Json, PlannedStack, Row, RowRef, Tree, Visibility, as_text,
 };

@@ -1,10 +1,10 @@
 //! What a read before a call, or instead of one, found.
 
-use crate::facts::Key;
-use crate::inputs::Prepared;
+use crate::durable_state::Key;
 use crate::live::State;
 use crate::operation::Operation;
 use crate::step::{adopted, drifted};
+use crate::step_properties::Prepared;
 use crate::{Act, ReadAnswer, Timer, TimerKey, backoff};
 use formwork_model::{
     Action, Attempt, Entry, Failure, Guard, OperationErrorCode as Code, Outcome, Plan, RetryRule, Step,

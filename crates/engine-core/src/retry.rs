@@ -1,9 +1,9 @@
 //! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the bounds on retries and polls.
 
-use crate::doubt::findable;
-use crate::facts::Key;
+use crate::durable_state::Key;
 use crate::live::State;
 use crate::operation::Operation;
+use crate::unknown_outcome::findable;
 use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
 use formwork_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
 

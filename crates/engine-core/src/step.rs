@@ -1,9 +1,9 @@
 //! How a step begins: its condition, its inputs, its guard.
 
-use crate::facts::{End, Key};
-use crate::inputs::{Prepared, Resolver, as_planned, references_changed};
-use crate::live::{Errand, State};
+use crate::durable_state::{End, Key};
+use crate::live::{PendingCall, State};
 use crate::operation::Operation;
+use crate::step_properties::{Prepared, Resolver, as_planned, references_changed};
 use crate::{Act, ReadCall};
 use formwork_model::{
     Action, Certainty, Condition, DeletionPolicy, Failure, Guard, NativeId, Object, OpenIntent,
@@ -304,13 +304,13 @@ impl Operation {
     /// Asks for the permit to make the call, unless nothing is left to do.
     pub(crate) fn arrange(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
         let key = Key::forward(step.id);
-        match self.errand(plan, step, prepared) {
-            Ok(errand) => self.request_permit(now, key, errand),
+        match self.pending_call(plan, step, prepared) {
+            Ok(pending_call) => self.request_permit(now, key, pending_call),
             Err(outcome) => self.settle(now, key, outcome),
         }
     }
 
-    fn errand(&self, plan: &Plan, step: &Step, prepared: Prepared) -> Result<Errand, Outcome> {
+    fn pending_call(&self, plan: &Plan, step: &Step, prepared: Prepared) -> Result<PendingCall, Outcome> {
         let row = self.row_for(&step.row).ok_or(Outcome::NoOp)?;
         if self.is_idle(step, &prepared) {
             let object = row.current.as_ref().ok_or(Outcome::NoOp)?;
@@ -322,7 +322,7 @@ impl Operation {
         match &step.action {
             Action::Record => Err(Outcome::Recorded { object: recorded(step, row, &prepared) }),
             Action::Delete { .. } | Action::Cleanup { .. } => match self.object_of(step, row)? {
-                Some(object) => Ok(Errand::Delete(object.native_id)),
+                Some(object) => Ok(PendingCall::Delete(object.native_id)),
                 None => Err(Outcome::NoOp),
             },
             action => {
@@ -332,7 +332,7 @@ impl Operation {
                 };
                 match row.current.as_ref().filter(|_| at_runtime) {
                     Some(object) => self.compare(plan, step, row, object, prepared),
-                    None => Ok(Errand::Send(prepared)),
+                    None => Ok(PendingCall::Send(prepared)),
                 }
             }
         }
@@ -347,7 +347,7 @@ impl Operation {
         row: &Row,
         object: &Object,
         prepared: Prepared,
-    ) -> Result<Errand, Outcome> {
+    ) -> Result<PendingCall, Outcome> {
         let failed = |failure| Outcome::Failed { failure };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| failed(not_pinned(step)))?;
         let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
@@ -366,7 +366,9 @@ impl Operation {
             (Verdict::NoOp, _) => Err(Outcome::NoOp),
             (Verdict::Update { .. }, Action::Update)
             | (Verdict::Replace { .. }, Action::Replace)
-            | (Verdict::Undetermined { .. }, Action::Update | Action::Replace) => Ok(Errand::Send(prepared)),
+            | (Verdict::Undetermined { .. }, Action::Update | Action::Replace) => {
+                Ok(PendingCall::Send(prepared))
+            }
             // A property that must always be sent looks changed, and was sent just so.
             (Verdict::Update { .. }, Action::Create)
                 if object.certainty == Certainty::Certain
@@ -381,11 +383,11 @@ impl Operation {
         }
     }
 
-    pub(crate) fn request_permit(&mut self, now: Timestamp, key: Key, errand: Errand) {
+    pub(crate) fn request_permit(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
         let Some(step) = self.step(key.step) else { return };
         let act =
             Act::RequestPermit { step: step.id, kind: self.kind(key), type_name: step.type_name.clone() };
-        self.set_live(now, key, State::Permit(Box::new(errand)));
+        self.set_live(now, key, State::Permit(Box::new(pending_call)));
         self.out.then.push(act);
     }
 }

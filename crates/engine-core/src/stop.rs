@@ -1,6 +1,6 @@
 //! How an operation stops: after a failure under `OnFailure::RollBack`, or because someone asked.
 
-use crate::facts::{Key, Phase};
+use crate::durable_state::{Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
 use crate::schedule::{Blocked, Consequence, Place};
@@ -65,7 +65,7 @@ impl Operation {
         if let Some(failure) = track.and_then(|track| track.failure.as_deref()) {
             let skipped = track
                 .and_then(|track| track.ending())
-                .is_some_and(|ending| ending.how == crate::facts::End::Skipped);
+                .is_some_and(|ending| ending.how == crate::durable_state::End::Skipped);
             if skipped {
                 return failure.clone();
             }

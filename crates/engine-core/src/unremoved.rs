@@ -1,7 +1,7 @@
 //! An update that reports success while its answer still has a list element that it was to remove. Taken as the new
 //! baseline, that element would never show in a plan or as drift again.
 
-use crate::facts::Key;
+use crate::durable_state::Key;
 use crate::operation::Operation;
 use formwork_model::{
     Action, Failure, FieldHint, Json, NativeId, NestedHints, Ownership, Path, Stored, WireCode, same,

@@ -1,7 +1,7 @@
 //! From what a plugin answers to what an operation understands. Every text passes the censor.
 
-use crate::censor::Censor;
-use crate::conceal::{Secrecy, conceal};
+use crate::secrets::redact::OperationRedactor;
+use crate::secrets::to_digests::{Secrecy, conceal};
 use formwork_engine_core::{Answer, ReadAnswer};
 use formwork_model::{Digest, Failure, INPUT_DEPTH, Json, Path, Stored, WireCode, depth, fingerprint};
 use formwork_plugin::{
@@ -73,7 +73,7 @@ pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrec
 }
 
 /// What a read found. `observing` is what an observation for a plan would take for a secret.
-pub(crate) fn read(raw: Raw<ReadResult>, secrecy: &Secrecy<'_>, observing: &Censor) -> ReadAnswer {
+pub(crate) fn read(raw: Raw<ReadResult>, secrecy: &Secrecy<'_>, observing: &OperationRedactor) -> ReadAnswer {
     match found(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(shown)) => {
@@ -138,7 +138,7 @@ impl Unanswered {
     }
 
     /// It in words, without what the censor knows.
-    pub(crate) fn failure(&self, censor: &Censor) -> Failure {
+    pub(crate) fn failure(&self, censor: &OperationRedactor) -> Failure {
         match self {
             Self::Refused { code, message } => code_failure(*code, message.as_deref(), censor),
             Self::Failed(error) => plugin_failure(error, censor),
@@ -192,7 +192,7 @@ fn deeper() -> String {
     format!("the provider's answer is nested deeper than {INPUT_DEPTH} levels")
 }
 
-fn refusal(result: ProgressResult, censor: &Censor) -> Answer {
+fn refusal(result: ProgressResult, censor: &OperationRedactor) -> Answer {
     let code = result.error_code.unwrap_or(OperationErrorCode::InternalFailure);
     let own_code = result.failure_code.filter(|own| !own.is_empty() && own.len() <= LONGEST_CODE);
     let failure = Failure {
@@ -203,7 +203,7 @@ fn refusal(result: ProgressResult, censor: &Censor) -> Answer {
     Answer::Failure { code, failure, native_id: result.native_id }
 }
 
-fn lost(error: &PluginError, censor: &Censor) -> Answer {
+fn lost(error: &PluginError, censor: &OperationRedactor) -> Answer {
     // A plugin that finds the fence stale did nothing; the next commit finds it stale too.
     let unsent = matches!(error, PluginError::Fenced | PluginError::Unavailable { .. });
     Answer::Lost { failure: plugin_failure(error, censor), unsent }
@@ -218,7 +218,7 @@ fn nonsense_failure(reason: &str) -> Failure {
 }
 
 /// A plugin's failure in words.
-pub(crate) fn plugin_failure(error: &PluginError, censor: &Censor) -> Failure {
+pub(crate) fn plugin_failure(error: &PluginError, censor: &OperationRedactor) -> Failure {
     let failure = Failure::new(WireCode::PluginUnavailable, censor.text(&error.to_string()));
     match error {
         PluginError::Failed { code, meta, .. } => {
@@ -235,7 +235,7 @@ pub(crate) fn plugin_failure(error: &PluginError, censor: &Censor) -> Failure {
 }
 
 /// A failure for which the provider has a code, and words or none.
-fn code_failure(code: OperationErrorCode, message: Option<&str>, censor: &Censor) -> Failure {
+fn code_failure(code: OperationErrorCode, message: Option<&str>, censor: &OperationRedactor) -> Failure {
     let message = match message.filter(|message| !message.trim().is_empty()) {
         Some(message) => censor.text(message),
         None => format!("the provider answered `{code}`"),

@@ -2,16 +2,16 @@
 //! its answer put into the operation's words.
 
 use crate::answer::{self, Raw, Unmade, deadline_failure};
-use crate::censor::{Censor, KnownSecrets};
-use crate::conceal::{Secrecy, SecretPlaces};
-use crate::fill::{EmptySlot, fill, without_secrets};
-use crate::held::Held;
 use crate::patch_document::Patcher;
-use crate::providers::Providers;
 use crate::rate::Rates;
 use crate::read_back::ReadBack;
+use crate::secrets::fetch::Providers;
+use crate::secrets::inject::{EmptySlot, fill, without_secrets};
+use crate::secrets::provider_held::Held;
+use crate::secrets::redact::{KnownSecrets, OperationRedactor};
+use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::slots::{RowSlotsError, open_row_slots};
-use crate::targets::{Config, Place, Targets};
+use crate::targets::{Config, TargetLocation, Targets};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_engine_core::{Answer, Call, CallId, CallKind, ReadAnswer, ReadCall, SecretFill, SecretPiece};
@@ -54,7 +54,7 @@ pub(crate) struct Calls {
 pub(crate) struct Poll {
     pub(crate) call: CallId,
     pub(crate) type_name: TypeName,
-    pub(crate) place: Place,
+    pub(crate) place: TargetLocation,
     pub(crate) request_id: String,
     /// The object that the call is about, if it is known.
     pub(crate) native_id: Option<NativeId>,
@@ -79,7 +79,7 @@ pub(crate) struct Prepared {
     context: CallContext,
     request: Request,
     places: SecretPlaces,
-    censor: Arc<Censor>,
+    censor: Arc<OperationRedactor>,
 }
 
 enum Request {
@@ -107,7 +107,7 @@ impl Calls {
     pub(crate) async fn prepare(
         &self,
         call: Call,
-        place: &Place,
+        place: &TargetLocation,
         held: Held,
         fence: Option<Fence>,
         places: SecretPlaces,
@@ -228,7 +228,7 @@ impl Calls {
     pub(crate) async fn read(
         &self,
         read: ReadCall,
-        place: &Place,
+        place: &TargetLocation,
         places: SecretPlaces,
         whose: Option<Box<Whose>>,
     ) -> ReadAnswer {
@@ -297,12 +297,12 @@ impl Calls {
     pub(crate) async fn target_config(
         &self,
         plugin: &dyn ResourcePlugin,
-        place: &Place,
+        place: &TargetLocation,
     ) -> Result<Secret<Json>, Failure> {
         Ok(self.config(place).await?.told(plugin))
     }
 
-    async fn config(&self, place: &Place) -> Result<Config, Failure> {
+    async fn config(&self, place: &TargetLocation) -> Result<Config, Failure> {
         if let Some(config) = self.targets.get(place) {
             return Ok(config);
         }
@@ -415,5 +415,5 @@ async fn dispatch(
 
 /// The secret places of a row, if there is such a row.
 pub(crate) fn places_of(row: Option<&Row>) -> SecretPlaces {
-    row.map(crate::conceal::secret_places).unwrap_or_default()
+    row.map(crate::secrets::to_digests::secret_places).unwrap_or_default()
 }

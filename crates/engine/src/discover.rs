@@ -3,13 +3,13 @@
 //! Nothing is stored and nothing is changed. A type whose list fails is left out with its reason, and
 //! so are the types below it; the others are found all the same.
 
-use crate::ask::{Asking, Listing, PAGE, PARALLEL};
 use crate::calls::missing_plugin;
-use crate::conceal::{Secrecy, conceal};
-use crate::discovered::{Labels, Queries, passes_over_all};
-use crate::fill::without_secrets;
+use crate::discovery_filters::{Labels, Queries, passes_over_all};
 use crate::observe::Observer;
 use crate::rate::Share;
+use crate::reads::{Asking, Listing, PAGE, PARALLEL};
+use crate::secrets::inject::without_secrets;
+use crate::secrets::to_digests::{Secrecy, conceal};
 use crate::targets::Config;
 use formwork_model::{
     ActorId, Catalog, Failure, Json, NativeId, Observation, Parent, Path, ProjectId, Row, Stored, Timestamp,
@@ -128,7 +128,7 @@ impl Observer {
             let plugin = self.registry.plugin(type_name);
             plugin.is_none_or(|plugin| !passes_over_all(&plugin.discovery_filters(), type_name))
         });
-        let place = crate::targets::Place::of_row(request.target.as_ref());
+        let place = crate::targets::TargetLocation::of_row(request.target.as_ref());
         let providers = self.providers(&request.project, &request.actor);
         let config = place.config(&providers, &BTreeMap::new()).await;
         let config = match config {

@@ -1,16 +1,16 @@
 //! One operation being carried out: the turns of its loop, and the law that each of them keeps.
 
 use crate::calls::{Calls, Poll};
-use crate::censor::KnownSecrets;
-use crate::find::Owned;
 use crate::handle::Ends;
-use crate::held::{Held, outputs};
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
-use crate::recognise::Recogniser;
+use crate::lookup::Owned;
+use crate::secrets::find_by_digest::Recogniser;
+use crate::secrets::provider_held::{Held, outputs};
+use crate::secrets::redact::KnownSecrets;
 use crate::shared::Shared;
 use crate::slots::Keeping;
-use crate::targets::{Place, Targets, target_row};
+use crate::targets::{TargetLocation, Targets, target_row};
 use crate::type_limits::FetchedLimits;
 use crate::work::Work;
 use formwork_engine_core::{Act, Batch, Call, Input, Operation, Records};
@@ -325,15 +325,15 @@ impl Driver {
     }
 
     /// Where the object of a step lives.
-    fn place_of(&mut self, step: StepId, target: &TargetRev) -> Place {
+    fn place_of(&mut self, step: StepId, target: &TargetRev) -> TargetLocation {
         let stack = row_of(&self.operation, &self.plan, step).map(|row| row.stack.clone());
         self.place(stack.as_ref(), target)
     }
 
     /// Where a target is. Its row is looked for once.
-    fn place(&mut self, stack: Option<&StackId>, target: &TargetRev) -> Place {
+    fn place(&mut self, stack: Option<&StackId>, target: &TargetRev) -> TargetLocation {
         let Some(stack) = stack.filter(|_| *target != TargetRev::default()) else {
-            return Place::new(target, None);
+            return TargetLocation::new(target, None);
         };
         let key = (stack.clone(), target.name.clone());
         if !self.targets.contains_key(&key)
@@ -342,7 +342,7 @@ impl Driver {
             self.targets.insert(key.clone(), row.id.clone());
         }
         let row = self.targets.get(&key).and_then(|row| self.operation.row(row));
-        Place::new(target, row)
+        TargetLocation::new(target, row)
     }
 
     /// Waits until something happens, and takes everything that has happened by then.

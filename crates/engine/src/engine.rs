@@ -6,7 +6,7 @@ use crate::driver::{Beginning, Driver, Parts};
 use crate::observe::Observer;
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
-use crate::shared::{Seat, Shared};
+use crate::shared::{RunPermit, Shared};
 use crate::slots::{Keeping, seal_all};
 use crate::supervisor::supervise;
 use crate::{
@@ -53,11 +53,11 @@ impl Engine {
         if self.shared.is_stopping() {
             return Err(BeginError::ShuttingDown);
         }
-        let seat = Seat::take(&self.shared, request.id.clone())
+        let run_permit = RunPermit::take(&self.shared, request.id.clone())
             .map_err(|running| BeginError::TooMany { running })?;
         // In a task of its own: a caller that goes away must not leave a begun operation behind
         // that nobody drives.
-        let begun = tokio::spawn(begin(Arc::clone(&self.shared), seat, request)).await;
+        let begun = tokio::spawn(begin(Arc::clone(&self.shared), run_permit, request)).await;
         begun.unwrap_or_else(|error| match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
             Err(_) => Err(BeginError::ShuttingDown),
@@ -112,7 +112,7 @@ impl Engine {
         match load(shared, id, guard, asked_at, caller_died).await {
             Ok((driver, plan)) => {
                 tracing::info!(operation = %id, "recovered");
-                Ok(Some(spawn(shared, Seat::force(shared, id.clone()), plan, driver)))
+                Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver)))
             }
             Err(LoadError::Store(error)) => Err(error),
             Err(error) => {
@@ -231,7 +231,7 @@ fn observer(shared: &Shared) -> Observer {
 
 async fn begin(
     shared: Arc<Shared>,
-    seat: Seat,
+    run_permit: RunPermit,
     request: BeginRequest,
 ) -> Result<OperationHandle, BeginError> {
     let BeginRequest {
@@ -331,19 +331,19 @@ async fn begin(
         asked_at,
         beginning: Beginning::Start,
     };
-    Ok(spawn(&shared, seat, plan, Driver::new(&shared, parts)))
+    Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))
 }
 
 /// Drives an operation in a task of its own, which gives up its seat when it ends.
-fn spawn(shared: &Arc<Shared>, seat: Seat, plan: Arc<Plan>, driver: Driver) -> OperationHandle {
-    let id = seat.id().clone();
+fn spawn(shared: &Arc<Shared>, run_permit: RunPermit, plan: Arc<Plan>, driver: Driver) -> OperationHandle {
+    let id = run_permit.id().clone();
     let (handle, ends) = OperationHandle::new(id.clone(), plan);
     let span = tracing::info_span!("operation", operation = %id);
     let life = supervise(Arc::clone(shared), id, driver, ends);
-    shared.seat(handle.clone(), || {
+    shared.run_permit(handle.clone(), || {
         let task = async move {
             life.await;
-            drop(seat);
+            drop(run_permit);
         };
         tokio::spawn(task.instrument(span)).abort_handle()
     });

@@ -1,15 +1,15 @@
 //! Looking at objects before a plan is made: in parallel, each within its deadline.
 
 use crate::answer::{Shown, Unanswered};
-use crate::ask::{Asking, PARALLEL, Until};
 use crate::calls::missing_plugin;
-use crate::censor::Censor;
-use crate::conceal::{Secrecy, SecretPlaces, secret_inputs, secret_places};
-use crate::fill::without_secrets;
-use crate::providers::Providers;
 use crate::rate::{Rates, Share};
+use crate::reads::{Asking, PARALLEL, Until};
+use crate::secrets::fetch::Providers;
+use crate::secrets::inject::without_secrets;
+use crate::secrets::redact::OperationRedactor;
+use crate::secrets::to_digests::{Secrecy, SecretPlaces, secret_inputs, secret_places};
 use crate::slots::open_row_slots;
-use crate::targets::{Config, Place, target_row};
+use crate::targets::{Config, TargetLocation, target_row};
 use crate::{Clock, ObserveRequest, Registry};
 use formwork_model::{
     ActorId, Failure, InstanceKey, NativeId, Object, Observation, Plan, ProjectId, Row, RowId, SecretSlots,
@@ -167,7 +167,13 @@ impl Observer {
     }
 
     /// The observation of an object that a provider shows.
-    pub(crate) fn present(&self, row: &Row, object: &Object, shown: Shown, censor: &Censor) -> Observation {
+    pub(crate) fn present(
+        &self,
+        row: &Row,
+        object: &Object,
+        shown: Shown,
+        censor: &OperationRedactor,
+    ) -> Observation {
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),
@@ -190,7 +196,7 @@ impl Observer {
         let timeout = plan.types.get(&step.type_name).map(|pinned| pinned.capabilities.timeout_millis);
         let timeout_millis = timeout.unwrap_or(TIMEOUT_MILLIS);
         let target = target_row(rows.iter(), &step.stack, &step.target.name);
-        let place = Place::new(&step.target, target);
+        let place = TargetLocation::new(&step.target, target);
         let config =
             place.config(&self.providers(&plan.project, &context.actor), &SecretSlots::new()).await?;
         let request = ReadRequest {
@@ -237,7 +243,7 @@ impl Observer {
                 continue;
             }
             let declared = target_row(targets.iter(), &row.stack, &target.name);
-            let place = Place::new(target, declared);
+            let place = TargetLocation::new(target, declared);
             let config = place.config(providers, known).await;
             configs.insert(key, config);
         }
@@ -258,7 +264,7 @@ impl Observer {
     }
 
     /// No operation runs, so only the plaintexts of the target are known, and places.
-    fn secrecy<'a>(&'a self, places: &'a SecretPlaces, censor: &'a Censor) -> Secrecy<'a> {
+    fn secrecy<'a>(&'a self, places: &'a SecretPlaces, censor: &'a OperationRedactor) -> Secrecy<'a> {
         Secrecy { places, censor, key: &self.key }
     }
 
@@ -267,7 +273,7 @@ impl Observer {
         match open_row_slots(&*self.store, &self.key, &row.id, |_| true).await {
             Ok(mut known) => {
                 known.extend(of_target);
-                unanswered.failure(&Censor::new(&known))
+                unanswered.failure(&OperationRedactor::new(&known))
             }
             Err(error) => {
                 tracing::warn!(%error, row = %row.id, "nobody knows which secrets a failure may show");

@@ -2,10 +2,10 @@
 //! the provider assigns could not be resolved.
 
 use crate::answer::Shown;
-use crate::ask::{Asking, Until};
 use crate::calls::Calls;
-use crate::fill::without_secrets;
 use crate::rate::Share;
+use crate::reads::{Asking, Until};
+use crate::secrets::inject::without_secrets;
 use formwork_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
 use std::time::Duration;

@@ -2,9 +2,9 @@
 
 use crate::answer::Raw;
 use crate::calls::bounded;
-use crate::censor::Censor;
-use crate::fill::without_secrets;
 use crate::observe::Observer;
+use crate::secrets::inject::without_secrets;
+use crate::secrets::redact::OperationRedactor;
 use crate::targets::Config;
 use formwork_model::{
     Action, ActorId, Condition, DeletionPolicy, InputLeaf, Inputs, Json, Object, Plan, Planned, Row, RowId,
@@ -114,7 +114,7 @@ impl Observer {
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
         let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
-        let censor = Censor::new(request.secrets);
+        let censor = OperationRedactor::new(request.secrets);
 
         let mut reviews = BTreeMap::new();
         // After one failure the rest of that type at that target is not asked, or each would wait for its deadline.
@@ -155,7 +155,7 @@ impl Observer {
         request: ReviewPlan<'_>,
         subject: &Subject<'_>,
         config: &Config,
-        censor: &Censor,
+        censor: &OperationRedactor,
     ) -> Result<Review, String> {
         // A missing plugin is reported by the planner.
         let Some(plugin) = self.registry.plugin(&subject.object.type_name) else {

@@ -4,7 +4,7 @@ use crate::answer::{Raw, Unanswered};
 use crate::calls::bounded;
 use crate::observe::Observer;
 use crate::rate::Share;
-use crate::targets::Place;
+use crate::targets::TargetLocation;
 use formwork_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, Stored, WireCode};
 use formwork_plugin::{CallContext, Scope, ScopeRequest};
 use std::time::Duration;
@@ -53,7 +53,7 @@ impl Observer {
         let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Ok(Scope::default()) };
         let Some(plugin) = self.registry.plugin_of_namespace(&namespace) else { return Ok(Scope::default()) };
         let providers = self.providers(project, actor);
-        let config = Place::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
+        let config = TargetLocation::of_row(Some(&target.row)).config(&providers, &target.secrets).await?;
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));

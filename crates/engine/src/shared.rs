@@ -73,7 +73,7 @@ impl Shared {
     }
 
     /// Notes an operation whose task `spawn` starts; the task can't end before it is noted.
-    pub(crate) fn seat(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
+    pub(crate) fn run_permit(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
         let mut state = self.lock();
         let task = spawn();
         state.running.insert(handle.id().clone(), (handle, task));
@@ -100,13 +100,13 @@ impl Shared {
     }
 }
 
-/// An operation's place among those that run; given up when dropped.
-pub(crate) struct Seat {
+/// Registers an operation as running in this process, until the permit is dropped.
+pub(crate) struct RunPermit {
     shared: Arc<Shared>,
     id: OperationId,
 }
 
-impl Seat {
+impl RunPermit {
     /// A seat, or how many are taken if that is all there are.
     pub(crate) fn take(shared: &Arc<Shared>, id: OperationId) -> Result<Self, usize> {
         let mut state = shared.lock();
@@ -128,7 +128,7 @@ impl Seat {
     }
 }
 
-impl Drop for Seat {
+impl Drop for RunPermit {
     fn drop(&mut self) {
         let mut state = self.shared.lock();
         state.seats.remove(&self.id);

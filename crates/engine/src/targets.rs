@@ -1,9 +1,9 @@
 //! What a plugin is told of where an object lives: the configuration of its target, from the row
 //! that declares the target, with the secrets in it opened.
 
-use crate::censor::Censor;
-use crate::fill::fill;
-use crate::providers::Providers;
+use crate::secrets::fetch::Providers;
+use crate::secrets::inject::fill;
+use crate::secrets::redact::OperationRedactor;
 use crate::slots::open_row_slots;
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_model::{
@@ -14,18 +14,18 @@ use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Where an object lives.
+/// The target that an object is deployed to.
 #[derive(Clone, Debug)]
-pub(crate) enum Place {
-    /// At its type's only place.
+pub(crate) enum TargetLocation {
+    /// The object's type has no targets.
     Only,
-    /// At a target.
+    /// An existing target.
     Target(Box<Declared>),
-    /// At a target that has no object.
+    /// A target that does not exist.
     Missing(TargetName),
 }
 
-/// A target as its row has it.
+/// A target as recorded in its row.
 #[derive(Clone, Debug)]
 pub(crate) struct Declared {
     pub(crate) row: RowId,
@@ -33,7 +33,7 @@ pub(crate) struct Declared {
     sent: Stored,
 }
 
-impl Place {
+impl TargetLocation {
     /// Where a target is, given the row of its name.
     pub(crate) fn new(target: &TargetRev, row: Option<&Row>) -> Self {
         if *target == TargetRev::default() {
@@ -122,12 +122,12 @@ pub(crate) struct Config {
     /// The secrets in it.
     pub(crate) secrets: SecretSlots,
     /// What finds them in a text; one for all objects at the target.
-    pub(crate) censor: Arc<Censor>,
+    pub(crate) censor: Arc<OperationRedactor>,
 }
 
 impl Config {
     fn new(value: Json, secrets: SecretSlots) -> Self {
-        Self { value: Secret::new(value), censor: Arc::new(Censor::new(&secrets)), secrets }
+        Self { value: Secret::new(value), censor: Arc::new(OperationRedactor::new(&secrets)), secrets }
     }
 
     /// What a plugin is told of it. Of the secrets in it the plugin's host is told that they are some.
@@ -241,16 +241,16 @@ pub(crate) struct Targets(Mutex<BTreeMap<RowId, (Declared, Config)>>);
 
 impl Targets {
     /// The configuration of a place, if it is known.
-    pub(crate) fn get(&self, place: &Place) -> Option<Config> {
-        let Place::Target(declared) = place else { return None };
+    pub(crate) fn get(&self, place: &TargetLocation) -> Option<Config> {
+        let TargetLocation::Target(declared) = place else { return None };
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (of, config) = known.get(&declared.row)?;
         of.is(declared).then(|| config.clone())
     }
 
     /// Keeps the configuration of a place.
-    pub(crate) fn put(&self, place: &Place, config: &Config) {
-        if let Place::Target(declared) = place {
+    pub(crate) fn put(&self, place: &TargetLocation, config: &Config) {
+        if let TargetLocation::Target(declared) = place {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             known.insert(declared.row.clone(), (Declared::clone(declared), config.clone()));
         }

@@ -5,11 +5,11 @@
 
 use crate::answer::Unmade;
 use crate::calls::{Calls, Poll, Whose, places_of};
-use crate::conceal::SecretPlaces;
-use crate::find::{Owned, find};
-use crate::held::Held;
+use crate::lookup::{Owned, find};
 use crate::read_back::ReadBack;
-use crate::targets::Place;
+use crate::secrets::provider_held::Held;
+use crate::secrets::to_digests::SecretPlaces;
+use crate::targets::TargetLocation;
 use formwork_engine_core::{
     Call, CallId, Found, Input, LookupCall, PermitRequest, ReadAnswer, ReadCall, Timer, TimerKey,
 };
@@ -30,7 +30,7 @@ pub(crate) struct Work {
     concurrency: usize,
     missing_plugin_millis: u64,
     tasks: JoinSet<Done>,
-    under_way: HashMap<Id, (Errand, AbortHandle)>,
+    under_way: HashMap<Id, (TaskKind, AbortHandle)>,
     /// How many of them only wait.
     idle: usize,
     /// Permits that were given out and whose calls have not begun.
@@ -42,9 +42,9 @@ pub(crate) struct Work {
     ready: VecDeque<Input>,
 }
 
-/// What a task is for.
+/// The purpose of a spawned task.
 #[derive(Clone, Copy)]
-enum Errand {
+enum TaskKind {
     Call(CallId),
     Read(StepId),
     Find(StepId),
@@ -85,7 +85,7 @@ enum Turn {
     Permit(PermitRequest),
     Read {
         call: Box<ReadCall>,
-        place: Place,
+        place: TargetLocation,
         places: SecretPlaces,
         whose: Option<Box<Whose>>,
         asked_at: Timestamp,
@@ -143,12 +143,12 @@ impl Work {
         call: Call,
         fence: Option<Fence>,
         row: Option<&Row>,
-        place: Place,
+        place: TargetLocation,
         held: Held,
     ) {
         let (calls, places, id) = (Arc::clone(&self.calls), places_of(row), call.id);
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
-        self.spawn(Errand::Call(id), async move {
+        self.spawn(TaskKind::Call(id), async move {
             let answer = match calls.prepare(call, &place, held, fence, places).await {
                 Ok(prepared) => calls.make(prepared, read_back).await,
                 Err(unmade) => unmade.into(),
@@ -159,7 +159,7 @@ impl Work {
 
     /// Stops waiting for a call.
     pub(crate) fn cancel(&mut self, call: CallId) {
-        let is_it = |(errand, _): &&(Errand, AbortHandle)| matches!(errand, Errand::Call(id) if *id == call);
+        let is_it = |(task_kind, _): &&(TaskKind, AbortHandle)| matches!(task_kind, TaskKind::Call(id) if *id == call);
         // The task's end is noticed like any other; it just has no answer.
         if let Some((_, abort)) = self.under_way.values().find(is_it) {
             abort.abort();
@@ -167,9 +167,9 @@ impl Work {
     }
 
     /// Starts a search. It keeps the pace of its namespace by itself.
-    pub(crate) fn find(&mut self, call: LookupCall, row: Option<&Row>, place: Place, owned: Owned) {
+    pub(crate) fn find(&mut self, call: LookupCall, row: Option<&Row>, place: TargetLocation, owned: Owned) {
         let (calls, places, step) = (Arc::clone(&self.calls), places_of(row), call.step);
-        self.spawn(Errand::Find(step), async move {
+        self.spawn(TaskKind::Find(step), async move {
             let found = find(&calls, call, &place, places, owned).await;
             Done::Input(Input::LookupDone { step, found })
         });
@@ -187,7 +187,7 @@ impl Work {
     }
 
     /// Reads an object once it is its turn.
-    pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, place: Place) {
+    pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, place: TargetLocation) {
         let asked_at = self.calls.clock.now();
         let whose = row.map(Whose::of).map(Box::new);
         self.enqueue(Turn::Read { call: Box::new(call), place, places: places_of(row), whose, asked_at });
@@ -257,7 +257,7 @@ impl Work {
             None => {
                 let (calls, type_name) = (Arc::clone(&self.calls), type_name.clone());
                 let within = Duration::from_millis(self.missing_plugin_millis);
-                self.spawn(Errand::Wait, async move {
+                self.spawn(TaskKind::Wait, async move {
                     calls.registry.arrival(&type_name, within).await;
                     Done::Arrived(Box::new(turn))
                 });
@@ -306,7 +306,7 @@ impl Work {
                 if let Some(due) = self.calls.rates.of(&*plugin).reserve(Instant::now()) {
                     lane.pass = Pass::Reserved;
                     let namespace = namespace.to_owned();
-                    self.spawn(Errand::Wait, async move {
+                    self.spawn(TaskKind::Wait, async move {
                         tokio::time::sleep_until(due).await;
                         Done::LaneDue(namespace)
                     });
@@ -327,7 +327,7 @@ impl Work {
             Turn::Read { mut call, place, places, whose, asked_at } => {
                 call.deadline = self.postponed(call.deadline, asked_at);
                 let (calls, step) = (Arc::clone(&self.calls), call.step);
-                self.spawn(Errand::Read(step), async move {
+                self.spawn(TaskKind::Read(step), async move {
                     let answer = calls.read(*call, &place, places, whose).await;
                     Done::Input(Input::ReadDone { step, answer })
                 });
@@ -335,7 +335,7 @@ impl Work {
             Turn::Poll { mut poll, places, read_back, asked_at } => {
                 poll.deadline = self.postponed(poll.deadline, asked_at);
                 let (calls, call) = (Arc::clone(&self.calls), poll.call);
-                self.spawn(Errand::Call(call), async move {
+                self.spawn(TaskKind::Call(call), async move {
                     let answer = match calls.prepare_poll(poll, places).await {
                         Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
                         Err(unmade) => unmade.into(),
@@ -351,10 +351,10 @@ impl Work {
         deadline.plus(self.calls.clock.now().since(asked_at))
     }
 
-    fn spawn(&mut self, errand: Errand, task: impl Future<Output = Done> + Send + 'static) {
+    fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = Done> + Send + 'static) {
         let abort = self.tasks.spawn(task);
-        self.idle += usize::from(matches!(errand, Errand::Wait));
-        self.under_way.insert(abort.id(), (errand, abort));
+        self.idle += usize::from(matches!(task_kind, TaskKind::Wait));
+        self.under_way.insert(abort.id(), (task_kind, abort));
     }
 
     fn finished(&mut self, done: Result<(Id, Done), JoinError>) {
@@ -362,8 +362,8 @@ impl Work {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
         };
-        let errand = self.under_way.remove(&id).map(|(errand, _)| errand);
-        self.idle -= usize::from(matches!(errand, Some(Errand::Wait)));
+        let task_kind = self.under_way.remove(&id).map(|(task_kind, _)| task_kind);
+        self.idle -= usize::from(matches!(task_kind, Some(TaskKind::Wait)));
         match done {
             Ok((_, Done::Input(input))) => self.ready.push_back(input),
             Ok((_, Done::LaneDue(namespace))) => {
@@ -380,7 +380,7 @@ impl Work {
             Err(error) if error.is_cancelled() => {}
             // A panic in a plugin is caught at the call, so this one is ours: the operation must
             // not wait for ever for an answer that does not come.
-            Err(_) => self.ready.extend(errand.and_then(broken)),
+            Err(_) => self.ready.extend(task_kind.and_then(broken)),
         }
     }
 }
@@ -394,14 +394,14 @@ impl Drop for Work {
 }
 
 /// What an operation is told of an errand that broke.
-fn broken(errand: Errand) -> Option<Input> {
+fn broken(task_kind: TaskKind) -> Option<Input> {
     let failure = Failure::new(WireCode::InternalError, "the call could not be carried out");
-    match errand {
-        Errand::Call(call) => Some(Input::Answered { call, answer: Unmade::Unasked(failure).into() }),
-        Errand::Read(step) => {
+    match task_kind {
+        TaskKind::Call(call) => Some(Input::Answered { call, answer: Unmade::Unasked(failure).into() }),
+        TaskKind::Read(step) => {
             Some(Input::ReadDone { step, answer: ReadAnswer::Failed { code: None, failure } })
         }
-        Errand::Find(step) => Some(Input::LookupDone { step, found: Found::Failed { failure } }),
-        Errand::Wait => None,
+        TaskKind::Find(step) => Some(Input::LookupDone { step, found: Found::Failed { failure } }),
+        TaskKind::Wait => None,
     }
 }

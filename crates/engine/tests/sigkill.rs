@@ -10,13 +10,13 @@ use formwork_engine::{
     SystemClock,
 };
 use formwork_model::{
-    Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, Handling, ImmutableRule,
-    InstanceKey, Kind, LookupRule, Matching, Mode, NativeId, OnFailure, OperationKind, OperationStatus,
-    Ownership, Path, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef, Schema,
+    Catalog, Concurrency, DeletionPolicy, Desired, Entry, Expr, ExprLeaf, ImmutableRule, InstanceKey, Kind,
+    LookupRule, Matching, Mode, NativeId, OnFailure, OperationKind, OperationStatus, Ownership, Path,
+    PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row, RowRef, Schema,
     SecretKeeping, SourceMap, StackDesired, StackId, StackKey, Timestamp, TypeCapabilities, TypeName,
     TypeRules, WriteOnlyRule,
 };
-use formwork_planner::{PlanRequest, Planning, plan};
+use formwork_planner::{PlanOutput, PlanRequest, plan};
 use formwork_plugin::Operation;
 use formwork_plugin_conformance::{CloudType, FakeCloud, FakeCloudPlugin, LogLine, Moment, Pause, Rule};
 use formwork_store::{SqliteOptions, SqliteStore, Store};
@@ -201,7 +201,7 @@ impl Host {
         self.store.reader().rows(&STACK.into()).await.expect("the store reads")
     }
 
-    async fn plan(&self, desired: &Desired, rows: &[Row]) -> Planning {
+    async fn plan(&self, desired: &Desired, rows: &[Row]) -> PlanOutput {
         let observe = ObserveRequest {
             project: "project".into(),
             actor: "actor".into(),
@@ -231,7 +231,7 @@ impl Host {
     /// Deploys a state; `None` if there is nothing to do.
     async fn deploy(&self, desired: &Desired, number: u64) -> Option<Finished> {
         let rows = self.rows().await;
-        let Planning { plan, secrets, .. } = self.plan(desired, &rows).await;
+        let PlanOutput { plan, secrets, .. } = self.plan(desired, &rows).await;
         if plan.is_no_op() {
             return None;
         }
@@ -313,7 +313,7 @@ fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
             metadata: None,
             path: Path::root(),
             properties_path: Path::root(),
-            handling: Handling::default(),
+            handling: PlanOverrides::default(),
         });
     }
     let stack = StackDesired {

@@ -3,9 +3,9 @@
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
 use formwork_model::{
-    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Handling, Json, Matching, Mode, OnFailure, Ownership,
-    Path, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey, TARGET_STACK, TARGET_TYPE,
-    TypeRules, sha256_hex, target_stack,
+    Catalog, DeletionPolicy, Desired, Expr, ExprLeaf, Json, Matching, Mode, OnFailure, Ownership, Path,
+    PlanOverrides, ProjectId, ResourceDesired, Secret, StackDesired, StackId, StackKey, TARGET_STACK,
+    TARGET_TYPE, TypeRules, sha256_hex, target_stack,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
@@ -120,7 +120,7 @@ fn target_desired(target: &Target, catalog: &dyn Catalog) -> ResourceDesired {
         metadata: annotations.into_metadata(),
         path: target.path.clone(),
         properties_path: target.path.clone(),
-        handling: Handling { unordered: true, ..Handling::default() },
+        handling: PlanOverrides { unordered: true, ..PlanOverrides::default() },
     }
 }
 
@@ -140,7 +140,11 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
         metadata: annotations.into_metadata(),
         path: resource.path.clone(),
         properties_path: properties_path(&resource.path),
-        handling: Handling { order: resource.replace_order, unordered: true, ..Handling::default() },
+        handling: PlanOverrides {
+            order: resource.replace_order,
+            unordered: true,
+            ..PlanOverrides::default()
+        },
     }
 }
 

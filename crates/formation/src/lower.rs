@@ -9,8 +9,8 @@ use crate::template::{Declaration, Template, resources_path};
 use crate::walk::{Meaning, Names, Spot, Value, Walk, output_ref};
 use formwork_model::{
     Catalog, CheckContext, Dependency, Desired, Diagnostic, DiagnosticCode, Diagnostics, EdgeKind, Expr,
-    ExprLeaf, Handling, Label, Matching, Mode, NativeId, OnFailure, Ownership, Path, Ref, ResourceDesired,
-    Secret, Segment, StackDesired, StackId, StackKey, Suggest, Visibility,
+    ExprLeaf, Label, Matching, Mode, NativeId, OnFailure, Ownership, Path, PlanOverrides, Ref,
+    ResourceDesired, Secret, Segment, StackDesired, StackId, StackKey, Suggest, Visibility,
 };
 use indexmap::IndexMap;
 use std::collections::HashMap;
@@ -164,7 +164,7 @@ impl<'a> Lowering<'a> {
             metadata,
             path,
             properties_path,
-            handling: Handling::default(),
+            handling: PlanOverrides::default(),
         }
     }
 

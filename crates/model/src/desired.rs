@@ -83,28 +83,28 @@ pub struct ResourceDesired {
     pub path: Path,
     /// Where its properties stand in the source.
     pub properties_path: Path,
-    /// What is to be done with it beyond what its type says; usually nothing.
-    pub handling: Handling,
+    /// Overrides of how it is planned; usually none.
+    pub handling: PlanOverrides,
 }
 
-/// What is to be done with a resource beyond what its type says.
+/// Settings of one resource that override how its type is planned.
 #[derive(Clone, Debug, Default)]
-pub struct Handling {
-    /// In which order it is replaced, should it be; `None`: as its type says.
+pub struct PlanOverrides {
+    /// The order of a replacement. `None` uses the type's order.
     pub order: Option<ReplaceOrder>,
-    /// What of its properties is otherwise than it was sent and can't change in place: it is replaced, the old object
-    /// first.
+    /// Changed properties that cannot be updated in place. If there are any, the resource is replaced delete-first.
     pub fixed: Vec<Path>,
-    /// Whether it stands in no order among the others: where it is declared is nothing that can change.
+    /// Whether its position among the declarations is ignored, so that reordering them is not a change.
     pub unordered: bool,
-    /// Whether discovery has found the object that it imports, so that its declaration does not name it.
+    /// Whether the object to import was found by discovery, rather than named in the declaration.
     pub found: bool,
-    /// The row that it was taken from, where nobody declares it here: it follows what it refers to, or where it lives.
+    /// The row that this resource was rebuilt from. Set if the source does not declare it, and it is planned only
+    /// because its target or a resource that it refers to changes.
     pub follows: Option<RowId>,
 }
 
-impl Handling {
-    /// Whether its row stays where it stood among the others.
+impl PlanOverrides {
+    /// Whether the row keeps its recorded position.
     pub fn keeps_position(&self) -> bool {
         self.unordered || self.follows.is_some()
     }

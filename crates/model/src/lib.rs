@@ -36,9 +36,12 @@ pub use amendment::{Amend, Amendment, DriftedProperty, Unabsorbed, amend};
 pub use codes::{DiagnosticCode, OperationErrorCode, WireCode};
 pub use depth::{INPUT_DEPTH, STORED_DEPTH, Unreadable, depth, is_storable, read_stored};
 pub use desired::{
-    DeletionPolicy, Dependency, Desired, EdgeKind, Handling, Matching, Mode, OnFailure, Ownership,
+    DeletionPolicy, Dependency, Desired, EdgeKind, Matching, Mode, OnFailure, Ownership, PlanOverrides,
     ReplaceOrder, ResourceDesired, StackDesired,
 };
+// The earlier name. It is not `doc(hidden)`, because hiding a public name is a breaking change.
+#[doc(no_inline)]
+pub use desired::PlanOverrides as Handling;
 pub use diagnostic::{Diagnostic, Diagnostics, Related, Severity};
 pub use event::{Event, EventAction, EventStatus, EventSubject};
 pub use ids::{

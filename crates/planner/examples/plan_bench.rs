@@ -4,9 +4,9 @@
 //! `cargo run --release -p formwork-planner --example plan_bench`
 
 use formwork_model::{
-    Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, Handling,
-    ImmutableRule, InstanceKey, Json, Kind, LookupRule, Matching, Mode, Object, Observation, OnFailure,
-    OperationKind, Ownership, Path, Plan, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
+    Catalog, Certainty, Concurrency, DeletionPolicy, Desired, Expr, ExprLeaf, Generation, ImmutableRule,
+    InstanceKey, Json, Kind, LookupRule, Matching, Mode, Object, Observation, OnFailure, OperationKind,
+    Ownership, Path, Plan, PlanOverrides, PropertySchema, Ref, Replacement, ResourceDesired, RetryRule, Row,
     RowId, RowStatus, Schema, SecretKeeping, SourceMap, StackDesired, StackKey, Stored, StoredLeaf,
     TargetRev, Timestamp, Tree, TypeCapabilities, TypeName, TypeRules, WriteOnlyRule,
 };
@@ -123,7 +123,7 @@ fn case(count: usize) -> Case {
             deletion_policy: DeletionPolicy::Delete,
             metadata: None,
             properties_path: path.key("properties"),
-            handling: Handling::default(),
+            handling: PlanOverrides::default(),
             path,
         }
     };

@@ -22,5 +22,7 @@ pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use moves::{Move, MoveFacts, possible_moves, referred_value};
 pub use planning::request_replacement;
-pub use request::{Import, ImportKey, Imports, KnownStacks, PlanRequest, Planning, plan};
+#[doc(hidden)]
+pub use request::PlanOutput as Planning;
+pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 pub use secrecy::{is_write_only, secret_paths};

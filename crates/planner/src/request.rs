@@ -105,12 +105,12 @@ impl Import {
     }
 }
 
-/// A plan, and what belongs to it but may not be written into it.
+/// The result of planning: the plan, and related data that must not be stored in it.
 #[derive(Debug)]
-pub struct Planning {
+pub struct PlanOutput {
     /// The plan.
     pub plan: Plan,
-    /// The plaintexts its inputs name.
+    /// The plaintext of each secret slot in the plan's inputs.
     pub secrets: SecretSlots,
     /// What a person should know, though nothing is refused.
     pub warnings: Diagnostics,
@@ -125,7 +125,7 @@ pub struct Planning {
 /// # Errors
 /// What stands in the way, warnings among it: references to nothing or in a circle, types that do
 /// not exist, protected resources that would have to go, kept secrets that nobody holds.
-pub fn plan(request: &PlanRequest<'_>) -> Result<Planning, Diagnostics> {
+pub fn plan(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics> {
     let planning = crate::planning::make(request)?;
     debug_assert_eq!(crate::check(&planning.plan), Ok(()), "a plan keeps its own promises");
     Ok(planning)

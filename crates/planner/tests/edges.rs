@@ -5,7 +5,7 @@ mod common;
 use common::Request;
 use common::notation::Written;
 use formwork_model::{DiagnosticCode, Json, Plan, StepId};
-use formwork_planner::Planning;
+use formwork_planner::PlanOutput;
 use serde_json::json;
 
 fn request(written: Json) -> Request {
@@ -175,7 +175,7 @@ fn defect_12_dependents_of_a_replaced_resource_follow_transitively() {
 }
 
 /// `whole` is replaced in some order, and `gone`, which is part of it, is no longer declared; with more of both.
-fn replacing(order: &str, resources: &[Json], rows: &[Json]) -> Planning {
+fn replacing(order: &str, resources: &[Json], rows: &[Json]) -> PlanOutput {
     let declared = [json!({"label": "whole", "order": order, "properties": {"fixed": 2, "must": 1}})];
     let there = [
         json!({"label": "whole", "native_id": "whole-1", "sent": {"fixed": 1, "must": 1}}),

@@ -6,7 +6,7 @@ use common::Request;
 use common::ledger::{apply, follow_up};
 use common::notation::Written;
 use formwork_model::{Action, Json, Plan, RowRef, Step};
-use formwork_planner::Planning;
+use formwork_planner::PlanOutput;
 use proptest::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -72,7 +72,7 @@ fn resources(random: &[Random]) -> Vec<Json> {
     random.iter().enumerate().map(|(at, random)| resource(at, random)).collect()
 }
 
-fn planned(request: &Request) -> Planning {
+fn planned(request: &Request) -> PlanOutput {
     match request.plan() {
         Ok(planning) => planning,
         Err(found) => panic!("a sound request has a plan: {found:?}"),
@@ -80,7 +80,7 @@ fn planned(request: &Request) -> Planning {
 }
 
 /// The plan for `next` on top of what applying `before` leaves.
-fn on_top(before: &[Random], next: &[Random]) -> (Request, Planning) {
+fn on_top(before: &[Random], next: &[Random]) -> (Request, PlanOutput) {
     let first = request(&resources(before));
     let made = planned(&first);
     let rows = apply(&[], &made.plan, &made.secrets);

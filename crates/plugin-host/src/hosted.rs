@@ -253,7 +253,7 @@ impl ResourcePlugin for Hosted {
     }
 
     fn conceal(&self, secret: &Secret<Json>) {
-        self.supervisor.hush().learn(secret.expose());
+        self.supervisor.log_redactor().learn(secret.expose());
     }
 
     fn label_config(&self) -> LabelConfig {
@@ -278,7 +278,7 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: CreateRequest,
     ) -> Result<ProgressResult, PluginError> {
-        self.supervisor.hush().learn_at(&request.secret_paths, request.properties.expose());
+        self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let type_name = request.resource_type.clone();
         let message = pb::CreateRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.create(it).await).await {
@@ -301,7 +301,7 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: UpdateRequest,
     ) -> Result<ProgressResult, PluginError> {
-        self.supervisor.hush().learn_at(&request.secret_paths, request.desired_properties.expose());
+        self.supervisor.log_redactor().learn_at(&request.secret_paths, request.desired_properties.expose());
         let message = pb::UpdateRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.update(it).await).await {
             Ok((answer, millis)) => answer.into_outcome(&self.named(), millis),
@@ -327,7 +327,7 @@ impl ResourcePlugin for Hosted {
         request: ReviewRequest,
     ) -> Result<Review, PluginError> {
         if let Some(desired) = &request.desired_properties {
-            self.supervisor.hush().learn_at(&request.secret_paths, desired.expose());
+            self.supervisor.log_redactor().learn_at(&request.secret_paths, desired.expose());
         }
         let message = pb::ReviewRequest::from((context, request));
         let send = async |mut client: Client, it| match client.review_change(it).await {
@@ -374,7 +374,7 @@ impl ResourcePlugin for Hosted {
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
-        self.supervisor.hush().learn_at(&request.secret_paths, request.properties.expose());
+        self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::ValidateRequest::from(request);
         let within = self.supervisor.limits().validate;
         let send = async |mut client: Client, it| client.validate(it).await;

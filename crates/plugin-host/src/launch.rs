@@ -3,10 +3,10 @@
 
 use crate::announce::AnnounceRequest;
 use crate::error::LaunchError;
-use crate::hush::Hush;
 use crate::options::{HostLimits, Overhear};
 use crate::output::{self, LastWords, Stream, Writer};
 use crate::process::{Ended, Running, Warden};
+use crate::redact::LogRedactor;
 use formwork_model::TypeName;
 use formwork_plugin::PluginType;
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
@@ -59,7 +59,7 @@ pub(crate) struct Launch {
     pub(crate) sockets: PathBuf,
     pub(crate) limits: HostLimits,
     /// What its processes were told and may not repeat.
-    pub(crate) hush: Hush,
+    pub(crate) log_redactor: LogRedactor,
     /// Who hears what they write.
     pub(crate) overhear: Option<Overhear>,
 }
@@ -159,7 +159,7 @@ impl Launch {
         let writer = Writer {
             plugin: self.name.clone(),
             last: last_words.clone(),
-            hush: self.hush.clone(),
+            log_redactor: self.log_redactor.clone(),
             overhear: self.overhear.clone(),
         };
         if let Some(stdout) = child.stdout.take() {

@@ -1,8 +1,8 @@
 //! What a plugin's process writes: logged line by line at the level that each line names, and its last words kept.
 
 use crate::escape::shown;
-use crate::hush::Hush;
 use crate::options::Overhear;
+use crate::redact::LogRedactor;
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -51,7 +51,7 @@ pub(crate) struct Writer {
     pub(crate) plugin: Arc<str>,
     pub(crate) last: LastWords,
     /// What it may not repeat.
-    pub(crate) hush: Hush,
+    pub(crate) log_redactor: LogRedactor,
     /// Who hears it as it is.
     pub(crate) overhear: Option<Overhear>,
 }
@@ -80,7 +80,7 @@ fn tell(writer: &Writer, stream: Stream, (line, whole): (&str, bool), pace: &mut
         return;
     }
     let plugin = &*writer.plugin;
-    let line = writer.hush.clean(line, whole);
+    let line = writer.log_redactor.clean(line, whole);
     if stream == Stream::Error {
         writer.last.add(&line);
     }

@@ -2,7 +2,6 @@
 
 use crate::error::{Fault, InstallError, LaunchError};
 use crate::hosted::Hosted;
-use crate::hush::Hush;
 use crate::inspect::{self, Files, Inspected, Silence};
 use crate::installed::{self, Installed};
 use crate::launch::{Launch, is_of};
@@ -10,6 +9,7 @@ use crate::manifest::{Manifest, PluginKind};
 use crate::native_id::Identifiers;
 use crate::options::{HostOptions, PluginOptions};
 use crate::packages::PackageSource;
+use crate::redact::LogRedactor;
 use crate::supervise::Supervisor;
 use crate::types::PluginTypeRules;
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
@@ -401,7 +401,7 @@ fn launch(
         environment,
         sockets: options.sockets.clone(),
         limits,
-        hush: Hush::default(),
+        log_redactor: LogRedactor::default(),
         overhear: options.overhear.clone(),
     }
 }

@@ -2,10 +2,10 @@
 //! soon; and no longer when the host ends.
 
 use crate::error::LaunchError;
-use crate::hush::Hush;
 use crate::launch::Launch;
 use crate::options::HostLimits;
 use crate::process::{Ended, Running};
+use crate::redact::LogRedactor;
 use formwork_secret::random_bytes;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -179,8 +179,8 @@ impl Supervisor {
     }
 
     /// What its processes may not repeat.
-    pub(crate) fn hush(&self) -> &Hush {
-        &self.launch.hush
+    pub(crate) fn log_redactor(&self) -> &LogRedactor {
+        &self.launch.log_redactor
     }
 
     /// The name of the plugin.

@@ -16,6 +16,7 @@ mod openapi;
 mod options;
 mod peer;
 mod plan_views;
+mod protocol_errors;
 mod query;
 mod router;
 mod routes;
@@ -23,7 +24,6 @@ mod serve;
 mod shutdown;
 mod status;
 mod stream;
-mod unread;
 mod views;
 
 pub use endpoint::{EndpointInfo, endpoints};

@@ -1,7 +1,7 @@
 //! Sockets: who may listen where, and how the server stops.
 
 use crate::peer::Peer;
-use crate::unread::{Turn, Worded};
+use crate::protocol_errors::{Turn, Worded};
 use crate::{ServerOptions, Shutdown, router};
 use axum::Router;
 use formwork_control::Control;

@@ -3,9 +3,9 @@
 
 use crate::catalog::Backend;
 use formwork_model::{
-    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Handling, Json, Label, Matching, Mode,
-    OnFailure, Ownership, Part, Path, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Secret, SourceMap,
-    StackDesired, StackId, StackKey, Visibility,
+    DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Json, Label, Matching, Mode, OnFailure,
+    Ownership, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Secret,
+    SourceMap, StackDesired, StackId, StackKey, Visibility,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -137,7 +137,7 @@ impl Declared {
             deletion_policy: self.policy,
             metadata: None,
             properties_path: path.key("properties"),
-            handling: Handling::default(),
+            handling: PlanOverrides::default(),
             path,
         }
     }

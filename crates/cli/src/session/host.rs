@@ -1,9 +1,9 @@
 //! A process that serves its data directory: for one command, or as the agent.
 
+use super::background::keep_up;
 use super::interrupt::StopRequest;
 use super::lock::{DataLock, Holder};
 use super::recovery::Awaited;
-use super::upkeep::keep_up;
 use super::{Need, SessionError, log, plugins, stores};
 use crate::ui::say;
 use formwork_api::Client;

@@ -1,16 +1,16 @@
 //! Where a command's requests go: to a server elsewhere, to the agent of the data directory, or to
 //! this process, which becomes that agent for as long as it is needed (architecture, "Edges").
 
+mod background;
 mod error;
 mod host;
 mod interrupt;
+mod locator;
 mod lock;
 pub(crate) mod log;
 pub(crate) mod plugins;
 mod recovery;
-mod site;
 mod stores;
-mod upkeep;
 
 pub(crate) use error::SessionError;
 pub(crate) use host::Host;
@@ -22,7 +22,7 @@ use crate::exit::Exit;
 use formwork_api::{Client, Endpoint};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
 use interrupt::Interrupts;
-use site::{Requests, Site};
+use locator::{Requests, Site};
 use std::cell::Cell;
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! The change rule backwards: the least that a declaration must change in to be *already there*.
 
 use super::compare::{Sameness, Secrets, compare_property, entity_key};
+use super::compare_hinted::{Guide, Lens, Look, MOST_PAIRED, Placed, compare_guided, unequal};
 use super::drift::drift;
-use super::guided::{Guide, Lens, Look, MOST_PAIRED, Placed, compare_guided, unequal};
 use super::rule::{Way, hint, is_private};
 use super::view::View;
 use formwork_model::{

@@ -1,7 +1,7 @@
 //! Drift: what was changed at the provider behind our back.
 
+use super::compare_hinted::Guide;
 use super::grow::{lift, property_of};
-use super::guided::Guide;
 use super::rule::{Way, has_drifted, hint, is_private};
 use super::view::View;
 use formwork_model::{Object, PatchOp, Path, Schema, Stored, TypeCapabilities};

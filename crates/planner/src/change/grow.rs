@@ -1,7 +1,7 @@
 //! Collections that only grow: what `Ownership::Additive` makes of a declared value.
 
 use super::compare::{Sameness, Secrets, compare, entity_key};
-use super::guided::{Guide, Lens, Look, compare_guided};
+use super::compare_hinted::{Guide, Lens, Look, compare_guided};
 use super::rule::hint;
 use super::view::View;
 use formwork_model::{Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod};

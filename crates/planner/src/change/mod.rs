@@ -4,16 +4,16 @@
 mod absorb;
 mod bag;
 mod compare;
+mod compare_hinted;
+mod create_only;
 mod drift;
-mod fixed;
 mod grow;
-mod guided;
 mod rule;
 mod view;
 
 pub use absorb::unabsorbed;
+pub use compare_hinted::{is_same, is_seen_as};
 pub use drift::drift;
-pub use guided::{is_same, is_seen_as};
 
 pub(crate) use bag::{Bag, Member};
 pub(crate) use grow::{Growth, Lifted, grow, lift};

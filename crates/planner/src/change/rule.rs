@@ -6,9 +6,9 @@
 
 use super::bag::{Bag, Member};
 use super::compare::{Sameness, Secrets, compare_property};
-use super::fixed::{FixedChange, fixed_changes, is_fixed, same_private_parts};
+use super::compare_hinted::{Declared, Guide, Lens, Look, compare_guided, declared_keys};
+use super::create_only::{FixedChange, fixed_changes, is_fixed, same_private_parts};
 use super::grow::{Growth, grow, property_of};
-use super::guided::{Declared, Guide, Lens, Look, compare_guided, declared_keys};
 use super::view::View;
 use super::{Comparison, Verdict};
 use formwork_model::{

@@ -6,7 +6,7 @@
 use super::cause::{about, declaration_place};
 use super::declare::Case;
 use super::draft::{Draft, Identity};
-use super::world::{Seen, matches_target};
+use super::request_index::{Seen, matches_target};
 use crate::{Import, ImportKey};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Guard, NativeId, OnFailure, PatchOp, Row, Undo, fingerprint,

@@ -2,7 +2,7 @@
 
 use super::declare::Case;
 use super::draft::Draft;
-use super::world::{Found, World};
+use super::request_index::{Found, RequestIndex};
 use crate::change::{hint, is_always_sent};
 use formwork_model::{
     Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref, ResourceDesired,
@@ -19,17 +19,21 @@ pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
 }
 
 /// Where a resource is declared.
-pub(crate) fn declaration_place(world: &World<'_>, resource: &ResourceDesired) -> Option<Place> {
+pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<Place> {
     world.request.desired.source_map.key_place(&resource.path)
 }
 
 /// Where a property of a resource is declared.
-pub(crate) fn property_place(world: &World<'_>, resource: &ResourceDesired, path: &Path) -> Option<Place> {
+pub(crate) fn property_place(
+    world: &RequestIndex<'_>,
+    resource: &ResourceDesired,
+    path: &Path,
+) -> Option<Place> {
     world.request.desired.source_map.place(&resource.properties_path.join(path))
 }
 
 /// A cause of one link at the declaration.
-pub(crate) fn about(world: &World<'_>, resource: &ResourceDesired, what: &str) -> Cause {
+pub(crate) fn about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
     Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
 }
 
@@ -75,8 +79,8 @@ impl Draft<'_, '_> {
     /// The cause of the step that a reference waits for, cut short: its first links and its root.
     fn inherited(&self, case: &Case<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
         let Found::Node(node) = self.world.find(case.node.stack, &reference.to) else { return Vec::new() };
-        let Some(fate) = self.fates[node as usize] else { return Vec::new() };
-        let links = &self.steps[fate.step.index()].cause.0;
+        let Some(planned_outcome) = self.planned_outcomes[node as usize] else { return Vec::new() };
+        let links = &self.steps[planned_outcome.step.index()].cause.0;
         let Some((root, rest)) = links.split_last() else { return Vec::new() };
         let shown = rest.iter().take(MOST_INHERITED - 1);
         shown.chain(std::iter::once(root)).cloned().collect()

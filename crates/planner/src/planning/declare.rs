@@ -1,10 +1,10 @@
 //! Deciding one declared resource: create, change, record or leave it.
 
 use super::cause::{about, declaration_place, link, unknown_refs};
-use super::draft::{CleanupDraft, Draft, Fate, Identity, blank};
+use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::inputs::Binder;
+use super::request_index::{Node, Seen, is_tombstone};
 use super::resolve::{Keeping, Resolver};
-use super::world::{Node, Seen, is_tombstone};
 use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base, judge};
 use formwork_model::{
     Action, Cause, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule,
@@ -360,7 +360,9 @@ impl<'a> Draft<'_, 'a> {
     fn awaited(&self, case: &Case<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_model::RefPath)> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
-            let entry = self.fate_of(case, reference).map(|fate| (fate.step, reference.path.clone()));
+            let entry = self
+                .fate_of(case, reference)
+                .map(|planned_outcome| (planned_outcome.step, reference.path.clone()));
             if let Some(entry) = entry.filter(|entry| !awaited.contains(entry)) {
                 awaited.push(entry);
             }
@@ -368,9 +370,9 @@ impl<'a> Draft<'_, 'a> {
         awaited
     }
 
-    pub(crate) fn fate_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<Fate> {
+    pub(crate) fn fate_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
         match self.world.find(case.node.stack, &reference.to) {
-            super::world::Found::Node(node) => self.fates[node as usize],
+            super::request_index::Found::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
         }
     }
@@ -378,7 +380,8 @@ impl<'a> Draft<'_, 'a> {
     /// Whether the object has to go before what it refers to for good: one of the two goes before anything comes in its
     /// place, so that nothing can be waited for that would tell whether the reference changes.
     fn goes_along(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
-        self.refers_for_good(case, patch, |fate| fate.replaced) && self.deletes_first(case, object, patch)
+        self.refers_for_good(case, patch, |planned_outcome| planned_outcome.replaced)
+            && self.deletes_first(case, object, patch)
     }
 
     /// Whether a create-only property is the id of an object so far, and refers to one that is made anew.
@@ -398,7 +401,7 @@ impl<'a> Draft<'_, 'a> {
         &self,
         case: &Case<'_, '_>,
         patch: &[PatchOp],
-        is_such: impl Fn(Fate) -> bool,
+        is_such: impl Fn(PlannedOutcome) -> bool,
     ) -> bool {
         let immutable = patch.iter().filter(|operation| operation.immutable);
         let mut references = immutable.flat_map(unknown_refs);
@@ -407,7 +410,8 @@ impl<'a> Draft<'_, 'a> {
 
     /// Whether what a reference points to is certainly made anew.
     fn surely_changes(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
-        self.fate_of(case, reference).is_some_and(|fate| fate.identity == Identity::Changes)
+        self.fate_of(case, reference)
+            .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
     }
 
     /// Says beforehand what the provider will refuse (seed 4, "A Failed Deploy Still Answers 2xx":
@@ -440,7 +444,7 @@ impl<'a> Draft<'_, 'a> {
     fn bag(&mut self, case: &Case<'_, 'a>, previous: Option<&'a Stored>, keeping: Keeping) -> Bag<'a> {
         let mut resolver = Resolver {
             world: self.world,
-            fates: &self.fates,
+            planned_outcomes: &self.planned_outcomes,
             stack: case.node.stack,
             resource: case.resource(),
             secrecy: self.world.secrecy(case, previous),
@@ -477,7 +481,7 @@ impl<'a> Draft<'_, 'a> {
         let mut step = blank(stack, &resource.label, row, type_name, target_of(case), action);
         step.deletion_policy = resource.deletion_policy;
         step.after_steps = self.after(case.index);
-        if let Some(before) = self.fates[case.index as usize] {
+        if let Some(before) = self.planned_outcomes[case.index as usize] {
             step.after_steps.push(before.step);
         }
         step.references = self.references(case.index);
@@ -497,8 +501,8 @@ impl<'a> Draft<'_, 'a> {
     ) -> StepId {
         let replaced = step.action == Action::Replace && step.when == Condition::Always;
         let id = self.push(step, case.node.row);
-        self.fates[case.index as usize] =
-            Some(Fate { step: id, identity, settled, replaced, goes_first: false });
+        self.planned_outcomes[case.index as usize] =
+            Some(PlannedOutcome { step: id, identity, settled, replaced, goes_first: false });
         id
     }
 }

@@ -1,7 +1,7 @@
 //! A plan while it is being made.
 
 use super::links::Links;
-use super::world::World;
+use super::request_index::RequestIndex;
 use crate::ImportKey;
 use formwork_model::{Action, Guard, Json, Patch, Undo};
 use formwork_model::{
@@ -11,10 +11,10 @@ use formwork_model::{
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::BTreeMap;
 
-/// What becomes of a declared resource, as far as those that refer to it must know.
+/// The planned outcome of a declared resource, as needed to plan the resources that refer to it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Fate {
-    /// The last step about it.
+pub(crate) struct PlannedOutcome {
+    /// The resource's last step.
     pub(crate) step: StepId,
     pub(crate) identity: Identity,
     /// Whether its properties stay as they are known.
@@ -70,14 +70,14 @@ impl Slots {
 
 /// A plan while it is being made.
 pub(crate) struct Draft<'w, 'a> {
-    pub(crate) world: &'w World<'a>,
+    pub(crate) world: &'w RequestIndex<'a>,
     pub(crate) links: &'w Links,
     pub(crate) steps: Vec<Step>,
     pub(crate) bases: Vec<BaseRow>,
     pub(crate) slots: Slots,
     pub(crate) found: &'w mut Diagnostics,
     /// Per declared resource, once it is decided.
-    pub(crate) fates: Vec<Option<Fate>>,
+    pub(crate) planned_outcomes: Vec<Option<PlannedOutcome>>,
     /// Whether any object so far goes before its replacement comes.
     pub(crate) any_goes_first: bool,
     /// The step that settles each row's open intent.
@@ -94,7 +94,7 @@ pub(crate) struct Draft<'w, 'a> {
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
-    pub(crate) fn new(world: &'w World<'a>, links: &'w Links, found: &'w mut Diagnostics) -> Self {
+    pub(crate) fn new(world: &'w RequestIndex<'a>, links: &'w Links, found: &'w mut Diagnostics) -> Self {
         Self {
             world,
             links,
@@ -102,7 +102,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             bases: Vec::with_capacity(world.nodes.len()),
             slots: Slots::default(),
             found,
-            fates: vec![None; world.nodes.len()],
+            planned_outcomes: vec![None; world.nodes.len()],
             any_goes_first: false,
             resolving: FxHashMap::default(),
             move_steps: FxHashMap::default(),
@@ -164,7 +164,12 @@ impl<'w, 'a> Draft<'w, 'a> {
     pub(crate) fn after(&self, node: u32) -> Vec<StepId> {
         let dependencies = self.links.nodes.of(node as usize);
         let mut after = Vec::with_capacity(dependencies.len() + 1);
-        after.extend(dependencies.iter().filter_map(|on| self.fates[*on as usize]).map(|fate| fate.step));
+        after.extend(
+            dependencies
+                .iter()
+                .filter_map(|on| self.planned_outcomes[*on as usize])
+                .map(|planned_outcome| planned_outcome.step),
+        );
         if !self.resolving.is_empty() {
             let row = self.world.node(node).row;
             after.extend(row.and_then(|row| self.resolving.get(&row)));

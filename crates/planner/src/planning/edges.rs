@@ -1,7 +1,7 @@
 //! What kinds of references mean for order, beyond that what is referred to comes first (seed 1, "EdgeKind").
 
 use super::links::for_each_ref;
-use super::world::{Found, World};
+use super::request_index::{Found, RequestIndex};
 use crate::graph::narrow;
 use formwork_model::{
     EdgeKind, Expr, ExprLeaf, Json, ListParameter, Parent, Path, RefTarget, Row, Segment, Stored, StoredLeaf,
@@ -11,13 +11,13 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 /// The declared resources that are part of others, by the type of those.
 pub(crate) struct Children<'w, 'a> {
-    world: &'w World<'a>,
+    world: &'w RequestIndex<'a>,
     of_type: FxHashMap<TypeName, Vec<u32>>,
 }
 
 impl<'w, 'a> Children<'w, 'a> {
     /// All of them, if any declared resource cares.
-    pub(crate) fn new(world: &'w World<'a>) -> Self {
+    pub(crate) fn new(world: &'w RequestIndex<'a>) -> Self {
         let mut of_type: FxHashMap<TypeName, Vec<u32>> = FxHashMap::default();
         if world.nodes.iter().any(|node| world.kind(node.kind).runs_with) {
             for at in 0..narrow(world.nodes.len()) {
@@ -59,18 +59,18 @@ impl<'w, 'a> Children<'w, 'a> {
 }
 
 /// The type that a declared resource's type is part of.
-fn parent_of<'w>(world: &'w World<'_>, node: u32) -> Option<&'w Parent> {
+fn parent_of<'w>(world: &'w RequestIndex<'_>, node: u32) -> Option<&'w Parent> {
     world.kind(world.node(node).kind).rules.as_deref()?.parent()
 }
 
 /// Whether a declared resource carries all that tells its parent apart, of this very resource.
-fn is_part_of(world: &World<'_>, child: u32, parent: u32) -> bool {
+fn is_part_of(world: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
     let Some(declared) = parent_of(world, child) else { return false };
     let carries = |mapping: &ListParameter| carries(world, child, parent, mapping);
     !declared.list_parameters.is_empty() && declared.list_parameters.iter().all(carries)
 }
 
-fn carries(world: &World<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
+fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
     let (part, whole) = (world.node(child), world.node(parent));
     let there = whole.resource.properties.at(&dotted(&mapping.parent_property));
     match part.resource.properties.at(&dotted(&mapping.parameter)) {
@@ -98,7 +98,7 @@ fn dotted(name: &str) -> Path {
 }
 
 /// The rows that a row refers to only in order to be reached through them: they go first.
-pub(crate) fn reached_through(world: &World<'_>, row: usize) -> FxHashSet<usize> {
+pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let mut through = FxHashSet::default();
     let Some(object) = &world.request.rows[row].current else { return through };
     let entry = world.kind_of(&object.type_name).map(|kind| world.kind(kind));
@@ -127,7 +127,7 @@ pub(crate) fn reached_through(world: &World<'_>, row: usize) -> FxHashSet<usize>
 }
 
 /// Whether a row is part of another: whether it was given all that tells that one apart.
-fn is_child(world: &World<'_>, row: usize, whole: usize) -> bool {
+fn is_child(world: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
     let (part, whole) = (&world.request.rows[row], &world.request.rows[whole]);
     let kind = world.kind_of(&part.type_name).map(|kind| world.kind(kind));
     let Some(parent) = kind.and_then(|kind| kind.rules.as_deref()?.parent()) else { return false };
@@ -161,7 +161,7 @@ pub(super) enum Bond {
 }
 
 /// The bond of an object of a type, by what it was sent, to the object of a row that it refers to.
-pub(super) fn bond(world: &World<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
+pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
     let Some(rules) = world.kind_of(type_name).and_then(|kind| world.kind(kind).rules.as_deref()) else {
         return Bond::Loose;
     };
@@ -178,7 +178,7 @@ pub(super) fn bond(world: &World<'_>, type_name: &TypeName, sent: &Stored, to: &
 }
 
 /// The rows whose objects that of a row can't let go of, however indirectly.
-pub(super) fn held_by(world: &World<'_>, row: usize) -> FxHashSet<usize> {
+pub(super) fn held_by(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let rows = world.request.rows;
     let (mut held, mut open) = (FxHashSet::default(), vec![row]);
     while let Some(at) = open.pop() {

@@ -2,12 +2,12 @@
 
 use super::declare::Case;
 use super::draft::Draft;
-use super::world::{Found, World};
+use super::request_index::{Found, RequestIndex};
 use crate::change::{Bag, Member};
 use crate::secrecy::Secrecy;
 use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored};
 
-impl World<'_> {
+impl RequestIndex<'_> {
     /// The rules for which values of a resource are secret, given what was sent last.
     pub(crate) fn secrecy<'s>(&'s self, case: &Case<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
         let identity = self.kind(case.node.kind).rules.as_ref().map_or(&[][..], |rules| rules.identity());

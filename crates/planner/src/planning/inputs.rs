@@ -1,8 +1,8 @@
 //! What a step will send: the declaration with references bound to rows and secrets in slots.
 
 use super::draft::Slots;
+use super::request_index::{Found, RequestIndex};
 use super::resolve::{Keeping, subtree};
-use super::world::{Found, World};
 use crate::change::Lifted;
 use crate::secrecy::Secrecy;
 use formwork_model::{
@@ -25,7 +25,7 @@ impl Lifted for InputLeaf {
 
 /// Binds what is declared in one stack.
 pub(crate) struct Binder<'r, 'a> {
-    pub(crate) world: &'r World<'a>,
+    pub(crate) world: &'r RequestIndex<'a>,
     pub(crate) stack: usize,
     pub(crate) slots: &'r mut Slots,
     /// What was sent last, for values that are kept.

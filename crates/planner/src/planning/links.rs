@@ -1,7 +1,7 @@
 //! The dependencies between the resources of a request, by reference and by name.
 
 use super::edges::Children;
-use super::world::{Found, World};
+use super::request_index::{Found, RequestIndex};
 use crate::graph::{
     Csr, MOST_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
@@ -50,7 +50,7 @@ fn path_of_ref(expr: &Expr, wanted: &dyn Fn(&Ref) -> bool) -> Option<Path> {
 
 impl Links {
     /// The dependencies of a request, or what is wrong with them.
-    pub(crate) fn new(world: &World<'_>, found: &mut Diagnostics) -> Option<Self> {
+    pub(crate) fn new(world: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Self> {
         let mut linker = Linker {
             world,
             found,
@@ -82,7 +82,7 @@ impl Links {
 }
 
 /// Where a dependency between two declared resources is declared.
-fn dependency_path(world: &World<'_>, from: u32, to: u32) -> Option<Path> {
+fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path> {
     let node = world.node(from);
     let is_it = |reference: &Ref| world.find(node.stack, &reference.to) == Found::Node(to);
     if let Some(path) = path_of_ref(&node.resource.properties, &is_it) {
@@ -96,7 +96,7 @@ fn dependency_path(world: &World<'_>, from: u32, to: u32) -> Option<Path> {
 }
 
 struct Linker<'w, 'a> {
-    world: &'w World<'a>,
+    world: &'w RequestIndex<'a>,
     found: &'w mut Diagnostics,
     nodes: Vec<(u32, u32)>,
     rows: Vec<(u32, u32)>,

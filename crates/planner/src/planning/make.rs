@@ -1,21 +1,21 @@
 //! From a request to a plan.
 
-use super::ahead::referrers_first;
 use super::draft::{Draft, Slots};
+use super::early_deletes::referrers_first;
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, several, target_text};
 use super::move_step::source_stacks;
+use super::request_index::{Found, RequestIndex};
 use super::resolve::Keeping;
-use super::world::{Found, World};
 use crate::graph::unknown_reference;
-use crate::{PlanRequest, Planning};
+use crate::{PlanOutput, PlanRequest};
 use formwork_model::{Diagnostics, Expr, Inputs, PLAN_FORMAT, Path, Plan, PlannedStack};
 use indexmap::IndexMap;
 
 /// Makes the plan.
-pub(crate) fn make(request: &PlanRequest<'_>) -> Result<Planning, Diagnostics> {
+pub(crate) fn make(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics> {
     let mut found = Diagnostics::default();
-    let world = World::new(request, &mut found);
+    let world = RequestIndex::new(request, &mut found);
     let links = Links::new(&world, &mut found);
     report_outputs(&world, &mut found);
     let Some(links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
@@ -43,11 +43,11 @@ pub(crate) fn make(request: &PlanRequest<'_>) -> Result<Planning, Diagnostics> {
         bases,
         types,
     };
-    Ok(Planning { plan, secrets: slots.secrets, warnings: found })
+    Ok(PlanOutput { plan, secrets: slots.secrets, warnings: found })
 }
 
 /// The stacks in id order, with what is to be shown once all is done.
-fn planned_stacks(world: &World<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
+fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
     let mut stacks: Vec<PlannedStack> = Vec::with_capacity(world.request.desired.stacks.len());
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
         let mut bind = |expr: &Expr| -> Inputs {
@@ -72,7 +72,7 @@ fn planned_stacks(world: &World<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
 }
 
 /// Reports references in outputs and metadata to what does not exist.
-fn report_outputs(world: &World<'_>, found: &mut Diagnostics) {
+fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
     let source = &world.request.desired.source_map;
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
         let outputs = stack.outputs.iter().map(|(name, expr)| (Path::of(["outputs", name]), expr));

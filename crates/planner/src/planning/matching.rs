@@ -8,7 +8,7 @@
 //!
 //! Only an alias takes a row that would otherwise stay. A rule that fits several rows takes none.
 
-use super::world::World;
+use super::request_index::RequestIndex;
 use crate::graph::narrow;
 use crate::moves::{in_clear, referred_value};
 use crate::{Move, PlanRequest};
@@ -47,7 +47,7 @@ type Candidates = FxHashMap<(TypeName, Key), Vec<usize>>;
 
 /// See [`crate::possible_moves`].
 pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
-    let world = World::assuming(request, Unchecked::Possible, &mut Diagnostics::default());
+    let world = RequestIndex::assuming(request, Unchecked::Possible, &mut Diagnostics::default());
     let moves = world.nodes.iter().filter_map(|node| {
         let (at, resource) = (node.row?, node.resource);
         let row = &request.rows[at];
@@ -62,7 +62,7 @@ pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     moves.collect()
 }
 
-impl<'a> World<'a> {
+impl<'a> RequestIndex<'a> {
     /// Gives moved resources their rows, once all others have theirs, and notes which rows change stack or target.
     pub(super) fn match_moves(&mut self) {
         let mut open: Vec<usize> = (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect();
@@ -211,7 +211,7 @@ impl<'a> World<'a> {
     }
 
     fn is_on_target(&self, node: usize, row: &Row) -> bool {
-        super::world::matches_target(row, self.nodes[node].resource)
+        super::request_index::matches_target(row, self.nodes[node].resource)
     }
 
     /// Whether nothing that identifies an object, or is fixed when it is created, shows that it is another one. Only

@@ -2,16 +2,16 @@
 //! that decides each resource knowing what becomes of those it refers to.
 
 mod adopt;
-mod ahead;
 mod amend;
 mod cause;
 mod cleanup;
 mod declare;
+mod delete_order;
 mod draft;
+mod early_deletes;
 mod edges;
 mod identity;
 mod inputs;
-mod leaving;
 mod links;
 mod make;
 mod matching;
@@ -20,9 +20,9 @@ mod previous;
 mod removal;
 mod renamed;
 mod replace;
+mod request_index;
 mod requested;
 mod resolve;
-mod world;
 
 pub(crate) use make::make;
 pub(crate) use matching::possible_moves;

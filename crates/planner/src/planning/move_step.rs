@@ -3,7 +3,7 @@
 use super::cause::about;
 use super::declare::Case;
 use super::draft::{Draft, Identity};
-use super::world::{Found, World};
+use super::request_index::{Found, RequestIndex};
 use formwork_model::{
     Action, BaseRow, Patch, PlannedStack, Row, RowRef, StackKey, Step, TARGET_TYPE, TargetName, TargetRev,
 };
@@ -26,7 +26,8 @@ impl Draft<'_, '_> {
         if let Some(Found::Node(target)) =
             world.new_target(at).map(|it| world.find_target(case.node.stack, it))
         {
-            step.after_steps.extend(self.fates[target as usize].map(|fate| fate.step));
+            step.after_steps
+                .extend(self.planned_outcomes[target as usize].map(|planned_outcome| planned_outcome.step));
         }
         step.references = self.references_after_move(at);
         step.patch = Patch::of_move(stacks, targets);
@@ -87,7 +88,7 @@ impl Draft<'_, '_> {
 }
 
 /// The stacks that are not declared and that rows move out of. The operation must hold them too.
-pub(crate) fn source_stacks(world: &World<'_>) -> Vec<PlannedStack> {
+pub(crate) fn source_stacks(world: &RequestIndex<'_>) -> Vec<PlannedStack> {
     let mut moved: Vec<usize> = world.moved.iter().copied().collect();
     moved.sort_unstable();
     let sources = world.request.known.iter().filter_map(|(key, id)| {
@@ -106,7 +107,7 @@ pub(crate) fn source_stacks(world: &World<'_>) -> Vec<PlannedStack> {
 }
 
 /// The stack that a row is in before the plan runs.
-pub(crate) fn stack_key<'a>(world: &World<'a>, row: &Row) -> Option<&'a StackKey> {
+pub(crate) fn stack_key<'a>(world: &RequestIndex<'a>, row: &Row) -> Option<&'a StackKey> {
     let declared = world.request.desired.stacks.iter().map(|stack| (&stack.key, &stack.id));
     declared.chain(world.request.known).find(|(_, id)| **id == row.stack).map(|(key, _)| key)
 }

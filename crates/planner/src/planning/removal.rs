@@ -3,7 +3,7 @@
 use super::cleanup::DELETES;
 use super::declare::existing;
 use super::draft::{CleanupDraft, Draft, blank};
-use super::world::Seen;
+use super::request_index::Seen;
 use formwork_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, IntentKind, Object,
     OpenIntent, OperationKind, Patch, Path, Row, Step, StepId, TargetRev, TypeName, fingerprint,
@@ -82,12 +82,12 @@ impl Draft<'_, '_> {
         if going.is_empty() {
             return freed;
         }
-        for (node, fate) in world.nodes.iter().zip(&self.fates) {
-            let (Some(row), Some(fate)) = (node.row, fate) else { continue };
+        for (node, planned_outcome) in world.nodes.iter().zip(&self.planned_outcomes) {
+            let (Some(row), Some(planned_outcome)) = (node.row, planned_outcome) else { continue };
             let references = &world.request.rows[row].references;
             for at in references.iter().filter_map(|id| going.get(id)) {
                 if world.row_stacks[*at] != Some(node.stack) {
-                    freed.entry(*at).or_default().push(fate.step);
+                    freed.entry(*at).or_default().push(planned_outcome.step);
                 }
             }
         }

@@ -2,11 +2,11 @@
 
 use super::cause::{declaration_place, link};
 use super::declare::{Case, Change, disposal, existing, kept_paths, settled_patch};
-use super::draft::{CleanupDraft, Draft, Fate, Identity, blank};
+use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::edges::held_by;
 use super::links::for_each_ref;
+use super::request_index::Found;
 use super::resolve::{Keeping, unavailable};
-use super::world::Found;
 use crate::change::Verdict;
 use formwork_model::{
     Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
@@ -105,9 +105,9 @@ impl<'a> Draft<'_, 'a> {
         if let Some(otherwise) = otherwise {
             self.otherwise(case, (row, object), otherwise, (step, identity));
         }
-        if let Some(fate) = self.fates[case.index as usize].as_mut() {
-            fate.goes_first = deleted.is_some();
-            self.any_goes_first |= fate.goes_first;
+        if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
+            planned_outcome.goes_first = deleted.is_some();
+            self.any_goes_first |= planned_outcome.goes_first;
         }
         if deleted.is_none() {
             self.cleanup_after(case, object, Some(object.native_id.clone()), step);
@@ -125,7 +125,8 @@ impl<'a> Draft<'_, 'a> {
         });
         said.extend(resource.target.as_ref().map(|target| self.world.find_target(case.node.stack, target)));
         let unsaid = self.links.nodes.of(case.index as usize).iter().filter(|on| {
-            let changes = self.fates[**on as usize].is_some_and(|fate| fate.identity != Identity::Stays);
+            let changes = self.planned_outcomes[**on as usize]
+                .is_some_and(|planned_outcome| planned_outcome.identity != Identity::Stays);
             changes && !said.contains(&Found::Node(**on))
         });
         let found: Vec<Diagnostic> = unsaid.map(|on| {
@@ -159,8 +160,8 @@ impl<'a> Draft<'_, 'a> {
         again.after_steps.extend([first, deleted]);
         (again.when, again.guard) = (when, Guard::None);
         self.settle(case, again, identity, false);
-        if let Some(fate) = self.fates[case.index as usize].as_mut() {
-            fate.replaced = self.steps[first.index()].when == Condition::Always;
+        if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
+            planned_outcome.replaced = self.steps[first.index()].when == Condition::Always;
         }
     }
 
@@ -178,10 +179,12 @@ impl<'a> Draft<'_, 'a> {
     fn delete_what_is_found(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
-        let (Some(at), Some(fate)) = (node.row, self.fates[index as usize]) else { return };
+        let (Some(at), Some(planned_outcome)) = (node.row, self.planned_outcomes[index as usize]) else {
+            return;
+        };
         let row = &world.request.rows[at];
         let (Some(intent), None) = (&row.intent, &row.current) else { return };
-        let creates = self.steps[fate.step.index()].action == Action::Create;
+        let creates = self.steps[planned_outcome.step.index()].action == Action::Create;
         let is_kept = intent.deletion_policy != DeletionPolicy::Delete;
         let Some(named) = row.references.iter().find(|named| self.goes_first(named)) else { return };
         if !creates || is_kept {
@@ -200,15 +203,16 @@ impl<'a> Draft<'_, 'a> {
         step.cause = Cause::of(text, step.place.clone());
         self.pin_name(&intent.type_name);
         let deleted = self.push(step, Some(at));
-        self.steps[fate.step.index()].after_steps.push(deleted);
-        self.fates[index as usize] = Some(Fate { goes_first: true, replaced: true, ..fate });
+        self.steps[planned_outcome.step.index()].after_steps.push(deleted);
+        self.planned_outcomes[index as usize] =
+            Some(PlannedOutcome { goes_first: true, replaced: true, ..planned_outcome });
     }
 
     /// Whether the object of a row certainly goes before its replacement comes.
     fn goes_first(&self, row: &RowId) -> bool {
         let node = self.world.row_index.get(row).and_then(|at| self.world.row_nodes[*at]);
-        let fate = node.and_then(|node| self.fates[node as usize]);
-        fate.is_some_and(|fate| fate.goes_first && fate.replaced)
+        let planned_outcome = node.and_then(|node| self.planned_outcomes[node as usize]);
+        planned_outcome.is_some_and(|planned_outcome| planned_outcome.goes_first && planned_outcome.replaced)
     }
 
     fn refuse_protected(&mut self, case: &Case<'_, '_>) {
@@ -325,7 +329,7 @@ impl<'a> Draft<'_, 'a> {
             (ImmutableRule::Refuse { .. }, _) => case.certainty() == Certainty::Tainted,
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
-                self.refers_for_good(case, patch, |fate| fate.goes_first)
+                self.refers_for_good(case, patch, |planned_outcome| planned_outcome.goes_first)
                     || handling.order.is_some() && self.any_goes_first && self.blocks_what_it_awaits(case)
             }
         }
@@ -335,7 +339,9 @@ impl<'a> Draft<'_, 'a> {
     /// place, both however indirectly. Then the new one can't come first.
     fn blocks_what_it_awaits(&self, case: &Case<'_, '_>) -> bool {
         let held = case.node.row.into_iter().flat_map(|row| held_by(self.world, row));
-        let goes_first = |node: &u32| self.fates[*node as usize].is_some_and(|fate| fate.goes_first);
+        let goes_first = |node: &u32| {
+            self.planned_outcomes[*node as usize].is_some_and(|planned_outcome| planned_outcome.goes_first)
+        };
         let blocked: FxHashSet<u32> =
             held.filter_map(|row| self.world.row_nodes[row]).filter(goes_first).collect();
         if blocked.is_empty() {

@@ -4,15 +4,15 @@ use super::declare::{Case, Change};
 use super::draft::Draft;
 use super::resolve::Keeping;
 use crate::change::{Subject, Verdict, judge};
-use formwork_model::{Condition, Handling, Object, Path, Row};
+use formwork_model::{Condition, Object, Path, PlanOverrides, Row};
 
 /// Has a resource replaced in the next plan: its whole object counts as something that cannot change in place.
-pub fn request_replacement(handling: &mut Handling) {
+pub fn request_replacement(handling: &mut PlanOverrides) {
     handling.fixed = vec![Path::root()];
 }
 
 /// Whether [`request_replacement`] was called for a resource.
-pub(crate) fn is_requested(handling: &Handling) -> bool {
+pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
     handling.fixed.iter().any(Path::is_root)
 }
 

@@ -1,7 +1,7 @@
 //! What a declaration is known to say before the plan runs.
 
-use super::draft::{Fate, Identity};
-use super::world::{Found, World};
+use super::draft::{Identity, PlannedOutcome};
+use super::request_index::{Found, RequestIndex};
 use crate::change::{Bag, Member, View, hint};
 use crate::secrecy::Secrecy;
 use formwork_model::{
@@ -51,8 +51,8 @@ pub(crate) enum Known {
 
 /// Resolves the declaration of one resource.
 pub(crate) struct Resolver<'r, 'a> {
-    pub(crate) world: &'r World<'a>,
-    pub(crate) fates: &'r [Option<Fate>],
+    pub(crate) world: &'r RequestIndex<'a>,
+    pub(crate) planned_outcomes: &'r [Option<PlannedOutcome>],
     pub(crate) stack: usize,
     pub(crate) resource: &'a ResourceDesired,
     pub(crate) secrecy: Secrecy<'r>,
@@ -238,10 +238,11 @@ impl<'a> Resolver<'_, 'a> {
     /// What a reference is known to be before the plan runs.
     fn known(&self, reference: &Ref) -> Known {
         let (there, identity, settled) = match self.world.find(self.stack, &reference.to) {
-            Found::Node(node) => match self.fates[node as usize] {
-                Some(fate) => {
-                    let fixed = fate.identity == Identity::Stays && self.is_fixed(node, &reference.path);
-                    (self.world.object_of(node), fate.identity, fate.settled || fixed)
+            Found::Node(node) => match self.planned_outcomes[node as usize] {
+                Some(planned_outcome) => {
+                    let fixed =
+                        planned_outcome.identity == Identity::Stays && self.is_fixed(node, &reference.path);
+                    (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }
                 None => return Known::Not,
             },
@@ -341,7 +342,9 @@ impl<'a> Resolver<'_, 'a> {
     /// what it resolved to when it was sent.
     fn as_sent(&self, reference: &Ref, path: &Path) -> Known {
         let settled = match self.world.find(self.stack, &reference.to) {
-            Found::Node(node) => self.fates[node as usize].is_some_and(|fate| fate.settled),
+            Found::Node(node) => {
+                self.planned_outcomes[node as usize].is_some_and(|planned_outcome| planned_outcome.settled)
+            }
             Found::Row(_) => true,
             Found::Nothing | Found::Several => false,
         };
@@ -386,7 +389,7 @@ impl Known {
 }
 
 /// The error for a kept value that must be sent and that nobody holds in the clear.
-pub(crate) fn unavailable(world: &World<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
+pub(crate) fn unavailable(world: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let message = format!(
         "`{}.{path}` keeps its previous value, but nobody holds it in the clear any more",

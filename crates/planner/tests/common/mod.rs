@@ -8,7 +8,7 @@ pub mod render;
 pub mod table;
 
 use formwork_model::{Desired, Diagnostics, InstanceKey, Observation, OperationKind, Row, RowId};
-use formwork_planner::{Imports, MoveFacts, PlanRequest, Planning, check, plan};
+use formwork_planner::{Imports, MoveFacts, PlanOutput, PlanRequest, check, plan};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The key of all tests.
@@ -30,7 +30,7 @@ pub struct Request {
 
 impl Request {
     /// The plan, checked by the plan checker.
-    pub fn plan(&self) -> Result<Planning, Diagnostics> {
+    pub fn plan(&self) -> Result<PlanOutput, Diagnostics> {
         let catalog = catalog::TestCatalog::new();
         let key = key();
         let planning = plan(&PlanRequest {

@@ -4,11 +4,11 @@
 
 use super::{Request, key};
 use formwork_model::{
-    Certainty, DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Generation, Handling,
-    IntentKind, Json, Label, Lookup, Matching, Mode, Object, Observation, OnFailure, OpenIntent,
-    OperationKind, Ownership, Part, Path, Planned, PlannedLeaf, Ref, RefPath, ReplaceOrder, ResourceDesired,
-    Row, RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey, Stored,
-    StoredLeaf, TargetRev, Timestamp, Tree, digest_of,
+    Certainty, DeletionPolicy, Dependency, Desired, EdgeKind, Expr, ExprLeaf, Generation, IntentKind, Json,
+    Label, Lookup, Matching, Mode, Object, Observation, OnFailure, OpenIntent, OperationKind, Ownership,
+    Part, Path, PlanOverrides, Planned, PlannedLeaf, Ref, RefPath, ReplaceOrder, ResourceDesired, Row,
+    RowStatus, Secret, SourceFile, SourceMap, SourceNode, Span, StackDesired, StackKey, Stored, StoredLeaf,
+    TargetRev, Timestamp, Tree, digest_of,
 };
 use formwork_planner::{Import, ImportKey, Imports, MoveFacts};
 use serde::Deserialize;
@@ -197,7 +197,7 @@ impl WrittenResource {
             metadata: self.metadata.clone(),
             properties_path: path.key("properties"),
             path,
-            handling: Handling {
+            handling: PlanOverrides {
                 unordered: false,
                 order: self.order,
                 found: false,

@@ -4,11 +4,11 @@ use formwork_model::{
     Condition, Diagnostics, Guard, InputLeaf, InputPart, Inputs, Json, Patch, PatchOp, RowRef, Step, Tree,
     Undo,
 };
-use formwork_planner::Planning;
+use formwork_planner::PlanOutput;
 use std::fmt::Write as _;
 
 /// What planning said, in full.
-pub fn outcome(result: &Result<Planning, Diagnostics>) -> String {
+pub fn outcome(result: &Result<PlanOutput, Diagnostics>) -> String {
     let mut out = String::new();
     match result {
         Ok(planning) => {

@@ -11,7 +11,7 @@ use formwork_model::{
     Diagnostics, Entry, Observation, OperationId, OperationKind, OperationRecord, OperationStatus, Plan,
     PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
-use formwork_planner::{PlanRequest, Planning};
+use formwork_planner::{PlanOutput, PlanRequest};
 use formwork_store::{Begin, Begun, Store as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -84,7 +84,7 @@ impl World {
         (digest, self.provider.fingerprint())
     }
 
-    fn plan_once(&self, declaration: &Declaration, rows: &[Row]) -> Result<Planning, Diagnostics> {
+    fn plan_once(&self, declaration: &Declaration, rows: &[Row]) -> Result<PlanOutput, Diagnostics> {
         let observations = self.observe(rows);
         formwork_planner::plan(&PlanRequest {
             kind: kind_of(declaration, rows),
@@ -293,7 +293,7 @@ fn kind_of(declaration: &Declaration, rows: &[Row]) -> OperationKind {
 }
 
 /// A plan as bytes, or its refusal in words.
-fn bytes(planning: &Result<Planning, Diagnostics>) -> String {
+fn bytes(planning: &Result<PlanOutput, Diagnostics>) -> String {
     match planning {
         Ok(planning) => serde_json::to_value(&planning.plan).map(|plan| canonical(&plan)).unwrap_or_default(),
         Err(refusal) => format!("{refusal:?}"),

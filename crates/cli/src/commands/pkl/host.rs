@@ -1,9 +1,9 @@
 //! The evaluator that the flags and the project describe.
 
-use super::person::Person;
 use super::properties::{Asked, NotingReader};
 use super::settings::Effective;
 use super::trees::Kept;
+use super::user_settings::Person;
 use super::{PklError, allowed, environment, packages, readers};
 use crate::args::{PklHost, PklProject};
 use formwork_forma::Drafts;

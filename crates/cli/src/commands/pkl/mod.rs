@@ -16,7 +16,6 @@ mod module;
 mod output;
 mod package;
 mod packages;
-mod person;
 mod project;
 mod properties;
 mod reader;
@@ -25,6 +24,7 @@ mod settings;
 mod test;
 mod timings;
 mod trees;
+mod user_settings;
 
 pub(crate) use error::PklError;
 pub(crate) use output::replace;

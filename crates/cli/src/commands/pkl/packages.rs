@@ -1,7 +1,7 @@
 //! Where packages come from.
 
-use super::person::Person;
 use super::settings::Effective;
+use super::user_settings::Person;
 use super::{PklError, environment};
 use crate::args::PklHost;
 use crate::ui::{say, text};

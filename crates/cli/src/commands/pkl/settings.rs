@@ -3,7 +3,7 @@
 
 use super::environment;
 use super::host::normal;
-use super::person::Person;
+use super::user_settings::Person;
 use crate::args::{Assignment, ExternalReader, PklHost, TraceMode};
 use indexmap::IndexMap;
 use pkl_external::Command;

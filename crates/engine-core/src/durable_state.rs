@@ -1,4 +1,4 @@
-//! What the journal says of an operation: the durable state, and its only mutation.
+//! The durable state of an operation, rebuilt from its journal. Applying a record is the only way to change it.
 
 use formwork_model::{
     Action, Entry, Failure, Guard, IntentKind, JournalEntry, NativeId, OperationStatus, Outcome, Plan, RowId,

@@ -1,15 +1,15 @@
-//! Looking for an object whose create has no known outcome (architecture §3, "Ambiguous creates").
+//! Looks for the object of a create whose outcome is unknown.
 //!
-//! An object is taken for ours only if it is the single match, no row owns it, and everything we
-//! sent can be read back from it. Anything less certain is left to a person.
+//! An object is adopted only if it is the single match, no row owns it, and every property that was sent can be read
+//! back from it. In any other case the user must decide.
 
-use crate::ask::{Asking, PAGE, PARALLEL, Until};
 use crate::calls::Calls;
-use crate::censor::Censor;
-use crate::conceal::{Secrecy, SecretPlaces};
-use crate::fill::without_secrets;
 use crate::rate::Share;
-use crate::targets::Place;
+use crate::reads::{Asking, PAGE, PARALLEL, Until};
+use crate::secrets::inject::without_secrets;
+use crate::secrets::redact::OperationRedactor;
+use crate::secrets::to_digests::{Secrecy, SecretPlaces};
+use crate::targets::TargetLocation;
 use formwork_engine_core::{Found, ListParameters, LookupCall};
 use formwork_model::{
     Failure, InstanceKey, Json, Lookup, NativeId, Path, Schema, Secret, Segment, Stored, StoredLeaf,
@@ -43,14 +43,14 @@ struct Search<'a> {
     target_config: Secret<Json>,
     places: &'a SecretPlaces,
     owned: &'a Owned,
-    censor: Arc<Censor>,
+    censor: Arc<OperationRedactor>,
 }
 
 /// Looks for the object.
 pub(crate) async fn find(
     calls: &Calls,
     call: LookupCall,
-    place: &Place,
+    place: &TargetLocation,
     places: SecretPlaces,
     owned: Owned,
 ) -> Found {

@@ -1,9 +1,8 @@
-//! Finding secrets in a text of which only the digests are known: what a row was given by an earlier
-//! operation, and nobody keeps.
+//! Finds secrets in a string when only their digests are known, as for secrets that an earlier operation sent.
 //!
-//! A digest tells only whether a text *is* the secret, so the parts of a text that a person would call a
-//! word or a quotation are tried. A secret that the provider encoded, or glued to other letters, is not
-//! found: that takes the plaintext, and those of the operation itself are searched for with it.
+//! A digest only shows whether a whole string equals the secret, so each word and each quoted part is tried. A secret
+//! that the provider encoded or joined to other characters is not found, because that needs the plaintext. The
+//! current operation's secrets are searched for by plaintext instead.
 
 use formwork_engine_core::shown_by;
 use formwork_model::{Digest, InstanceKey, Json, Row, RowId, StoredLeaf, digest_of};

@@ -1,8 +1,7 @@
-//! Rollback: what a failed operation created is deleted again, dependents first, newest first (seed
-//! 4, "Rollback on a Failed Deploy").
+//! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
 
-use crate::facts::{End, Ending, Key};
-use crate::live::Errand;
+use crate::durable_state::{End, Ending, Key};
+use crate::live::PendingCall;
 use crate::operation::Operation;
 use formwork_model::{Action, Failure, NativeId, Outcome, StepId, Timestamp, Undo, WireCode};
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -122,7 +121,7 @@ impl Operation {
                 continue;
             }
             // An earlier process may have left it under way.
-            if self.facts.track(Key { step, undo: true }).is_some_and(crate::facts::Track::is_open) {
+            if self.facts.track(Key { step, undo: true }).is_some_and(crate::durable_state::Track::is_open) {
                 self.undoing.serial_busy |= self.layout.is_serial(step);
                 continue;
             }
@@ -191,7 +190,8 @@ impl Operation {
 
     fn needs_undo(&self, step: StepId) -> bool {
         let declared = self.step(step).is_some_and(|step| step.undo != Undo::Nothing);
-        let undone = self.facts.track(Key { step, undo: true }).is_some_and(crate::facts::Track::is_settled);
+        let undone =
+            self.facts.track(Key { step, undo: true }).is_some_and(crate::durable_state::Track::is_settled);
         declared && !undone && self.made_by(step).is_some()
     }
 
@@ -239,7 +239,7 @@ impl Operation {
             return;
         }
         self.undoing.serial_busy |= self.layout.is_serial(step);
-        self.request_permit(now, key, Errand::Delete(native_id));
+        self.request_permit(now, key, PendingCall::Delete(native_id));
     }
 
     /// Why an object must stay: what builds on it could not be undone, and must not be left without

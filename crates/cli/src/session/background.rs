@@ -1,7 +1,7 @@
-//! What an agent does by itself, again and again: sync, discovery, policies and reaping, none waiting for another.
+//! The agent's periodic tasks: sync, discovery, stack policies and reaping. They run independently of each other.
 //!
-//! Any of it may be dropped at any moment: what was seen and not kept is seen again, and an operation that has begun
-//! runs by itself.
+//! Each can be cancelled at any time: an observation that was not stored is repeated, and an operation that has
+//! started continues by itself.
 
 use formwork_config::Settings;
 use formwork_control::{

@@ -1,5 +1,5 @@
-//! From what a call would send, with slots, to what it does send: secrets are put in at the last
-//! moment and taken out of what a provider is told of the past.
+//! Fills the secret slots of a request just before it is sent, and removes secrets from the prior properties that are
+//! sent with it.
 
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as_text};

@@ -1,5 +1,5 @@
-//! What a step sends: its inputs with references resolved against the rows, as the ledger may keep
-//! it, with the places where the driver fills in secrets.
+//! The properties that a step sends: its inputs with references resolved against the rows, in the form that the
+//! ledger stores, and the slots where the driver fills in secrets.
 
 use crate::{SecretFill, SecretOutput, SecretPiece};
 use formwork_model::{

@@ -1,5 +1,5 @@
-//! What a plugin says of found objects (seed 3, "DiscoveryFilters", "LabelConfig"): which of them are
-//! passed over, and what the others are called.
+//! Applies a plugin's discovery filters and label configuration: which discovered objects are skipped, and how the
+//! others are labelled.
 
 use formwork_model::{Json, NativeId, TypeName, as_text};
 use formwork_plugin::{LabelConfig, MatchFilter};

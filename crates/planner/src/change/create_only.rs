@@ -1,7 +1,7 @@
-//! Nested keys that cannot change in place: where they do, and what is never read back within a value.
+//! Finds changes to nested create-only keys, and compares the nested parts of a value that are never read back.
 
 use super::compare::{Sameness, entity_key};
-use super::guided::{Guide, Lens, MOST_PAIRED, compare_guided, pair_up, unequal};
+use super::compare_hinted::{Guide, Lens, MOST_PAIRED, compare_guided, pair_up, unequal};
 use super::rule::is_private;
 use super::view::{Facet, View};
 use formwork_model::{FieldHint, Path, Segment, UpdateMethod, canonical};

@@ -1,4 +1,4 @@
-//! The settings of a person for all uses of the command line: a module that amends `pkl:settings`.
+//! The user's settings for all Pkl commands: a module that amends `pkl:settings`.
 
 use super::PklError;
 use super::environment;

@@ -1,12 +1,12 @@
-//! Observing many objects with few calls, where a plugin lists them with their properties.
+//! Observes many objects with few calls, if the plugin's list includes their properties.
 //!
-//! A list is believed only where it shows an object as it was left. Lists lag and leave out more than reads do, so
-//! drift is never concluded from one: whatever it does not confirm is left to a read.
+//! A list is trusted only when it shows an object unchanged. Lists can be stale and omit more than reads do, so drift
+//! is never concluded from a list: each object that it does not confirm is read.
 
 use crate::ObserveRequest;
 use crate::answer::Shown;
-use crate::ask::PAGE;
 use crate::observe::{Observer, is_as_left};
+use crate::reads::PAGE;
 use crate::targets::Config;
 use formwork_model::{NativeId, Object, Observation, Row, RowId, TypeRules};
 use formwork_plugin::{CallContext, ListRequest};

@@ -1,6 +1,6 @@
-//! What leaves: rows that are not declared and objects that were deposed, in one order. What refers to
-//! others goes before what it refers to; otherwise rows go in reverse order of declaration, and deposed
-//! objects after them, or, in a teardown, before.
+//! Orders the deletes of undeclared rows and deposed objects. An object is deleted before the objects that it refers
+//! to. Otherwise rows are deleted in reverse order of declaration, and deposed objects after them (before them in a
+//! destroy).
 
 use super::cleanup::{CLEANUPS, deposed_id};
 use super::draft::{CleanupDraft, Draft};

@@ -1,5 +1,5 @@
-//! Comparing by the hints of nested keys: the twin of [`compare`] for types that say how what is within
-//! their properties is treated.
+//! Compares values using the hints of nested keys. This is the counterpart of [`compare`] for types that have hints
+//! inside their properties.
 
 use super::compare::{Sameness, Secrets, by_index, compare, verdict, worst};
 use super::rule::is_private;

@@ -1,6 +1,6 @@
 //! What a step sends, and what the ledger keeps of it.
 
-use crate::inputs::{Prepared, Resolver, Unresolved, as_planned, references_changed};
+use crate::step_properties::{Prepared, Resolver, Unresolved, as_planned, references_changed};
 use crate::{SecretPiece, resolve_outputs};
 use formwork_model::{
     BoundRef, Certainty, DeletionPolicy, Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Kind,

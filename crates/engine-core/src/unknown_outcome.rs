@@ -1,11 +1,10 @@
-//! What happens while it is not known whether a call had an effect (architecture §3, "Ambiguous
-//! creates").
+//! Resolves a call whose outcome is unknown: it may or may not have had an effect.
 
 use crate::answer::object_of;
-use crate::facts::Key;
-use crate::inputs::{comparable_part, digest_part};
+use crate::durable_state::Key;
 use crate::live::State;
 use crate::operation::Operation;
+use crate::step_properties::{comparable_part, digest_part};
 use crate::{
     Act, Found, ListParameters, LookupCall, SecretFill, SecretPiece, Timer, TimerKey, backoff, decision,
 };

@@ -1,5 +1,5 @@
-//! Who serves the data directory: found anew for each request, since a command's process leaves when its
-//! command is done, and any process may be killed. If nobody does, this process takes the place.
+//! Finds the process that serves the data directory. This is repeated for each request, because a command's process
+//! exits when the command ends and any process can be killed. If no process serves it, this one does.
 
 use super::lock::current;
 use super::{Host, Need, SessionError};

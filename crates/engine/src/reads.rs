@@ -1,5 +1,5 @@
-//! Reads and lists that belong to no step's call: at the namespace's pace, within their time, and again where the
-//! provider asks for patience.
+//! Reads and lists that are not part of a step's call. They follow the namespace's rate limit, have a timeout, and
+//! are retried when the provider reports a temporary failure.
 
 use crate::Clock;
 use crate::answer::{Raw, Shown, Unanswered, found, page};

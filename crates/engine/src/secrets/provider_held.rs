@@ -1,11 +1,11 @@
-//! Secrets that only a provider holds and that another resource's call needs: the provider is asked for them just
-//! before the call. They are in the call, and nowhere else.
+//! Secrets that only a provider holds and that a call for another resource needs. They are fetched just before the
+//! call and are never stored.
 
 use crate::answer::{Raw, Unmade};
 use crate::calls::Calls;
 use crate::rate::Share;
 use crate::slots::open_row_slots;
-use crate::targets::Place;
+use crate::targets::TargetLocation;
 use formwork_engine_core::{Call, CallKind, SecretFill, SecretOutput, SecretPiece, select};
 use formwork_model::{
     Failure, Json, OperationErrorCode, Secret, SecretSlots, SlotId, StackId, TargetRev, Timestamp, WireCode,
@@ -14,15 +14,15 @@ use formwork_plugin::ReadRequest;
 
 /// Where the objects live whose secrets a call needs.
 #[derive(Debug, Default)]
-pub(crate) struct Held(Vec<((StackId, TargetRev), Place)>);
+pub(crate) struct Held(Vec<((StackId, TargetRev), TargetLocation)>);
 
 impl Held {
-    pub(crate) fn put(&mut self, output: &SecretOutput, place: Place) {
+    pub(crate) fn put(&mut self, output: &SecretOutput, place: TargetLocation) {
         self.0.push(((output.stack.clone(), output.target.clone()), place));
     }
 
-    fn place(&self, output: &SecretOutput) -> Option<&Place> {
-        let of = |((stack, target), _): &&((StackId, TargetRev), Place)| {
+    fn place(&self, output: &SecretOutput) -> Option<&TargetLocation> {
+        let of = |((stack, target), _): &&((StackId, TargetRev), TargetLocation)| {
             *stack == output.stack && *target == output.target
         };
         self.0.iter().find(of).map(|(_, place)| place)

@@ -1,14 +1,13 @@
-//! What refers to an object goes before it (INV-6), also where an object goes before its replacement comes: the
-//! deletions of its referrers are moved ahead, be they replaced too, before or after their own replacements come, or no
-//! longer declared.
+//! Moves deletes earlier when an object is replaced delete-first. Objects that refer to it must be deleted before it,
+//! whether they are replaced too (in either order) or are no longer declared.
 //!
-//! Otherwise deletions wait for all that is made and changed. These can't: a provider keeps what something is in. Not all
-//! that speaks for an order can always be had, so each wait has a [`Reason`]. Where waits make a circle, one of the weakest
-//! reason in that circle is given up, and nothing else.
+//! Deletes normally wait for all creates and updates. These cannot, because a provider does not delete an object that
+//! is in use. The ordering rules can conflict, so each wait has a [`Reason`]. If the waits form a cycle, one wait with
+//! the weakest reason in that cycle is dropped.
 
+use super::delete_order::first_before;
 use super::edges::{Bond, bond};
-use super::leaving::first_before;
-use super::world::World;
+use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
 use formwork_model::{
     Action, BaseRow, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Diagnostics, Path, Row, RowId,
@@ -41,7 +40,7 @@ type Wait = (usize, usize);
 
 /// Moves deletions ahead of those of what they refer to, and warns of parts that can't go before their whole.
 pub(crate) fn referrers_first(
-    world: &World<'_>,
+    world: &RequestIndex<'_>,
     mut steps: Vec<Step>,
     bases: &mut [BaseRow],
     found: &mut Diagnostics,
@@ -71,7 +70,7 @@ pub(crate) fn referrers_first(
 
 /// Finds all that speaks for an order.
 struct Waits<'w, 'a> {
-    world: &'w World<'a>,
+    world: &'w RequestIndex<'a>,
     steps: &'w [Step],
 }
 

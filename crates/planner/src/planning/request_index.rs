@@ -1,4 +1,4 @@
-//! The request, indexed: declared resources and rows as integers, matched with each other.
+//! Indexes a plan request: numbers the declared resources and the rows, and matches them with each other.
 
 use super::matching::Unchecked;
 use crate::change::is_private;
@@ -77,8 +77,8 @@ pub(crate) enum Found {
     Several,
 }
 
-/// The request, indexed.
-pub(crate) struct World<'a> {
+/// An index over a plan request, which matches declared resources with rows.
+pub(crate) struct RequestIndex<'a> {
     pub(crate) request: &'a PlanRequest<'a>,
     pub(crate) nodes: Vec<Node<'a>>,
     /// Parallel to the request's rows: the stack of each, after its move, if it is one of the request's.
@@ -128,7 +128,7 @@ impl<'a> Chains<'a> {
     }
 }
 
-impl<'a> World<'a> {
+impl<'a> RequestIndex<'a> {
     /// Indexes the request. Declared types that the catalog does not know are reported.
     pub(crate) fn new(request: &'a PlanRequest<'a>, found: &mut Diagnostics) -> Self {
         Self::assuming(request, Unchecked::Impossible, found)

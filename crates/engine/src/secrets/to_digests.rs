@@ -1,6 +1,6 @@
-//! From a provider's properties to what the ledger may keep of them: secrets become digests.
+//! Converts a provider's properties to the form that the ledger stores, in which each secret is a digest.
 
-use crate::censor::Censor;
+use crate::secrets::redact::OperationRedactor;
 use formwork_model::{
     Digest, InputLeaf, InputPart, Inputs, InstanceKey, Json, Path, Row, Segment, Stored, StoredLeaf,
     digest_of,
@@ -50,7 +50,7 @@ pub(crate) struct Secrecy<'a> {
     /// Where secrets are known to stand.
     pub(crate) places: &'a SecretPlaces,
     /// Which texts hold a secret.
-    pub(crate) censor: &'a Censor,
+    pub(crate) censor: &'a OperationRedactor,
     /// What digests are made under.
     pub(crate) key: &'a InstanceKey,
 }
@@ -81,7 +81,7 @@ pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Sec
 fn find_secrets(
     value: &Json,
     path: &mut Path,
-    censor: &Censor,
+    censor: &OperationRedactor,
     key: &InstanceKey,
     leaves: &mut BTreeMap<Path, Digest>,
 ) {
@@ -167,7 +167,7 @@ mod tests {
     fn concealed(properties: Json, digests: &[(Path, Digest)], places: &[Path], secret: &str) -> Stored {
         let slots = [("s".into(), Secret::new(json!(secret)))].into_iter().collect();
         let places = places.iter().cloned().collect();
-        let (censor, key) = (Censor::new(&slots), key());
+        let (censor, key) = (OperationRedactor::new(&slots), key());
         conceal(properties, digests, Secrecy { places: &places, censor: &censor, key: &key })
     }
 

@@ -1,9 +1,8 @@
-//! What the HTTP library answers by itself, in the one shape of errors.
+//! Gives the HTTP library's own error responses the API's standard error body.
 //!
-//! A request that is no HTTP, or whose head is too large, reaches no route: the library answers with a
-//! bare status and closes. Such an answer is known by when it is written, not by what it looks like:
-//! nobody has been asked for an answer, or the last one has left. What is written then is written anew,
-//! with the body that all errors have.
+//! A request that is not valid HTTP, or whose head is too large, reaches no route: the library sends a bare status and
+//! closes the connection. Such a response is recognised by when it is written, not by its content: no handler has been
+//! called, or the last handler's response is complete. It is then replaced by one with the standard body.
 
 use axum::body::{Body, Bytes};
 use axum::http::StatusCode;

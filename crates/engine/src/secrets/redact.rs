@@ -1,7 +1,7 @@
-//! What comes from a provider and may be stored or shown: without the operation's secrets, without
-//! what not every store can keep, and of bounded size.
+//! Makes a provider's output safe to store and show: removes the operation's secrets and the characters that some
+//! stores reject, and limits the size.
 
-use crate::recognise::Recogniser;
+use crate::secrets::find_by_digest::Recogniser;
 use formwork_engine_core::{SecretFill, SecretPiece};
 use formwork_model::{Json, SecretSlots, StepId};
 use formwork_secret::Redactor;
@@ -9,14 +9,14 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The longest text that is kept of what a provider says, in bytes.
+/// The maximum stored length of a provider's message, in bytes.
 pub(crate) const LONGEST: usize = 4096;
 /// How much longer than a secret the longest of its spellings may be (escaped twice).
 const SPELLING: usize = 8;
 
-/// Takes an operation's secrets out of what a provider says.
+/// Removes an operation's secrets from a provider's messages and properties.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Censor {
+pub(crate) struct OperationRedactor {
     redactor: Redactor,
     /// No spelling of a secret is longer than this, in bytes.
     longest_secret: usize,
@@ -24,7 +24,7 @@ pub(crate) struct Censor {
     earlier: Option<Arc<Recogniser>>,
 }
 
-impl Censor {
+impl OperationRedactor {
     /// A censor that knows these secrets.
     pub(crate) fn new(slots: &SecretSlots) -> Self {
         let mut censor = Self::default();
@@ -89,24 +89,24 @@ impl Censor {
 #[derive(Debug)]
 pub(crate) struct KnownSecrets {
     /// Of the operation's slots, and of the targets that were called so far.
-    common: Mutex<Arc<Censor>>,
-    learned: Mutex<BTreeMap<StepId, Arc<Censor>>>,
+    common: Mutex<Arc<OperationRedactor>>,
+    learned: Mutex<BTreeMap<StepId, Arc<OperationRedactor>>>,
 }
 
 impl KnownSecrets {
     /// The secrets of an operation's slots, and those that its rows were given before.
     pub(crate) fn new(slots: &SecretSlots, earlier: Option<Recogniser>) -> Self {
-        let censor = Censor { earlier: earlier.map(Arc::new), ..Censor::new(slots) };
+        let censor = OperationRedactor { earlier: earlier.map(Arc::new), ..OperationRedactor::new(slots) };
         Self { common: Mutex::new(Arc::new(censor)), learned: Mutex::default() }
     }
 
     /// What a step's provider may not repeat.
-    pub(crate) fn of_step(&self, step: Option<StepId>) -> Arc<Censor> {
+    pub(crate) fn of_step(&self, step: Option<StepId>) -> Arc<OperationRedactor> {
         let learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
         step.and_then(|step| learned.get(&step)).map_or_else(|| self.common(), Arc::clone)
     }
 
-    fn common(&self) -> Arc<Censor> {
+    fn common(&self) -> Arc<OperationRedactor> {
         Arc::clone(&self.common.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -141,7 +141,7 @@ impl KnownSecrets {
         let mut censor = None;
         for fill in fills.iter().filter(|fill| !fill.pieces.iter().all(is_known)) {
             let Some(secret) = fill.path.get(filled) else { continue };
-            let censor = censor.get_or_insert_with(|| Censor::clone(&self.common()));
+            let censor = censor.get_or_insert_with(|| OperationRedactor::clone(&self.common()));
             censor.add(secret);
             let pieces = fill.pieces.iter().filter(|_| fill.pieces.len() > 1);
             for piece in pieces {
@@ -184,8 +184,8 @@ mod tests {
     use formwork_model::Secret;
     use serde_json::json;
 
-    fn censor() -> Censor {
-        Censor::new(&[("s".into(), Secret::new(json!("correct horse")))].into_iter().collect())
+    fn censor() -> OperationRedactor {
+        OperationRedactor::new(&[("s".into(), Secret::new(json!("correct horse")))].into_iter().collect())
     }
 
     #[test]
@@ -217,7 +217,7 @@ mod tests {
     fn a_secret_that_the_cut_would_split_is_not_shown_in_part() {
         let counting: String = (0..LONGEST).map(|number| number.to_string() + ",").collect();
         let slots = [("s".into(), Secret::new(json!(counting.clone())))].into_iter().collect();
-        let censor = Censor::new(&slots);
+        let censor = OperationRedactor::new(&slots);
         for before in [0, 100, 3 * LONGEST, 5 * LONGEST, 9 * LONGEST] {
             let text = format!("{}{}", "-".repeat(before), counting.repeat(20));
             let shown = censor.text(&text);

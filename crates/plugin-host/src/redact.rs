@@ -1,4 +1,4 @@
-//! The secrets that a plugin was told, which what it writes may not repeat.
+//! Removes the secrets that a plugin has seen from its log output.
 
 use formwork_model::{Json, Path};
 use formwork_secret::{Redactor, Secret, for_each_text};
@@ -12,12 +12,12 @@ const BYTES: usize = 16 << 20;
 /// How much longer than a secret the longest of its spellings may be (escaped twice).
 const SPELLING: usize = 8;
 
-/// The secrets that were told to a plugin's processes, the latest of them.
+/// Redacts the secrets that were most recently exchanged with a plugin's processes.
 ///
-/// The last net, as [`Redactor`] is: what is shorter than six bytes, or written in a spelling of the plugin's own, is
-/// not found.
+/// Like [`Redactor`], this is best effort: it misses secrets shorter than six bytes, and secrets that the plugin
+/// writes in an encoding of its own.
 #[derive(Clone, Default)]
-pub(crate) struct Hush(Arc<Mutex<Told>>);
+pub(crate) struct LogRedactor(Arc<Mutex<Told>>);
 
 #[derive(Default)]
 struct Told {
@@ -28,7 +28,7 @@ struct Told {
     redactor: Option<Arc<Redactor>>,
 }
 
-impl Hush {
+impl LogRedactor {
     /// Remembers what stands at some places of what a plugin is told.
     pub(crate) fn learn_at(&self, paths: &[Path], told: &Json) {
         if paths.is_empty() {
@@ -98,9 +98,9 @@ impl Told {
     }
 }
 
-impl fmt::Debug for Hush {
+impl fmt::Debug for LogRedactor {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("Hush(…)")
+        formatter.write_str("LogRedactor(…)")
     }
 }
 
@@ -111,48 +111,52 @@ mod tests {
 
     #[test]
     fn a_line_does_not_repeat_what_the_plugin_was_told() {
-        let hush = Hush::default();
+        let log_redactor = LogRedactor::default();
         let told = json!({"name": "app", "password": "correct horse", "keys": ["first key", "2nd key"]});
-        hush.learn_at(&[Path::of(["password"]), Path::of(["keys"])], &told);
-        let line = hush.clean("app: `correct horse` and correct%20horse, first key, 2nd key", true);
+        log_redactor.learn_at(&[Path::of(["password"]), Path::of(["keys"])], &told);
+        let line = log_redactor.clean("app: `correct horse` and correct%20horse, first key, 2nd key", true);
         assert_eq!(line, "app: `(secret)` and (secret), (secret), (secret)");
     }
 
     #[test]
     fn of_a_secret_of_many_lines_none_is_repeated() {
-        let hush = Hush::default();
-        hush.learn(&json!("-----BEGIN KEY-----\nMIIEvQIBADANBg\nkqhkiG9w0BAQEF\n-----END KEY-----\n"));
-        assert_eq!(hush.clean("WARN kqhkiG9w0BAQEF", true), "WARN (secret)");
+        let log_redactor = LogRedactor::default();
+        log_redactor
+            .learn(&json!("-----BEGIN KEY-----\nMIIEvQIBADANBg\nkqhkiG9w0BAQEF\n-----END KEY-----\n"));
+        assert_eq!(log_redactor.clean("WARN kqhkiG9w0BAQEF", true), "WARN (secret)");
     }
 
     #[test]
     fn a_secret_of_very_many_lines_is_one_secret() {
-        let hush = Hush::default();
-        hush.learn(&json!("correct horse"));
+        let log_redactor = LogRedactor::default();
+        log_redactor.learn(&json!("correct horse"));
         let lines: Vec<String> = (0..1_000).map(|line| format!("line {line} of the secret")).collect();
-        hush.learn(&json!(lines.join("\n")));
-        assert_eq!(hush.clean("correct horse: line 999 of the secret", true), "(secret): (secret)");
+        log_redactor.learn(&json!(lines.join("\n")));
+        assert_eq!(log_redactor.clean("correct horse: line 999 of the secret", true), "(secret): (secret)");
     }
 
     #[test]
     fn where_a_line_was_cut_no_beginning_of_a_secret_stands() {
-        let hush = Hush::default();
-        hush.learn(&json!("correct horse battery staple"));
+        let log_redactor = LogRedactor::default();
+        log_redactor.learn(&json!("correct horse battery staple"));
         let cut = format!("{}correct horse bat", "x".repeat(1_000));
-        let shown = hush.clean(&cut, false);
+        let shown = log_redactor.clean(&cut, false);
         assert!(shown.starts_with("xxx") && shown.ends_with('…') && !shown.contains("correct"), "{shown}");
-        assert_eq!(hush.clean("correct horse bat", true), "correct horse bat", "a part is none");
+        assert_eq!(log_redactor.clean("correct horse bat", true), "correct horse bat", "a part is none");
     }
 
     #[test]
     fn the_latest_are_remembered() {
-        let hush = Hush::default();
+        let log_redactor = LogRedactor::default();
         for number in 0..=REMEMBERED {
-            hush.learn(&json!(format!("secret number {number};")));
-            hush.learn(&json!("told with each call"));
+            log_redactor.learn(&json!(format!("secret number {number};")));
+            log_redactor.learn(&json!("told with each call"));
         }
-        assert_eq!(hush.clean("secret number 0; told with each call", true), "secret number 0; (secret)");
-        assert_eq!(hush.clean("secret number 256;", true), "(secret)");
-        assert_eq!(hush.0.lock().unwrap().latest.len(), REMEMBERED);
+        assert_eq!(
+            log_redactor.clean("secret number 0; told with each call", true),
+            "secret number 0; (secret)"
+        );
+        assert_eq!(log_redactor.clean("secret number 256;", true), "(secret)");
+        assert_eq!(log_redactor.0.lock().unwrap().latest.len(), REMEMBERED);
     }
 }

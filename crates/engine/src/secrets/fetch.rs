@@ -1,12 +1,12 @@
-//! Asking a provider for a secret of one of its objects, outside of any call: what another resource's target is
-//! reached with.
+//! Fetches a secret of an object from its provider, outside any step's call. A target's configuration can refer to
+//! such a secret.
 
 use crate::Clock;
 use crate::Registry;
 use crate::answer::Raw;
 use crate::calls::{bounded, missing_plugin};
 use crate::rate::{Rates, Share};
-use crate::targets::{Place, target_row};
+use crate::targets::{TargetLocation, target_row};
 use formwork_model::{
     ActorId, Failure, InstanceKey, Json, Object, Path, ProjectId, Ref, RefPath, Row, RowId, Secret, Stored,
     StoredLeaf, TargetRev, WireCode, target_stack,
@@ -72,18 +72,18 @@ impl Providers<'_> {
     }
 
     /// Where an object lives.
-    async fn place(&self, row: &Row, object: &Object) -> Result<Place, Failure> {
+    async fn place(&self, row: &Row, object: &Object) -> Result<TargetLocation, Failure> {
         if object.target == TargetRev::default() {
-            return Ok(Place::Only);
+            return Ok(TargetLocation::Only);
         }
         let reader = self.store.reader();
         let mut rows = reader.rows(&row.stack).await.map_err(|error| unreadable(&error))?;
         rows.extend(reader.rows(&target_stack(self.project)).await.map_err(|error| unreadable(&error))?);
-        Ok(Place::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
+        Ok(TargetLocation::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
     }
 
     /// The properties of an object, secrets included.
-    async fn told(&self, object: &Object, place: &Place, reference: &Ref) -> Result<Json, Failure> {
+    async fn told(&self, object: &Object, place: &TargetLocation, reference: &Ref) -> Result<Json, Failure> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let config = place.lenders_config(self).await?;

@@ -1,0 +1,8 @@
+//! Secrets on their way to and from a provider. Plaintext exists only in a call; the ledger stores digests.
+
+pub(crate) mod fetch;
+pub(crate) mod find_by_digest;
+pub(crate) mod inject;
+pub(crate) mod provider_held;
+pub(crate) mod redact;
+pub(crate) mod to_digests;
