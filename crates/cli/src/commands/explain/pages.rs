@@ -1,12 +1,14 @@
 //! The pages, compiled in from `docs/reference/errors`.
 
+/// A page is named after its code. `"CODE" + "-suffix"` adds a suffix to the file name, for a code that differs from
+/// another only in case: their files would collide on macOS and Windows.
 macro_rules! pages {
-    ($($code:literal)+) => {
+    ($($code:literal $(+ $suffix:literal)?)+) => {
         /// The page of a code.
         pub(crate) fn page(code: &str) -> Option<&'static str> {
             match code {
                 $($code => Some(include_str!(concat!(
-                    env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/errors/", $code, ".md"
+                    env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/errors/", $code, $($suffix,)? ".md"
                 ))),)+
                 _ => None,
             }
@@ -67,7 +69,7 @@ pages! {
     "OPERATION_IN_PROGRESS"
     "VERSION_CONFLICT"
     "PLAN_OUTDATED"
-    "DRIFTED"
+    "DRIFTED" + "-step"
     "FORMATION_DELETE_FAILED"
     "FORMATION_REPLACE_CLEANUP_FAILED"
     "FORMATION_HANDLER_FAILED"
