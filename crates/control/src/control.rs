@@ -13,7 +13,7 @@ use formwork_handler::CustomTypes;
 use formwork_model::{Catalog, InstanceKey, OperationId, OwnerId, ProjectId, TARGET_TYPE, TypeName};
 use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
-use formwork_store::{Reader, Store};
+use formwork_store_core::{Reader, Store};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 

@@ -3,7 +3,7 @@
 use formwork_forma::is_forma_stack;
 use formwork_model::{Diagnostic, Diagnostics, Json, StepId, WireCode};
 use formwork_platform::PlatformError;
-use formwork_store::{DomainError, DomainFailure, LeaseHolder, StoreError};
+use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError};
 
 /// A refusal or a fault, in the terms of the wire.
 #[derive(Debug)]

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use formwork_engine::{Ending, Engine, Hooks};
 use formwork_engine_core::resolve_outputs;
 use formwork_model::{Action, Json, OperationKind, OperationStatus, ProjectId, StackId};
-use formwork_store::{ObjectWrite, Reader, StoreError};
+use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::sync::{Arc, OnceLock, Weak};
 
 /// Closes formation records. Also runs on recovery, so it depends on nothing that the request knew.

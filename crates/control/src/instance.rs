@@ -4,7 +4,7 @@
 use crate::ControlError;
 use formwork_model::{InstanceKey, Json, WireCode};
 use formwork_secret::KeyId;
-use formwork_store::{DomainTx, NewObject, Reader, Store};
+use formwork_store_core::{DomainTx, NewObject, Reader, Store};
 
 const ID: &str = "instance";
 const TYPE: &str = "instance";

@@ -23,7 +23,7 @@ use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, OperationErrorCode, PluginError, ProgressResult, ReadRequest,
     ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
 };
-use formwork_store::Store;
+use formwork_store_core::Store;
 use futures_util::FutureExt as _;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use formwork_model::{
     Row, RowId, RowRef, Step, StepId, Stored, Timestamp, TypeCapabilities, TypeName, WireCode,
 };
 use formwork_plugin::CallContext;
-use formwork_store::{Claim, OwnedObject};
+use formwork_store_core::{Claim, OwnedObject};
 use std::collections::BTreeMap;
 
 /// A decision with the properties of the object to adopt.

@@ -18,7 +18,7 @@ use formwork_model::{
     ActorId, Failure, NativeId, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
     SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
-use formwork_store::{Finish, LeaseGuard, ObjectWrite, StoreError, Unit};
+use formwork_store_core::{Finish, LeaseGuard, ObjectWrite, StoreError, Unit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;

@@ -20,7 +20,7 @@ use formwork_model::{
 };
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
-use formwork_store::{Begin, Begun, LeaseHolder, OpenOperation, Store, StoreError, TakenOver};
+use formwork_store_core::{Begin, Begun, LeaseHolder, OpenOperation, Store, StoreError, TakenOver};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -2,7 +2,7 @@
 
 use async_trait::async_trait;
 use formwork_model::{Failure, OperationId, OperationStatus, Plan, Row, RowRef, Timestamp};
-use formwork_store::{ObjectWrite, StoreError};
+use formwork_store_core::{ObjectWrite, StoreError};
 
 /// What `control` adds to an operation.
 #[async_trait]

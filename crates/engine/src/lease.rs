@@ -7,7 +7,7 @@
 
 use crate::Clock;
 use formwork_model::Timestamp;
-use formwork_store::{LeaseGuard, Store, StoreError};
+use formwork_store_core::{LeaseGuard, Store, StoreError};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;

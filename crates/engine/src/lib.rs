@@ -41,7 +41,7 @@ mod work;
 pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};
 pub use engine::Engine;
 pub use formwork_engine_core::{Limits, Waiting, WaitsFor};
-pub use formwork_store::{Clock, SystemClock};
+pub use formwork_store_core::{Clock, SystemClock};
 pub use handle::{Finished, OperationHandle};
 pub use hooks::{Ending, Hooks, NoHooks};
 pub use options::EngineOptions;

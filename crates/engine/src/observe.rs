@@ -16,7 +16,7 @@ use formwork_model::{
     StackId, Step, Stored, TargetRev, TypeCapabilities, WireCode, same,
 };
 use formwork_plugin::{CallContext, ReadRequest, ResourcePlugin};
-use formwork_store::Store;
+use formwork_store_core::Store;
 use futures_util::StreamExt as _;
 use futures_util::stream;
 use std::collections::BTreeMap;

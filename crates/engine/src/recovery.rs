@@ -7,7 +7,7 @@ use formwork_engine_core::{Operation, OperationSpec, ReplayError};
 use formwork_model::{
     InputLeaf, InputPart, Inputs, OperationId, Plan, Row, RowId, RowRef, Timestamp, target_stack,
 };
-use formwork_store::{LeaseGuard, Reader, StoreError};
+use formwork_store_core::{LeaseGuard, Reader, StoreError};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

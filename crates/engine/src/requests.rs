@@ -5,7 +5,7 @@ use formwork_model::{
     ActorId, Catalog, Failure, NativeId, OperationId, OperationKind, Plan, ProjectId, Row, RowId,
     SecretSlots, StepId, Timestamp,
 };
-use formwork_store::{AuditRecord, LeaseHolder, ObjectWrite, StoreError};
+use formwork_store_core::{AuditRecord, LeaseHolder, ObjectWrite, StoreError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -8,7 +8,7 @@ use formwork_model::{
     StoredLeaf, WireCode,
 };
 use formwork_secret::OpenError;
-use formwork_store::{RowSlot, Store};
+use formwork_store_core::{RowSlot, Store};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A sealed slot that can't be opened.

@@ -6,7 +6,7 @@ use crate::handle::{Ends, Finished};
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
 use formwork_model::{Failure, OperationId, WireCode};
-use formwork_store::{Referrer, StoreError, TakenOver};
+use formwork_store_core::{Referrer, StoreError, TakenOver};
 use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;

@@ -16,7 +16,7 @@ use formwork_model::{
     Catalog, InstanceKey, Mode, OnFailure, OperationId, OperationStatus, ProjectId, Row, TARGET_STACK,
 };
 use formwork_plugin_fake_cloud::{Cloud, FakeCloudProcess, Line, Rule, Script, State};
-use formwork_store::{MemOptions, MemStore, Store};
+use formwork_store_core::{MemOptions, MemStore, Store};
 use std::fmt;
 use std::path::Path;
 use std::sync::Arc;

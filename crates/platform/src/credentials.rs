@@ -2,7 +2,7 @@
 
 use crate::document::Document;
 use formwork_model::Json;
-use formwork_store::StoredObject;
+use formwork_store_core::StoredObject;
 
 const POLICY: &str = "policy";
 

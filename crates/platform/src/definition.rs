@@ -12,7 +12,7 @@ use formwork_model::{
     Path, ProjectId, PropertySchema, Replacement, RetryRule, Schema, SecretKeeping, Timestamp,
     TypeCapabilities, TypeRules, WireCode, WriteOnlyRule,
 };
-use formwork_store::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject, UniqueKey};
 use indexmap::IndexMap;
 use std::{collections::BTreeSet, sync::Arc};
 

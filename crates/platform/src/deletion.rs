@@ -9,7 +9,7 @@ use crate::{
     rewrite::{clear, rewrite},
 };
 use formwork_model::{InstanceKey, ProjectId};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,7 +6,7 @@ use formwork_model::{
     Digest, InstanceKey, Json, Path, Sealed, Segment, WireCode, canonical_bytes, digest_of,
 };
 use formwork_secret::Secret;
-use formwork_store::{DomainError, StoredObject};
+use formwork_store_core::{DomainError, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;

@@ -17,7 +17,7 @@ use formwork_model::{
     as_text, mask, same,
 };
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, Link, NewObject, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, NewObject, ObjectChange, StoredObject, UniqueKey};
 use serde_json::Map;
 use std::collections::BTreeSet;
 

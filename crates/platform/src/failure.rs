@@ -2,7 +2,7 @@
 
 use crate::{Refusal, TypeEntry};
 use formwork_model::WireCode;
-use formwork_store::{DomainError, DomainFailure, StoreError};
+use formwork_store_core::{DomainError, DomainFailure, StoreError};
 use serde_json::json;
 
 /// How a job over objects failed.

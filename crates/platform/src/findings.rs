@@ -1,7 +1,7 @@
 //! What a check finds, with both codes: the diagnostic's and the wire's.
 
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Severity, WireCode};
-use formwork_store::DomainError;
+use formwork_store_core::DomainError;
 use serde_json::{Map, json};
 
 /// A refusal: nothing was changed.

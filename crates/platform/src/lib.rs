@@ -58,7 +58,7 @@ pub(crate) use node::Node;
 pub(crate) use references::{RefKind, Reference};
 
 use formwork_model::{Diagnostics, InstanceKey, Json, TypeName};
-use formwork_store::Store;
+use formwork_store_core::Store;
 use std::sync::Arc;
 
 /// The platform's types over a store.

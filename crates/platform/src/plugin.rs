@@ -14,7 +14,7 @@ use formwork_plugin::{
     CallContext, CreateRequest, DeleteBlocker, DeleteRequest, ListRequest, ListResult, Operation,
     OperationStatus, PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, UpdateRequest,
 };
-use formwork_store::{DomainError, DomainJob, ListQuery, StoreError};
+use formwork_store_core::{DomainError, DomainJob, ListQuery, StoreError};
 use serde::Deserialize;
 use serde_json::json;
 use std::{collections::BTreeSet, error::Error as _, sync::Arc};

@@ -6,7 +6,7 @@ use crate::{
     rest::{members, refuse_unknown},
 };
 use formwork_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, ObjectChange, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;

@@ -3,7 +3,7 @@
 use crate::Refusal;
 use formwork_model::{Json, Path};
 use formwork_secret::{Redactor, Secret};
-use formwork_store::DomainError;
+use formwork_store_core::DomainError;
 use std::collections::BTreeSet;
 
 /// The longest secret of which each word is looked for as well. Messages quote words of a header

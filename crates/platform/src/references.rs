@@ -3,7 +3,7 @@
 
 use crate::{PlatformCatalog, Refusal};
 use formwork_model::{Json, ProjectId, WireCode};
-use formwork_store::{DomainError, DomainTx, Link, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
 
 /// What an id refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

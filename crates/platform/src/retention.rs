@@ -7,7 +7,7 @@ use crate::{
     types::{PURGED_AT_ONCE, REPORTED, purge_before},
 };
 use formwork_model::{ProjectId, Timestamp};
-use formwork_store::{DomainJob, ListQuery};
+use formwork_store_core::{DomainJob, ListQuery};
 use serde_json::json;
 
 const DAY_MILLIS: u64 = 24 * 60 * 60 * 1000;

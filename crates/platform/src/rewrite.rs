@@ -3,7 +3,7 @@
 
 use crate::{PlatformCatalog, document::Document};
 use formwork_model::{InstanceKey, Path};
-use formwork_store::{DomainError, DomainTx, ObjectChange, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, ObjectChange, StoredObject};
 
 /// Writes the object's document as `change` leaves it, with the keys and links that come of it.
 ///

@@ -5,7 +5,7 @@
 use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::Scene, view::representation};
 use formwork_model::{Json, WireCode};
 use formwork_secret::{Secret, hex, random_bytes};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use serde_json::json;
 
 /// What answers call it, and the credential that no formation may output.

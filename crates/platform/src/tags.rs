@@ -8,7 +8,7 @@ use crate::{
 };
 use formwork_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};
 
 const TAGS: &str = "tags";

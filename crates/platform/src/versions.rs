@@ -14,7 +14,7 @@ use crate::{
 };
 use formwork_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, Link, NewObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, NewObject, UniqueKey};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 

@@ -2,7 +2,7 @@
 
 use crate::{Refusal, TypeEntry, document::Document, versions::VERSION};
 use formwork_model::{Digest, InstanceKey, Json, NativeId, Path, Timestamp, TypeRules, WireCode};
-use formwork_store::{DomainError, StoredObject};
+use formwork_store_core::{DomainError, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 

@@ -16,7 +16,7 @@ use formwork_model::{
 };
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::lifecycle::{Change, Deployed, Deployer, Drift};
-use formwork_store::{MemOptions, MemStore, SystemClock};
+use formwork_store_core::{MemOptions, MemStore, SystemClock};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

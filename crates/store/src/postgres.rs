@@ -6,11 +6,11 @@
 
 use crate::StoreError;
 use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
-use crate::tables::Stored;
 use ::postgres::types::{IsNull, ToSql, Type, to_sql_checked};
 use ::postgres::{Client, Config, NoTls, Statement};
 use bytes::BytesMut;
 use formwork_model::Timestamp;
+use formwork_store_core::backend::Stored;
 use std::collections::HashMap;
 use std::error::Error;
 use std::thread;

@@ -7,9 +7,9 @@ use crate::sql::{
     Connection, Control, Dialect, Param, SqlReader, SqlRow, SqlStore, SqlTx, migrate, readers,
     require_known_format,
 };
-use crate::tables::Stored;
 use crate::{Clock, Reader, StoreError, SystemClock};
 use formwork_model::Timestamp;
+use formwork_store_core::backend::Stored;
 use rusqlite::config::DbConfig;
 use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{OpenFlags, ToSql};

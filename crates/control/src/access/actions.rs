@@ -8,7 +8,7 @@ use formwork_model::{
     TypeName, WireCode,
 };
 use formwork_platform::{Platform, RestRoute, rest_routes, shown_properties};
-use formwork_store::StoredObject;
+use formwork_store_core::StoredObject;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 
 use crate::{Control, ControlError, Principal};
 use formwork_model::{Json, ProjectId, Timestamp};
-use formwork_store::{AuditRecord, Page};
+use formwork_store_core::{AuditRecord, Page};
 
 const ACTION: &str = "audit:ListAuditEntries";
 const SRN_TYPE: &str = "audit";

@@ -7,7 +7,7 @@ use crate::{Control, ControlError, Principal, Role};
 use formwork_iam::{Layer, Policy, PolicyDocument, Subject};
 use formwork_model::{ActorId, Digest, ProjectId, Secret, WireCode};
 use formwork_platform::{ApiKeyRecord, policy_document};
-use formwork_store::StoredObject;
+use formwork_store_core::StoredObject;
 use std::sync::Arc;
 
 /// How many keys and tokens may have made each other. A key that a formation mints is owned by the

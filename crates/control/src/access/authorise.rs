@@ -4,7 +4,7 @@
 use crate::{Control, ControlError, Principal};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_model::{Json, ProjectId, WireCode};
-use formwork_store::{AuditRecord, DomainError, DomainTx};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx};
 use std::borrow::Cow;
 
 /// What is to be decided.

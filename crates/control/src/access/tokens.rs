@@ -5,7 +5,7 @@ use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_iam::Srn;
 use formwork_model::{ActorId, Digest, Json, ProjectId, Secret, Timestamp};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, NewObject, Page, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, Page, StoredObject, UniqueKey};
 
 pub(crate) const TYPE: &str = "token";
 /// The token whose plaintext is in the data directory. Where several machines share a store, each has

@@ -6,7 +6,7 @@ use crate::input::check_text;
 use crate::{Control, ControlError, Principal, Role, ids};
 use formwork_iam::Srn;
 use formwork_model::{ActorId, Json, Secret, Timestamp, WireCode};
-use formwork_store::{
+use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, Page, StoredObject, UniqueKey,
 };
 use serde::{Deserialize, Serialize};

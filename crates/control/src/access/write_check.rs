@@ -7,7 +7,7 @@ use crate::{Control, Principal, TypeCatalog};
 use formwork_iam::Context;
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_platform::{Companion, shown_properties};
-use formwork_store::{AuditRecord, DomainError, DomainTx, StoredObject};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

@@ -11,7 +11,7 @@ use formwork_model::{
     StackId, Stored, TARGET_TYPE, TargetName, Timestamp, TypeName, sha256_hex, target_stack,
 };
 use formwork_planner::{Import, ImportKey};
-use formwork_store::{
+use formwork_store_core::{
     DomainTx, Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
 use serde::{Deserialize, Serialize};

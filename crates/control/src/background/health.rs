@@ -6,7 +6,7 @@
 use crate::{Control, ControlError};
 use formwork_engine::Reachability;
 use formwork_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
-use formwork_store::{DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
+use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
 
 /// The object type of the records.

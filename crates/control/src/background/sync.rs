@@ -14,7 +14,7 @@ use formwork_forma::is_forma_stack;
 use formwork_model::{
     Catalog as _, Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
 };
-use formwork_store::{ListQuery, ObservationWrite};
+use formwork_store_core::{ListQuery, ObservationWrite};
 use futures_util::FutureExt as _;
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};

@@ -12,7 +12,7 @@ use formwork_model::{
     TypeName, WireCode,
 };
 use formwork_platform::Platform;
-use formwork_store::StoredObject;
+use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
@@ -119,7 +119,7 @@ pub(crate) struct PermittedPlan {
 
 impl PermittedPlan {
     /// The lines of the audit: the request's action, with the actions that its plan takes.
-    pub(crate) fn records(self, subject: &str, detail: &Json) -> Vec<formwork_store::AuditRecord> {
+    pub(crate) fn records(self, subject: &str, detail: &Json) -> Vec<formwork_store_core::AuditRecord> {
         let actions =
             if self.counts.is_empty() { Json::Null } else { serde_json::json!({ "actions": self.counts }) };
         self.permits.records(subject, detail, actions)

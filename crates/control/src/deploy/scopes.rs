@@ -11,7 +11,7 @@ use formwork_model::{
     TargetName, TypeName, WireCode, target_stack,
 };
 use formwork_plugin::Scope;
-use formwork_store::{DomainTx, NewObject, ObjectWrite, Reader, StoreError};
+use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The object type of the records.

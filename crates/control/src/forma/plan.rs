@@ -21,7 +21,7 @@ use formwork_model::{
     TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_planner::{Imports, KnownStacks, PlanRequest, Planning, plan};
-use formwork_store::ObjectWrite;
+use formwork_store_core::ObjectWrite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

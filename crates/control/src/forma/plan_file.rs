@@ -17,7 +17,7 @@ use formwork_model::{
     is_target_stack, read_stored, sha256_hex,
 };
 use formwork_secret::KeyId;
-use formwork_store::ObjectWrite;
+use formwork_store_core::ObjectWrite;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -6,7 +6,7 @@ use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma::Forma;
 use formwork_model::{Json, Plan, ProjectId, WireCode, sha256_hex};
-use formwork_store::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
+use formwork_store_core::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 

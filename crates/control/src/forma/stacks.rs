@@ -9,7 +9,7 @@ use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId,
     Timestamp, is_target_stack,
 };
-use formwork_store::{
+use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
 };
 use serde::{Deserialize, Serialize};

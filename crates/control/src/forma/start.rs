@@ -6,7 +6,7 @@ use crate::formation::{Beginning, PermittedPlan, Ready};
 use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
-use formwork_store::ObjectWrite;
+use formwork_store_core::ObjectWrite;
 use std::collections::BTreeSet;
 
 /// What carrying a plan out takes.

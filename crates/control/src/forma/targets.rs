@@ -10,7 +10,7 @@ use formwork_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, OperationStatus, Path,
     ProjectId, Row, RowRef, Stored, is_target_stack, target_stack,
 };
-use formwork_store::{ObjectWrite, Reader, StoreError};
+use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The targets that become others, by label, with what of their properties says so.

@@ -16,7 +16,7 @@ use formwork_model::{
     Json, NativeId, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, StackKey,
     WireCode,
 };
-use formwork_store::{DomainError, ObjectWrite, StoreError, UniqueKey};
+use formwork_store_core::{DomainError, ObjectWrite, StoreError, UniqueKey};
 use indexmap::IndexMap;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@
 use super::record::{FormationDoc, FormationRecord, open_template};
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
-use formwork_store::{NewObject, ObjectWrite, Page, StoredObject};
+use formwork_store_core::{NewObject, ObjectWrite, Page, StoredObject};
 use serde::{Deserialize, Serialize};
 
 /// How many revisions of a formation are kept.

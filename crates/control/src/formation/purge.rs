@@ -8,7 +8,7 @@ use crate::access::authorise::Question;
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_iam::Srn;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
-use formwork_store::{DomainError, DomainTx, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, ListQuery};
 use std::collections::BTreeSet;
 
 /// How many records are read at a time.

@@ -7,7 +7,7 @@ use formwork_iam::Srn;
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
 };
-use formwork_store::{Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
+use formwork_store_core::{Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};
 
 /// The object type of formation records.

@@ -10,7 +10,7 @@ use formwork_model::{
     Digest, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed, Secret, SecretSlots, SlotId,
     StackId, StackKey, Timestamp, WireCode, digest_of,
 };
-use formwork_store::{ObjectWrite, SavedPlan};
+use formwork_store_core::{ObjectWrite, SavedPlan};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use formwork_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
 };
 use formwork_platform::page_where;
-use formwork_store::{ListQuery, Page, StoredObject};
+use formwork_store_core::{ListQuery, Page, StoredObject};
 use std::sync::Arc;
 
 /// A formation, safe to show.

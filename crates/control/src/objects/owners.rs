@@ -2,7 +2,7 @@
 
 use crate::{Control, ControlError};
 use formwork_model::{Label, NativeId, Row, StackId, TypeName};
-use formwork_store::OwnedObject;
+use formwork_store_core::OwnedObject;
 
 /// The resource of a formation that an object belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]

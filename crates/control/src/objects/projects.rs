@@ -6,7 +6,7 @@ use crate::{Control, ControlError, Principal, ids};
 use formwork_iam::Srn;
 use formwork_model::{Catalog as _, Json, ProjectId, Timestamp, WireCode};
 use formwork_platform::{ProjectChange, ProjectSettings};
-use formwork_store::{
+use formwork_store_core::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, StoredObject, UniqueKey,
 };
 use std::collections::BTreeSet;

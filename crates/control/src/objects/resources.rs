@@ -9,7 +9,7 @@ use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
     RestParent, RestRoute, shown_properties,
 };
-use formwork_store::{AuditRecord, Page, StoredObject};
+use formwork_store_core::{AuditRecord, Page, StoredObject};
 use rand::RngExt as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -12,7 +12,7 @@ use formwork_model::{
     StoredLeaf, TargetRev, WireCode, target_stack,
 };
 use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest};
-use formwork_store::{Store, StoreError};
+use formwork_store_core::{Store, StoreError};
 
 /// How long one question may take, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;

@@ -9,7 +9,7 @@ use crate::{
     },
 };
 use formwork_model::{Json, ProjectId, TypeName, WireCode};
-use formwork_store::{DomainError, DomainJob};
+use formwork_store_core::{DomainError, DomainJob};
 use serde_json::Map;
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! What happens in the same transaction as a call over REST, on behalf of whoever makes it.
 
 use formwork_model::Json;
-use formwork_store::{DomainError, DomainJob, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainJob, DomainTx, StoredObject};
 use std::sync::Arc;
 
 /// What belongs in the transaction of a call: what must hold before its effect, and what is

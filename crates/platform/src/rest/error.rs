@@ -2,7 +2,7 @@
 
 use crate::{Refusal, failure::Failed};
 use formwork_model::{Json, WireCode};
-use formwork_store::{DomainError, StoreError};
+use formwork_store_core::{DomainError, StoreError};
 
 /// Why a REST call was refused. The HTTP status belongs to the server, which has one table for all
 /// wire codes.

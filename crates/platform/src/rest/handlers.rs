@@ -11,7 +11,7 @@ use crate::{
 };
 use formwork_model::{ActorId, ClientToken, Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainJob, StoredObject};
+use formwork_store_core::{DomainError, DomainJob, StoredObject};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;

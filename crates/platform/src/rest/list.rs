@@ -5,7 +5,7 @@ use crate::{
     view::representation,
 };
 use formwork_model::{Json, Kind, ProjectId, TypeName, WireCode};
-use formwork_store::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
+use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
 use serde_json::json;
 
 const DEFAULT_LIMIT: usize = 50;

@@ -11,7 +11,7 @@ use crate::{
 };
 use formwork_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainJob, DomainTx};
+use formwork_store_core::{DomainError, DomainJob, DomainTx};
 use serde_json::json;
 use std::sync::Arc;
 
@@ -72,7 +72,7 @@ fn existing(
     entry: &TypeEntry,
     project: &ProjectId,
     given: &Given,
-) -> Result<Option<formwork_store::StoredObject>, DomainError> {
+) -> Result<Option<formwork_store_core::StoredObject>, DomainError> {
     let now = tx.now()?;
     let mut members = given.properties.expose().as_object().cloned().unwrap_or_default();
     entry.kind().complete(&mut members, now);

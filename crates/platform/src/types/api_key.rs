@@ -10,7 +10,7 @@ use formwork_model::{
     ActorId, Digest, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, WireCode,
 };
 use formwork_secret::{Secret, hex, random_bytes};
-use formwork_store::{DomainError, DomainTx, NewObject, StoreError, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, NewObject, StoreError, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 
 pub(super) struct ApiKey;

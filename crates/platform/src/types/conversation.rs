@@ -5,7 +5,7 @@ use crate::{
     UpdateMode, tags,
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Conversation;
 

@@ -2,7 +2,7 @@
 
 use crate::{Definition, DependentRule, Dependents, PlatformType, RestRoute, UpdateMode};
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 
 pub(super) struct Dataset;
 

@@ -6,7 +6,7 @@ use crate::{
     UpdateMode, node::GAP, rest::delete_bytes, scene::Scene, tags,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 
 pub(super) struct File;

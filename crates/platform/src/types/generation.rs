@@ -4,7 +4,7 @@
 use super::reported::{self, PURGED, purge};
 use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::Scene};
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, Link};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::{Map, json};
 
 pub(super) struct Generation;

@@ -3,7 +3,7 @@
 use super::document;
 use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(super) struct IngestionRule;
 

@@ -7,7 +7,7 @@ use crate::{
     rewrite::rewrite, scene::Scene, view::iso,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 
 pub(super) struct Message;

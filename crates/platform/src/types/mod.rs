@@ -39,7 +39,7 @@ pub use api_key::ApiKeyRecord;
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
 use formwork_model::{DiagnosticCode, Json, Path, WireCode};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 use serde_json::json;
 
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;

@@ -3,7 +3,7 @@
 
 use crate::{ProjectSettings, Refusal};
 use formwork_model::{Json, ProjectId, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 
 /// Demands that there is a model: of a route, the project's own where none is named, or of a provider
 /// that names one where the properties don't. A provider of seed 4's example ("Parameters") has none.

@@ -6,7 +6,7 @@ use crate::{
     UpdateMode, project, references,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 use serde_json::json;
 
 pub(super) struct ModelRoute;

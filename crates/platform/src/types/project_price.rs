@@ -2,7 +2,7 @@
 
 use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode, view::iso};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
 pub(super) struct ProjectPrice;

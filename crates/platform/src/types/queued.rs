@@ -6,7 +6,7 @@ use crate::{
     view::representation,
 };
 use formwork_model::{Json, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};
 
 pub(super) const STATUS: &str = "status";

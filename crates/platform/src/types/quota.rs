@@ -5,7 +5,7 @@ use crate::{
     references,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 use serde_json::{Map, json};
 
 pub(super) struct Quota;

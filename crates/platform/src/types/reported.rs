@@ -10,7 +10,7 @@ use crate::{
     view::{iso, representation},
 };
 use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::{Map, json};
 
 /// When the content was purged.

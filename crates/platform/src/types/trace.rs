@@ -4,7 +4,7 @@
 use super::reported::{self, purge};
 use crate::{Act, Definition, Extra, PlatformType, scene::Scene};
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
-use formwork_store::{DomainError, DomainTx, Link};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use serde_json::Map;
 
 pub(super) struct Trace;

@@ -12,7 +12,7 @@ use crate::{
     view::iso,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 use serde_json::json;
 
 pub(super) struct Trigger;

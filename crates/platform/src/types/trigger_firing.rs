@@ -11,7 +11,7 @@ use crate::{
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use serde_json::{Map, json};
 
 pub(super) struct TriggerFiring;

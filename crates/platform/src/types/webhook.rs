@@ -3,7 +3,7 @@
 use super::{event_pattern_problem, url_problem};
 use crate::{Act, Definition, Findings, Node, PlatformType, RestAction, RestRoute, UpdateMode, signing};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Webhook;
 

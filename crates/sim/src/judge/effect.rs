@@ -8,7 +8,7 @@ use formwork_model::{
     Action, Certainty, DeletionPolicy, Entry, IntentKind, JournalEntry, NativeId, Object, OperationId,
     Outcome, RowId, StepId,
 };
-use formwork_store::Store as _;
+use formwork_store_core::Store as _;
 
 impl World {
     /// Judges a line of the provider's log that was just written.

@@ -5,7 +5,7 @@ use crate::ready::ready;
 use crate::world::{Run, World};
 use formwork_engine_core::{Operation, OperationSpec, fold};
 use formwork_model::{Entry, JournalEntry, OperationId, Row};
-use formwork_store::Store as _;
+use formwork_store_core::Store as _;
 
 impl World {
     /// Judges the journal of an operation that is over.

@@ -9,7 +9,7 @@ use formwork_model::{
     Certainty, DeletionPolicy, Entry, IntentKind, Json, NativeId, Object, OperationId, Outcome, Plan, Row,
     RowId, StoredLeaf, Tree, same,
 };
-use formwork_store::Store as _;
+use formwork_store_core::Store as _;
 use std::collections::{BTreeMap, BTreeSet};
 
 impl World {

@@ -9,7 +9,7 @@ use crate::ready::ready;
 use crate::weather::Journey;
 use formwork_engine_core::{Act, CallKind, SecretFill, SecretPiece};
 use formwork_model::{ClientToken, Json, Lookup, SecretSlots, Stored, Timestamp, as_text, canonical_bytes};
-use formwork_store::Store as _;
+use formwork_store_core::Store as _;
 
 impl World {
     pub(super) fn start(&mut self, at: usize, act: Act) {

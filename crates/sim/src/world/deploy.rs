@@ -12,7 +12,7 @@ use formwork_model::{
     PlanHash, Row, RowId, RowRef, RowStatus, SecretSlots, StepId, Stored, canonical,
 };
 use formwork_planner::{PlanOutput, PlanRequest};
-use formwork_store::{Begin, Begun, Store as _};
+use formwork_store_core::{Begin, Begun, Store as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

@@ -23,7 +23,7 @@ use formwork_engine_core::Limits;
 use formwork_model::{
     InstanceKey, NativeId, OperationId, OperationStatus, Plan, Row, RowId, StackId, StepId, Timestamp,
 };
-use formwork_store::{Durability, ManualClock, MemOptions, MemStore};
+use formwork_store_core::{Durability, ManualClock, MemOptions, MemStore};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::fmt;
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use crate::ready::ready;
 use crate::weather::{CommitFault, RECOVERY_AFTER};
 use formwork_engine_core::{Act, Batch, CallId, Input, LookupCall, Operation, Records};
 use formwork_model::{OperationId, OperationStatus, OwnerId, SecretSlots, StepId, Stored, StoredLeaf};
-use formwork_store::{
+use formwork_store_core::{
     Fault as StoreFault, Finish, LeaseGuard, MemStore, RowSlot, Store as _, StoreError, Unit,
 };
 use std::collections::BTreeMap;

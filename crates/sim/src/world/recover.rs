@@ -11,7 +11,7 @@ use formwork_model::{
     Action, Catalog as _, IntentKind, NativeId, OpenIntent, OperationId, OperationStatus, OwnerId, Plan, Row,
     RowId, RowRef, Secret, SecretSlots, StepId, Stored, Timestamp,
 };
-use formwork_store::{LeaseGuard, Store as _, TakenOver};
+use formwork_store_core::{LeaseGuard, Store as _, TakenOver};
 
 impl World {
     /// Takes an operation over whose process is gone, and goes on with it.

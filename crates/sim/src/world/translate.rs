@@ -10,7 +10,7 @@ use formwork_model::{
     Failure, Json, Lookup, NativeId, OperationErrorCode, Stored, Timestamp, UniqueValue, digest_of,
     fingerprint, same,
 };
-use formwork_store::Store as _;
+use formwork_store_core::Store as _;
 use std::collections::BTreeSet;
 
 impl World {

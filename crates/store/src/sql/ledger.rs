@@ -1,9 +1,9 @@
 //! The ledger's rows in SQL.
 
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};
-use crate::tables::{RowHead, RowTables, Standing, Stored, is_going};
 use crate::{OwnedObject, Referrer};
 use formwork_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
+use formwork_store_core::backend::{RowHead, RowTables, Standing, Stored, is_going};
 use std::thread;
 
 pub(super) fn row(found: &dyn SqlRow) -> Stored<Row> {

@@ -18,8 +18,8 @@ pub(crate) use store::{SqlReader, readers};
 pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;
-use crate::tables::Stored;
 use formwork_model::{Timestamp, Unreadable, is_storable, read_stored};
+use formwork_store_core::backend::Stored;
 use serde::{Serialize, de::DeserializeOwned};
 
 /// A parameter of a statement.

@@ -1,12 +1,12 @@
 //! Leases and operations in SQL.
 
 use super::{SqlRow, SqlTables, decode, encode, params, unseal};
-use crate::tables::{Holder, Lease, LeaseTables, OperationTables, Stored};
 use crate::{Page, SavedPlan};
 use formwork_model::{
     Fence, JournalEntry, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Sealed, SlotId, StackId,
     Timestamp,
 };
+use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Stored};
 use std::sync::Arc;
 
 fn lease(row: &dyn SqlRow) -> Stored<Lease> {

@@ -1,9 +1,9 @@
 //! Objects, events and audit in SQL.
 
 use super::{Param, SqlRow, SqlTables, decode, encode, params};
-use crate::tables::{DUMPED, ObjectTables, RecordTables, Stored};
 use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
 use formwork_model::{ClientToken, Event, Json, OperationId, ProjectId};
+use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, Stored};
 
 /// A project as a column; what is global has none.
 fn place(project: Option<&ProjectId>) -> &str {

@@ -2,8 +2,7 @@
 
 use super::{SqlTables, SqlTx, params};
 use crate::StoreError;
-use crate::rules::objects_of;
-use crate::tables::{RowTables as _, Stored};
+use formwork_store_core::backend::{RowTables as _, Stored, objects_of};
 
 /// Where the databases spell the same thing differently.
 #[derive(Clone, Copy, Debug)]

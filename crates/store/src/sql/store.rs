@@ -3,9 +3,7 @@
 use super::worker::{Connection, Lost, Ran, Readers, Writer};
 use super::{Control, SqlTables};
 use crate::StoreError;
-use crate::backend::{Backend, Write};
-use crate::snapshots::Snapshots;
-use crate::tables::{Stored, Tables};
+use formwork_store_core::backend::{Backend, Snapshots, Stored, Tables, Write};
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -29,7 +27,7 @@ impl<Database> fmt::Debug for SqlStore<Database> {
 }
 
 /// The reading side of a store in a SQL database.
-pub(crate) struct SqlReader {
+pub struct SqlReader {
     readers: Readers,
 }
 

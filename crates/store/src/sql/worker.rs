@@ -2,7 +2,7 @@
 
 use super::{SqlTables, SqlTx};
 use crate::StoreError;
-use crate::tables::Stored;
+use formwork_store_core::backend::Stored;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};

@@ -10,7 +10,7 @@ use crate::{Control, ControlError, Principal};
 use formwork_forma::extract::write::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_model::{Json, Path, ProjectId, Row};
-use formwork_store::ListQuery;
+use formwork_store_core::ListQuery;
 use serde_json::{Map, json};
 
 /// The most formations of a project that are looked through.

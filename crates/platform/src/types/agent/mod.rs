@@ -11,7 +11,7 @@ use crate::{
     versions::{self, Versions},
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Agent;
 

@@ -12,7 +12,7 @@ use crate::{
 use chunks::{ChunkConfig, Strategy};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, NewObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 

@@ -9,7 +9,7 @@ use crate::{
     RestRoute, UpdateMode, references,
 };
 use formwork_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
 pub(super) use run::EvalRun;
 

@@ -7,7 +7,7 @@ use crate::{
     rest::Filter, scene::Scene, versions::VERSION,
 };
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, Link, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::json;
 
 pub(crate) struct EvalRun;

@@ -2,7 +2,7 @@
 
 use crate::{Findings, Node, Refusal, json_logic, types::check_known};
 use formwork_model::{DiagnosticCode, Json, Path, ProjectId, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use std::collections::BTreeSet;
 
 /// What a scorer takes beside its `type`.

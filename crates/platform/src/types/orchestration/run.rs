@@ -7,7 +7,7 @@ use crate::{
     scene::Scene, versions::VERSION,
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 
 pub(crate) struct OrchestrationRun;
 

@@ -12,7 +12,7 @@ use crate::{
 };
 use formwork_model::{Json, Kind, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) const FORK: &str = "ForkSession";

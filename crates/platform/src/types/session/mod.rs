@@ -16,7 +16,7 @@ use crate::{
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, Timestamp, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, Link, ListQuery, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) struct Session;

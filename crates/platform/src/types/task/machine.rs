@@ -8,7 +8,7 @@ use crate::{
 use formwork_json_schema::{Faults, JsonSchema, Verdict};
 use formwork_model::{InstanceKey, Json, ProjectId, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, StoredObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 
 /// The most bytes of a payload: guards are evaluated over it while others wait.

@@ -14,7 +14,7 @@ use crate::{
     RestAction, RestRoute, UpdateMode, rest::Filter, scene::Scene, types::queued,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx, Link};
+use formwork_store_core::{DomainError, DomainTx, Link};
 use machine::Machine;
 use serde_json::{Map, json};
 

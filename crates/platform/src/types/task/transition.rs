@@ -13,7 +13,7 @@ use crate::{
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_secret::Secret;
-use formwork_store::{DomainError, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 
 /// The operation that moves a task.

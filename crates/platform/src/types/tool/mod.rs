@@ -11,7 +11,7 @@ use crate::{
     RestRoute, UpdateMode, json_logic, references, rest_routes,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx};
 use std::sync::LazyLock;
 
 pub(super) use tokens::is_header_name;

@@ -12,7 +12,7 @@ use crate::{
     versions::{self, Versions},
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
-use formwork_store::UniqueKey;
+use formwork_store_core::UniqueKey;
 
 pub(super) struct Workflow;
 

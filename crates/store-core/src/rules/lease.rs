@@ -1,6 +1,6 @@
 //! Leases: who may write for a stack, and until when.
 
-use crate::tables::{Holder, Lease, Stored, Tables};
+use crate::backend::{Holder, Lease, Stored, Tables};
 use crate::{LeaseGuard, LeaseHolder, StoreError, TakenOver};
 use formwork_model::{Fence, OperationId, OwnerId, StackId, Timestamp};
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Beginning an operation: leases, bases, and everything it starts with.
 
 use super::{commit, lease, objects, rows};
-use crate::tables::{RowHead, Stored, Tables};
+use crate::backend::{RowHead, Stored, Tables};
 use crate::{Begin, Begun, DomainError};
 use formwork_model::RowState;
 

@@ -1,7 +1,6 @@
-//! The trait [`Store`] for whatever can run a transaction over [`Tables`].
+//! Implements [`Store`] for any database that can run a transaction over [`Tables`].
 
-use crate::snapshots::Snapshots;
-use crate::tables::Tables;
+use super::{Snapshots, Tables};
 use crate::{
     AuditRecord, Begin, Begun, DomainFailure, DomainJob, LeaseGuard, ObservationWrite, Reader, SavedPlan,
     Store, StoreError, TakenOver, Unit, rules,
@@ -11,13 +10,13 @@ use formwork_model::{ClientToken, Fence, Json, OperationId, OwnerId, StackId, Ti
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// What a transaction is about, beside its job.
+/// The description of a write transaction.
 #[derive(Clone, Debug)]
-pub(crate) struct Write {
+pub struct Write {
     /// Completes "the store failed while it …".
-    pub(crate) doing: &'static str,
-    /// The stacks whose leases it rests on.
-    pub(crate) stacks: Vec<StackId>,
+    pub doing: &'static str,
+    /// The stacks whose leases the transaction relies on.
+    pub stacks: Vec<StackId>,
 }
 
 impl Write {
@@ -30,17 +29,19 @@ impl Write {
     }
 }
 
-/// Runs transactions.
-pub(crate) trait Backend: Send + Sync + 'static {
-    /// Its reading side.
+/// A database that runs write transactions. Every backend is a [`Store`].
+pub trait Backend: Send + Sync + 'static {
+    /// The read-only side of the database.
     type Snapshots: Snapshots;
 
+    /// Returns the read-only side of the database.
     fn snapshots(&self) -> Arc<Self::Snapshots>;
 
+    /// Returns a channel that holds the number of the newest stored event.
     fn signal(&self) -> watch::Receiver<u64>;
 
-    /// Runs a job in a transaction of its own: what it changed is durable when this answers `Ok`,
-    /// and undone when the job fails.
+    /// Runs a job in a transaction of its own. The changes are durable when this returns `Ok`, and are rolled
+    /// back if the job fails.
     fn write<T, E>(
         &self,
         write: Write,

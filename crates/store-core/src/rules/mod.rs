@@ -1,4 +1,4 @@
-//! What a store promises, written once over [`Tables`](crate::tables::Tables): memory, SQLite and
+//! What a store promises, written once over [`Tables`](crate::backend::Tables): memory, SQLite and
 //! PostgreSQL only keep and find records.
 
 mod begin;
@@ -17,4 +17,5 @@ pub(crate) use domain::domain;
 pub(crate) use lease::{holder_of, renew, take_over};
 pub(crate) use objects::find as find_object;
 pub(crate) use plans::save_plan;
-pub(crate) use rows::{objects_of, observe};
+pub use rows::objects_of;
+pub(crate) use rows::observe;

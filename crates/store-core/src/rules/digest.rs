@@ -1,6 +1,6 @@
 //! The logical digest: what must not change when something only reads (INV-5).
 
-use crate::tables::{Stored, Tables};
+use crate::backend::{Stored, Tables};
 use sha2::{Digest as _, Sha256};
 
 /// SHA-256 over every record, each field with its length so that no two ledgers share a text.

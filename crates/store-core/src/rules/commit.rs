@@ -1,7 +1,7 @@
 //! Units of a running operation, and what becomes of its history.
 
 use super::{lease, objects, rows};
-use crate::tables::{Lease, Stored, Tables};
+use crate::backend::{Lease, Stored, Tables};
 use crate::{Finish, LeaseGuard, StoreError, Unit};
 use formwork_model::{JournalEntry, OperationId, Timestamp};
 

@@ -1,6 +1,6 @@
 //! Writing ledger rows: revisions, references, and what observers may add.
 
-use crate::tables::{RowHead, Standing, Stored, Tables, is_going};
+use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
 use crate::{Claim, LeaseGuard, ObservationWrite, OwnedObject, StoreError};
 use formwork_model::{Row, RowId};
 
@@ -47,8 +47,8 @@ fn put(tables: &mut dyn Tables, guard: &LeaseGuard, mut row: Row, before: Option
     Ok(())
 }
 
-/// The objects that a row is found by, sorted.
-pub(crate) fn objects_of(row: &Row) -> Vec<OwnedObject> {
+/// Returns the provider objects under which a row is indexed, sorted.
+pub fn objects_of(row: &Row) -> Vec<OwnedObject> {
     let owned = row.objects().map(|(type_name, native_id)| OwnedObject {
         native_id: native_id.clone(),
         type_name: type_name.clone(),

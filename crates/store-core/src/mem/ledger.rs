@@ -2,7 +2,7 @@
 
 use super::MemTables;
 use super::state::Numbered;
-use crate::tables::{
+use crate::backend::{
     Holder, Lease, LeaseTables, OperationTables, RowHead, RowTables, Standing, Stored, is_going,
 };
 use crate::{OwnedObject, Page, Referrer, SavedPlan, StoreError};

@@ -11,9 +11,7 @@ mod table;
 
 pub use fault::Fault;
 
-use crate::backend::{Backend, Write};
-use crate::snapshots::Snapshots;
-use crate::tables::{Holder, LeaseTables, Tables};
+use crate::backend::{Backend, Holder, LeaseTables, Snapshots, Tables, Write};
 use crate::{Clock, StoreError, SystemClock};
 use fault::Injected;
 use formwork_model::{Fence, StackId, Timestamp};

@@ -1,7 +1,7 @@
 //! One job over objects, once per token (architecture §4, "Platform").
 
 use super::{lease, objects::Objects};
-use crate::tables::Tables;
+use crate::backend::Tables;
 use crate::{DomainError, DomainFailure, DomainJob};
 use formwork_model::{ClientToken, Fence, Json, StackId};
 use std::panic::{AssertUnwindSafe, catch_unwind};

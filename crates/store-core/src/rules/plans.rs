@@ -1,7 +1,7 @@
 //! Saved plans: how many are kept, and for how long.
 
 use crate::SavedPlan;
-use crate::tables::{Stored, Tables};
+use crate::backend::{Stored, Tables};
 use formwork_model::Timestamp;
 
 /// For how long a plan is kept: 30 days.

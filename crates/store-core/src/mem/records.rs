@@ -3,7 +3,7 @@
 use super::MemTables;
 use super::ledger::{Exists, page};
 use super::state::Kept;
-use crate::tables::{DUMPED, Lease, ObjectTables, RecordTables, Stored};
+use crate::backend::{DUMPED, Lease, ObjectTables, RecordTables, Stored};
 use crate::{AuditRecord, Link, ListQuery, Page, StoreError, StoredObject, UniqueKey};
 use formwork_model::{ClientToken, Event, Json, OperationId, ProjectId};
 use serde::Serialize;

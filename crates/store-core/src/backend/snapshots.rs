@@ -1,6 +1,6 @@
-//! The trait [`Reader`] for whatever can show one consistent state of [`Tables`].
+//! Implements [`Reader`] for any database that can read a consistent snapshot of [`Tables`].
 
-use crate::tables::Tables;
+use super::Tables;
 use crate::{
     AuditRecord, LeaseHolder, ListQuery, OpenOperation, OwnedObject, Page, Reader, SavedPlan, StoreError,
     StoredObject, UniqueKey, rules,
@@ -12,8 +12,9 @@ use formwork_model::{
 };
 use std::sync::Arc;
 
-/// Shows one consistent state to a job that only reads.
-pub(crate) trait Snapshots: Send + Sync + 'static {
+/// A database that runs read-only transactions. Every implementation is a [`Reader`].
+pub trait Snapshots: Send + Sync + 'static {
+    /// Runs a read-only job on one consistent snapshot.
     fn read<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,

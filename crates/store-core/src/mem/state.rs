@@ -1,7 +1,7 @@
 //! All that a store in memory holds.
 
 use super::table::Table;
-use crate::tables::Lease;
+use crate::backend::Lease;
 use crate::{AuditRecord, Link, OwnedObject, SavedPlan, StoredObject, UniqueKey};
 use formwork_model::{
     ClientToken, Event, JournalEntry, Json, OperationId, OperationRecord, Plan, PlanHash, ProjectId, Row,

@@ -1,6 +1,6 @@
 //! Objects of in-process types: versions, unique keys, links.
 
-use crate::tables::{Stored, Tables};
+use crate::backend::{Stored, Tables};
 use crate::{
     AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, ObjectWrite, Page, StoreError,
     StoredObject, UniqueKey,

@@ -1,0 +1,264 @@
+//! The tables of a store, as typed primitives within one transaction.
+//!
+//! The rules in `rules/` are written once against these traits. A backend only stores and finds records.
+
+use crate::{
+    AuditRecord, Link, ListQuery, OwnedObject, Page, Referrer, SavedPlan, StoreError, StoredObject, UniqueKey,
+};
+use formwork_model::{
+    ClientToken, Event, Fence, IntentKind, JournalEntry, Json, Label, OperationId, OperationRecord, OwnerId,
+    Plan, PlanHash, ProjectId, Row, RowId, RowStatus, Sealed, SlotId, StackId, Timestamp,
+};
+use std::sync::Arc;
+
+/// The result of a table operation.
+pub type Stored<T> = Result<T, StoreError>;
+
+/// The lease of a stack. The fence is kept when the lease is released.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Lease {
+    /// The stack.
+    pub stack: StackId,
+    /// The fencing token, which increases each time the lease is granted.
+    pub fence: Fence,
+    /// The unfinished operation that holds the stack. It remains the holder until it finishes, even after the
+    /// lease has expired.
+    pub holder: Option<Holder>,
+}
+
+/// The holder of a lease.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holder {
+    /// The operation that holds the lease.
+    pub operation: OperationId,
+    /// The process that runs the operation.
+    pub owner: OwnerId,
+    /// When the lease was granted.
+    pub since: Timestamp,
+    /// When the lease expires unless it is renewed.
+    pub expires_at: Timestamp,
+}
+
+/// The columns of a row that can be read without decoding it, so that a damaged row can be overwritten.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RowHead {
+    /// The row's id.
+    pub id: RowId,
+    /// The stack.
+    pub stack: StackId,
+    /// The row's label.
+    pub label: Label,
+    /// The row's position in its stack.
+    pub position: u32,
+    /// The number of times the row has been written.
+    pub revision: u64,
+    /// Whether the row is deleted or being deleted ([`is_going`]).
+    pub going: bool,
+    /// Whether it refers to other rows.
+    pub refers: bool,
+}
+
+/// Whether an update keeps the stack and position of a row. Most updates do, and can skip the index on
+/// those two columns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Standing {
+    /// Both are unchanged.
+    Kept,
+    /// At least one has changed.
+    Moved,
+}
+
+impl RowHead {
+    /// Compares the stored stack and position with those of the new version of the row.
+    pub fn standing(&self, row: &Row) -> Standing {
+        if self.stack == row.stack && self.position == row.position {
+            Standing::Kept
+        } else {
+            Standing::Moved
+        }
+    }
+}
+
+/// Whether a row is a tombstone or is about to become one, through a delete or the rollback of a create.
+pub fn is_going(row: &Row) -> bool {
+    let goes = |kind| matches!(kind, IntentKind::Delete | IntentKind::Undo);
+    row.status == RowStatus::Deleted || row.intent.as_ref().is_some_and(|intent| goes(intent.kind))
+}
+
+/// Leases, and the clock by which they expire.
+pub trait LeaseTables {
+    /// Returns the store's time, which may be constant within a transaction.
+    fn now(&mut self) -> Stored<Timestamp>;
+    /// Whether stale fences are rejected. Only the simulator's mutation check turns this off.
+    fn enforces_fences(&self) -> bool {
+        true
+    }
+    /// Returns the lease of a stack, if it has ever been granted.
+    fn lease(&mut self, stack: &StackId) -> Stored<Option<Lease>>;
+    /// Returns the leases of an operation, sorted by stack.
+    fn leases_of(&mut self, operation: &OperationId) -> Stored<Vec<Lease>>;
+    /// Inserts or replaces a lease.
+    fn put_lease(&mut self, lease: &Lease) -> Stored<()>;
+}
+
+/// Operations with their plans, journals and encrypted inputs.
+pub trait OperationTables {
+    /// Returns the record of an operation.
+    fn operation(&mut self, id: &OperationId) -> Stored<Option<OperationRecord>>;
+    /// Inserts an operation and its plan.
+    fn insert_operation(&mut self, record: &OperationRecord, plan: &Arc<Plan>) -> Stored<()>;
+    /// Replaces the record of an operation with its final version.
+    fn close_operation(&mut self, record: &OperationRecord) -> Stored<()>;
+    /// Returns a page of a stack's operations, oldest first.
+    fn operations(&mut self, stack: &StackId, limit: usize, offset: usize) -> Stored<Page<OperationRecord>>;
+    /// Returns a project's operations numbered below `before`, newest first, with their numbers.
+    fn latest_operations(
+        &mut self,
+        project: &ProjectId,
+        before: Option<u64>,
+        limit: usize,
+    ) -> Stored<Vec<(u64, Stored<OperationRecord>)>>;
+    /// Returns the unfinished operations, oldest first. Each has its own result, so that an unreadable record
+    /// does not hide the others.
+    fn open_operations(&mut self) -> Stored<Vec<(OperationId, Stored<OperationRecord>)>>;
+    /// Returns the operations that ended before `before` and still have a journal, earliest end first.
+    fn compactable(&mut self, before: Timestamp, most: usize) -> Stored<Vec<OperationId>>;
+    /// Deletes the journal and slots of a finished operation and marks it as compacted.
+    fn drop_history(&mut self, operation: &OperationId) -> Stored<()>;
+
+    /// Returns the plan of an operation.
+    fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>>;
+    /// Returns the saved plan with this hash.
+    fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>>;
+    /// Deletes saved plans that were created before `before` or are not among the newest `keep`. Deletes the
+    /// oldest first, and roughly `most` at most.
+    fn forget_plans(&mut self, before: Timestamp, keep: usize, most: usize) -> Stored<()>;
+    /// Inserts or replaces a saved plan.
+    fn save_plan(&mut self, plan: &SavedPlan) -> Stored<()>;
+
+    /// Returns the number of the journal's next entry.
+    fn next_sequence(&mut self, operation: &OperationId) -> Stored<u64>;
+    /// Appends an entry to its operation's journal.
+    fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()>;
+    /// Returns the journal of an operation, in order.
+    fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>>;
+
+    /// Returns the encrypted inputs of an operation.
+    fn slots(&mut self, operation: &OperationId) -> Stored<Vec<(SlotId, Sealed)>>;
+    /// Inserts an encrypted input of an operation.
+    fn insert_slot(&mut self, operation: &OperationId, slot: &SlotId, sealed: &Sealed) -> Stored<()>;
+    /// Deletes the encrypted inputs of an operation.
+    fn wipe_slots(&mut self, operation: &OperationId) -> Stored<()>;
+}
+
+/// The ledger: rows and their indexes.
+pub trait RowTables {
+    /// Returns a row.
+    fn row(&mut self, id: &RowId) -> Stored<Option<Row>>;
+    /// Returns a stack's rows, sorted by position and then id.
+    fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>>;
+    /// Returns the head of a row.
+    fn row_head(&mut self, id: &RowId) -> Stored<Option<RowHead>>;
+    /// Returns the heads of a stack's rows.
+    fn row_heads(&mut self, stack: &StackId) -> Stored<Vec<RowHead>>;
+    /// Inserts a row.
+    fn insert_row(&mut self, row: &Row) -> Stored<()>;
+    /// Replaces a row.
+    fn update_row(&mut self, row: &Row, standing: Standing) -> Stored<()>;
+    /// Replaces the list of rows that a row refers to. `to` is sorted.
+    fn set_references(&mut self, from: &RowId, to: &[RowId]) -> Stored<()>;
+    /// Returns the rows that a row refers to, sorted.
+    fn references(&mut self, from: &RowId) -> Stored<Vec<RowId>>;
+    /// Returns `(referrer, referred)` for the live rows of other stacks that refer to this stack, sorted.
+    fn inbound(&mut self, stack: &StackId) -> Stored<Vec<(RowId, RowId)>>;
+    /// Returns up to `most` live rows that refer to `row`, sorted by stack and label. Rows in its own stack and in
+    /// the stacks that `operation` holds are excluded.
+    fn foreign_referrers(&mut self, row: &Row, operation: &OperationId, most: usize)
+    -> Stored<Vec<Referrer>>;
+    /// Returns the provider objects under which a row is indexed, sorted.
+    fn objects_of(&mut self, row: &RowId) -> Stored<Vec<OwnedObject>>;
+    /// Replaces the provider objects under which a row is indexed. `objects` is sorted.
+    fn set_objects(&mut self, row: &RowId, objects: &[OwnedObject]) -> Stored<()>;
+    /// Returns the rows indexed under a provider object, sorted.
+    fn owners(&mut self, object: &OwnedObject) -> Stored<Vec<RowId>>;
+    /// Returns the encrypted secrets of a row.
+    fn row_slots(&mut self, row: &RowId) -> Stored<Vec<(SlotId, Sealed)>>;
+    /// Stores an encrypted secret of a row; `None` deletes it.
+    fn put_row_slot(&mut self, row: &RowId, slot: &SlotId, sealed: Option<&Sealed>) -> Stored<()>;
+}
+
+/// Objects of in-process types and of `control`.
+pub trait ObjectTables {
+    /// Returns an object.
+    fn object(&mut self, id: &str) -> Stored<Option<StoredObject>>;
+    /// Inserts an object, which comes last in lists.
+    fn insert_object(&mut self, object: &StoredObject) -> Stored<()>;
+    /// Replaces an object.
+    fn update_object(&mut self, object: &StoredObject) -> Stored<()>;
+    /// Deletes an object with its keys and links. Returns whether it existed.
+    fn delete_object(&mut self, id: &str) -> Stored<bool>;
+    /// Returns the id of the object that has a unique key.
+    fn key_owner(
+        &mut self,
+        project: Option<&ProjectId>,
+        type_name: &str,
+        key: &UniqueKey,
+    ) -> Stored<Option<String>>;
+    /// Replaces an object's unique keys.
+    fn set_keys(&mut self, object: &StoredObject, keys: &[UniqueKey]) -> Stored<()>;
+    /// Replaces an object's links.
+    fn set_links(&mut self, id: &str, links: &[Link]) -> Stored<()>;
+    /// Returns `(id, type, field)` for up to `most` objects that link to `id`, sorted.
+    fn links_to(&mut self, id: &str, most: usize) -> Stored<Vec<(String, String, String)>>;
+    /// Returns a page of objects, oldest first.
+    fn objects(&mut self, query: &ListQuery) -> Stored<Page<StoredObject>>;
+    /// Returns the outcome stored under an idempotency token.
+    fn effect(&mut self, token: &ClientToken) -> Stored<Option<Json>>;
+    /// Stores an outcome under an idempotency token.
+    fn put_effect(&mut self, token: &ClientToken, outcome: &Json) -> Stored<()>;
+}
+
+/// Events, the audit log, and the dump from which the digest is computed.
+pub trait RecordTables {
+    /// Stores an event under the next number and returns that number.
+    fn append_event(&mut self, event: &Event) -> Stored<u64>;
+    /// Returns up to `limit` events of an operation numbered above `after`, in order.
+    fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>>;
+    /// Appends a record to the audit log.
+    fn append_audit(&mut self, record: &AuditRecord) -> Stored<()>;
+    /// Returns a page of the audit log, newest first.
+    fn audit_log(
+        &mut self,
+        project: Option<&ProjectId>,
+        limit: usize,
+        offset: usize,
+    ) -> Stored<Page<AuditRecord>>;
+    /// Calls `each` with the fields of every record of the [`DUMPED`] tables, in order of table and key.
+    fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()>;
+}
+
+/// All tables, within one transaction.
+pub trait Tables: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables {}
+
+impl<T: LeaseTables + OperationTables + RowTables + ObjectTables + RecordTables> Tables for T {}
+
+/// The tables that the logical digest covers, in order.
+///
+/// It excludes the index of provider objects (which is derived from the rows), the audit log, saved plans,
+/// the expiry of leases, and the mark on compacted operations.
+pub const DUMPED: [&str; 14] = [
+    "lease",
+    "operation",
+    "plan",
+    "journal",
+    "slot",
+    "row",
+    "reference",
+    "row_slot",
+    "event",
+    "object",
+    "key",
+    "link",
+    "effect",
+    "operation_stack",
+];

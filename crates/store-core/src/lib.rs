@@ -1,0 +1,29 @@
+//! The interface to stored state: the ledger, journals, events, the audit log, and the objects of in-process types.
+//!
+//! This crate has the [`Store`] and [`Reader`] traits, the rules that every store follows, and [`MemStore`], which
+//! tests and the simulator use. The `contract` feature adds the test suite that every store must pass. The SQLite
+//! and PostgreSQL stores are in `formwork-store`.
+//!
+//! **Architecture invariant:** this crate has no database driver and no rule of planning or execution. It stores
+//! what it is given, checks fences, revisions and unique keys, and never interprets a journal entry.
+
+mod api;
+pub mod backend;
+mod clock;
+#[cfg(feature = "contract")]
+pub mod contract;
+mod domain;
+mod error;
+mod mem;
+mod reader;
+mod rules;
+
+pub use api::{
+    AuditRecord, Begin, Begun, Claim, Finish, LeaseGuard, LeaseHolder, ObservationWrite, OwnedObject,
+    RowSlot, SavedPlan, Store, TakenOver, Unit,
+};
+pub use clock::{Clock, ManualClock, SystemClock};
+pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
+pub use error::{DomainError, DomainFailure, Referrer, StoreError};
+pub use mem::{Durability, Fault, MemOptions, MemStore};
+pub use reader::{ListQuery, OpenOperation, Page, Reader};
