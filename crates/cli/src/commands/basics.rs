@@ -8,7 +8,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json};
 use formwork_api::{Client, HttpMethod};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use serde_json::{Value, json};
 
 /// The query of a page.

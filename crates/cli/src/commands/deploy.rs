@@ -12,7 +12,7 @@ use crate::session::Session;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, StreamItem};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::OperationStatus;
 use serde_json::{Value, json};
 

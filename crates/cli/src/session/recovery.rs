@@ -1,8 +1,8 @@
 //! What an operation that is recovered waits for, said once each: until when, and for what.
 
 use formwork_api::Time;
+use formwork_diagnostics::clean;
 use formwork_engine::{Waiting, WaitsFor};
-use formwork_formation::clean;
 use formwork_model::{StepId, Timestamp};
 use std::collections::BTreeSet;
 

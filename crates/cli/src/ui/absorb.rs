@@ -4,7 +4,7 @@ use super::diff::hunks;
 use super::style::Styles;
 use formwork_absorb::{Absorbed, Obstacle, Outcome, Refusal};
 use formwork_api::SourcePlace;
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::Path;
 use owo_colors::OwoColorize as _;
 use serde_json::{Value, json};

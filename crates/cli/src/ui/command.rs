@@ -33,7 +33,7 @@ pub(crate) fn print_one(command: &Value, layout: Layout) -> io::Result<()> {
 }
 
 fn one(command: &Value, layout: Layout) -> String {
-    let field = |key: &str| formwork_formation::clean(command[key].as_str().unwrap_or_default());
+    let field = |key: &str| formwork_diagnostics::clean(command[key].as_str().unwrap_or_default());
     let mut shown =
         format!("{}  {} by {}, {}\n", field("CommandId"), field("Command"), field("Subject"), field("State"));
     let _ = writeln!(shown, "began {}", field("StartTs"));
@@ -41,7 +41,7 @@ fn one(command: &Value, layout: Layout) -> String {
         let _ = writeln!(shown, "ended {}", field("EndTs"));
     }
     if let Some(message) = command["Error"]["message"].as_str() {
-        let code = formwork_formation::clean(command["Error"]["code"].as_str().unwrap_or_default());
+        let code = formwork_diagnostics::clean(command["Error"]["code"].as_str().unwrap_or_default());
         let _ = writeln!(shown, "{code}: {}", text::lines(message));
     }
     if layout == Layout::Summary {

@@ -1,7 +1,7 @@
 //! Two texts as the lines that they differ in.
 
 use super::style::Styles;
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use similar::{ChangeTag, TextDiff};
 use std::fmt::Write as _;

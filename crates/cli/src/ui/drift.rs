@@ -4,7 +4,7 @@ use super::diff::hunks;
 use super::plan::shown;
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
 use std::fmt::Write as _;

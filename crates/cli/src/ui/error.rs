@@ -6,7 +6,8 @@ use crate::commands::pkl::PklError;
 use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
 use formwork_api::ApiError;
-use formwork_formation::{Color, drawable, render_human};
+use formwork_diagnostics::{Color, render_human};
+use formwork_formation::drawable;
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Path, Place, Segment, Severity, SourceFile, SourceMap,
 };

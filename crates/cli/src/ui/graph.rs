@@ -2,7 +2,7 @@
 
 use crate::args::GraphFormat;
 use formwork_api::{Graph, GraphEdge, GraphNode};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use std::fmt::Write as _;
 
 /// The graph as text.

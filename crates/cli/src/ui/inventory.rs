@@ -50,7 +50,7 @@ pub(crate) fn print_found(answer: &Value) -> io::Result<()> {
 pub(crate) fn print_drift(drift: &Value) {
     let style = Styles::new();
     for resource in drift.as_array().into_iter().flatten() {
-        let field = |key: &str| formwork_formation::clean(resource[key].as_str().unwrap_or_default());
+        let field = |key: &str| formwork_diagnostics::clean(resource[key].as_str().unwrap_or_default());
         let (kind, label, status) = (field("resource_type"), field("logical_id"), field("status"));
         let finding = if status == "unreadable" {
             "could not be read, so it may have changed: retry when its provider is reachable".to_owned()

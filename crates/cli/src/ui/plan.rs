@@ -6,7 +6,7 @@ use crate::commands::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::{self, columns, fitted};
 use formwork_api::{ChangeDetails, PlanDetails, PropertyChange, SettingChange, SourcePlace};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::TARGET_STACK;
 use owo_colors::{OwoColorize as _, Style};
 use serde::Deserialize as _;

@@ -2,7 +2,7 @@
 
 use super::drift;
 use super::style::Styles;
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use serde_json::{Value, json};
 use std::fmt::Write as _;

@@ -35,7 +35,7 @@ fn of_rows(columns: &[&str], rows: &[Vec<String>]) -> String {
 fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
-        Value::String(cell) => formwork_formation::clean(cell),
+        Value::String(cell) => formwork_diagnostics::clean(cell),
         Value::Array(items) => items.iter().map(cell).collect::<Vec<_>>().join(", "),
         other => text::json(other.to_string()),
     }

@@ -1,7 +1,7 @@
 //! Text that comes from elsewhere (a server's message, a template's label), made fit to print: what
 //! a terminal would act on is shown instead, and lines are cut where they must not wrap.
 
-use formwork_formation::{clean, width};
+use formwork_diagnostics::{clean, width};
 use std::fmt::Write as _;
 
 /// A text of several lines; each is cleaned, the line ends stay.

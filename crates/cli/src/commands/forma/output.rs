@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, say, text, value_diff};
 use formwork_api::{HttpMethod, PropertyChange, StackOutputs};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::io::IsTerminal as _;
 use std::sync::Arc;

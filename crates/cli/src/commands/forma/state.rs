@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
 use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::fmt::Write as _;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! How a `plugin` command fails.
 
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_plugin_host::{Fault, SchemaDiffError, SetupError, StageError, VerifyError};
 use formwork_plugin_scaffold::NameError;
 use formwork_plugin_test::{BenchError, ScenarioError};

@@ -5,7 +5,7 @@ use crate::args::{PluginGoSdk, PluginInit, PluginLanguage};
 use crate::commands::{CommandError, nearby};
 use crate::exit::Exit;
 use crate::ui::{json, text};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_plugin_scaffold::{File, Name, Source, files, go_files, go_sdk, go_sdk_modules};
 use std::fs;
 use std::io;

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::session::{StopRequest, plugins};
 use crate::ui::{json, say};
 use formwork_config::{DataDir, Environment, PluginSettings};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_plugin_host::{Overhear, PreparedPlugin, installed_versions};
 use serde_json::json;
 use std::collections::BTreeMap;

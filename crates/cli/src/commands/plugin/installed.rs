@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::session::plugins;
 use crate::ui::{json, table, text};
 use formwork_config::{DataDir, Environment};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::{Json, Suggest, TypeRules as _};
 use formwork_plugin_host::{Plugin, PluginTypeRules, Plugins};
 use serde_json::json;

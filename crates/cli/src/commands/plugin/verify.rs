@@ -6,7 +6,7 @@ use crate::commands::CommandError;
 use crate::commands::pkl::schema_packages;
 use crate::exit::Exit;
 use crate::ui::{json, text};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::Json;
 use formwork_plugin_host::{Mistake, Verified, VerifyError, verify};
 use serde_json::json;

@@ -7,7 +7,7 @@ use crate::args;
 use crate::ui::style::Styles;
 use crate::ui::text;
 use formwork_api::{OperationEnd, OperationEvent, WaitingFor};
-use formwork_formation::clean;
+use formwork_diagnostics::clean;
 use formwork_model::{EventAction, EventStatus, OperationStatus};
 use indexmap::IndexMap;
 use screen::{Line, Screen};

@@ -1,24 +1,25 @@
-//! One line of source as a terminal can show it.
+//! The part of a source line that a diagnostic shows.
 
+use crate::text::push_visible;
 use formwork_model::Place;
 
-/// The most characters of a line that are shown.
+/// The maximum number of characters shown from one line.
 const WINDOW: usize = 120;
-/// How many of them come before the place, where the line is cut there.
+/// The number of characters shown before the marked location when a line is truncated.
 const LEAD: usize = 40;
 
-/// A line, or a part of one, and where in it the place is.
+/// A source line, truncated if it is long, and the columns to underline.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Excerpt {
-    pub(super) text: String,
-    /// Columns before the place.
-    pub(super) before: usize,
-    /// Columns of the place; at least one.
-    pub(super) marked: usize,
+pub(crate) struct Excerpt {
+    pub(crate) text: String,
+    /// The number of columns before the underline.
+    pub(crate) before: usize,
+    /// The width of the underline; at least one.
+    pub(crate) marked: usize,
 }
 
 impl Excerpt {
-    pub(super) fn of(line: &str, place: &Place) -> Self {
+    pub(crate) fn of(line: &str, place: &Place) -> Self {
         let length = line.chars().count();
         let start = (place.column.max(1) as usize - 1).min(length);
         let end = if place.end_line > place.line {
@@ -46,58 +47,6 @@ impl Excerpt {
             text.push('…');
         }
         Self { text, before, marked: marked.max(1) }
-    }
-}
-
-/// A text in one line, without anything a terminal would act on: what could be is shown instead.
-pub fn clean(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for character in text.chars() {
-        push_visible(&mut out, character);
-    }
-    out
-}
-
-/// Adds a character as it can be seen; returns how many columns it takes.
-fn push_visible(out: &mut String, character: char) -> usize {
-    match character {
-        '\t' => {
-            out.push_str("    ");
-            return 4;
-        }
-        '\u{0}'..='\u{1f}' => out.extend(char::from_u32(0x2400 + u32::from(character))),
-        '\u{7f}' => out.push('\u{2421}'),
-        '\u{80}'..='\u{9f}'
-        | '\u{200e}'
-        | '\u{200f}'
-        | '\u{202a}'..='\u{202e}'
-        | '\u{2066}'..='\u{2069}'
-        | '\u{2028}'
-        | '\u{2029}'
-        | '\u{feff}' => out.push('\u{fffd}'),
-        other => {
-            out.push(other);
-            return width(other);
-        }
-    }
-    1
-}
-
-/// How many columns terminals give a character: an approximation by block.
-pub fn width(character: char) -> usize {
-    match character {
-        '\u{300}'..='\u{36f}' | '\u{200b}'..='\u{200d}' | '\u{fe00}'..='\u{fe0f}' => 0,
-        '\u{1100}'..='\u{115f}'
-        | '\u{2e80}'..='\u{a4cf}'
-        | '\u{ac00}'..='\u{d7a3}'
-        | '\u{f900}'..='\u{faff}'
-        | '\u{fe30}'..='\u{fe6f}'
-        | '\u{ff00}'..='\u{ff60}'
-        | '\u{ffe0}'..='\u{ffe6}'
-        | '\u{1f300}'..='\u{1f64f}'
-        | '\u{1f900}'..='\u{1f9ff}'
-        | '\u{20000}'..='\u{3fffd}' => 2,
-        _ => 1,
     }
 }
 

@@ -1,15 +1,11 @@
-//! Diagnostics as people read them: what, where, the line itself, and what would fix it.
+//! Renders a diagnostic for people: the message, the location, the source line and a hint.
 
-mod drawable;
-mod line;
-
-pub use drawable::drawable;
+use crate::clean;
+use crate::excerpt::Excerpt;
 use formwork_model::{Diagnostic, DiagnosticCode, Place, Severity, SourceMap};
-use line::Excerpt;
-pub use line::{clean, width};
 use std::fmt::Write as _;
 
-/// Whether colours are written. They add to the text and never carry its meaning.
+/// Whether to use colour. The text has the same meaning without it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Color {
     /// Plain text.
@@ -19,11 +15,11 @@ pub enum Color {
     Always,
 }
 
-/// A note that the hint makes less important is cut to this many characters.
+/// The maximum length of a note, in characters, when the diagnostic also has a hint.
 const NOTE_WIDTH: usize = 100;
 
-/// Renders a diagnostic, its last line ended. The line of the source is shown where `source` knows
-/// the file; control characters in it are made visible and long lines are cut around the place.
+/// Renders a diagnostic, ending with a newline. The source line is shown if `source` has the file. Its control
+/// characters are made visible, and a long line is truncated around the location.
 pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -> String {
     let mut out = Out { text: String::new(), color, width: gutter_width(diagnostic) };
     let style = match diagnostic.severity {
@@ -61,7 +57,7 @@ pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -
     out.text
 }
 
-/// The message, less the list that a note repeats: on the wire one sentence has to say all of it.
+/// Returns the message without a list that a note repeats. The message includes the list for API clients.
 fn headline(diagnostic: &Diagnostic) -> String {
     let message = diagnostic.message.as_str();
     let listed = diagnostic.notes.iter().find_map(|note| {
@@ -83,7 +79,7 @@ fn headline(diagnostic: &Diagnostic) -> String {
     }
 }
 
-/// A long list, cut after one of its members.
+/// Truncates a long list after one of its items.
 fn cut(note: &str) -> String {
     if note.chars().count() <= NOTE_WIDTH {
         return note.to_owned();
@@ -131,7 +127,7 @@ impl Out {
         let _ = write!(self.text, "\u{1b}[{code}m{text}\u{1b}[0m");
     }
 
-    /// Writes a place with its line and a mark under it; returns whether the line was there.
+    /// Writes a location with its source line underlined. Returns whether the source was available.
     fn place(
         &mut self,
         arrow: &str,

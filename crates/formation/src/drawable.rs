@@ -1,5 +1,5 @@
-//! A template's text as a message may draw it: what may be a credential is blanked, so that a log
-//! of errors does not hold what no answer holds (INV-9).
+//! Masks possible credentials in a template before its lines appear in a diagnostic, so that error logs do not
+//! leak values that the API never returns.
 
 use crate::item::Item;
 use crate::template::names_something;
@@ -7,13 +7,14 @@ use crate::{Limits, parse};
 use formwork_model::{Catalog, Expr, Json, Path, Schema, Segment, Span, TypeRules};
 use std::borrow::Cow;
 
-/// What stands in place of a character.
+/// The character that replaces each masked character.
 const BLANK: char = '*';
 
-/// The text with the same lines and columns, less what may be a credential: literals where a type
-/// says that credentials stand, misspelt properties of types that have any, all properties of
-/// unknown types, and defaults of `no_echo` parameters. Of a text that can't be read only the
-/// structure is left.
+/// Returns the template with possible credentials masked, keeping every line and column.
+///
+/// It masks literals in sensitive properties, misspelt properties of types that have sensitive ones, all properties
+/// of unknown types, and the defaults of `no_echo` parameters. If the template does not parse, it masks everything
+/// except keys and punctuation.
 pub fn drawable<'t>(text: &'t str, catalog: &dyn Catalog) -> Cow<'t, str> {
     // Spans begin after a byte order mark.
     if let Some(unmarked) = text.strip_prefix('\u{feff}') {
