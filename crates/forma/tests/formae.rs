@@ -1,7 +1,7 @@
 //! The `@formae` package as `tests/formae` describes it, under our evaluator and under the official one.
 //!
 //! A case is a `.pkl` file with an `.expected` file, in the form of the corpus
-//! (`crates/pkl-core/tests/corpus/README.md`). With `FORMAE_CASES=bless`, expectations are written where both
+//! (`pkl/core/tests/corpus/README.md`). With `FORMAE_CASES=bless`, expectations are written where both
 //! evaluators agree; with `FORMAE_CASES=<part of a name>` only those cases run.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]

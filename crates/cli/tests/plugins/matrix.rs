@@ -50,7 +50,7 @@ fn world() -> World {
 
 impl World {
     fn install(&self, name: &str) {
-        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../plugins/fake-cloud");
+        let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../testing/fake-cloud");
         let place = self.home.data().join(format!("plugins/{name}/v0.1.0"));
         fs::create_dir_all(place.join("schema/pkl")).expect("made");
         fs::set_permissions(self.home.data(), fs::Permissions::from_mode(0o700)).expect("changed");

@@ -78,7 +78,7 @@ impl World {
         }
         home.write("PklProject", PROJECT);
         home.write("target.pkl", TARGET);
-        let generic = repository("plugins/fake-cloud/schema/pkl/generic.pkl");
+        let generic = repository("testing/fake-cloud/schema/pkl/generic.pkl");
         home.write("generic.pkl", fs::read_to_string(generic).expect("it is there"));
         home.run(&["pkl", "project", "resolve"]).ok();
         Self { home }
