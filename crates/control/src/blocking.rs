@@ -1,20 +1,20 @@
-//! Work that takes the processor for long, such as reading a template that was sent: beside the
-//! tasks that answer others, and no more of it at once than there are processors.
+//! Runs CPU-heavy work, such as parsing a template, without blocking other requests. At most one job runs per
+//! processor.
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Semaphore;
 
-/// Who may read something large now.
+/// Limits how many CPU-heavy jobs run at once.
 #[derive(Debug)]
-pub(crate) struct Reading(Semaphore);
+pub(crate) struct BlockingPool(Semaphore);
 
-impl Default for Reading {
+impl Default for BlockingPool {
     fn default() -> Self {
         Self(Semaphore::new(std::thread::available_parallelism().map_or(1, usize::from)))
     }
 }
 
-impl Reading {
+impl BlockingPool {
     /// Does the work once it is its turn, while others are answered.
     pub(crate) async fn run<T>(&self, work: impl FnOnce() -> T) -> T {
         let _place = self.0.acquire().await;
@@ -37,32 +37,32 @@ mod tests {
     async fn others_are_answered_while_something_is_read() {
         let (ask, asked) = std::sync::mpsc::channel();
         let (answer, answered) = std::sync::mpsc::channel();
-        let reading = tokio::spawn(async move {
+        let pool = tokio::spawn(async move {
             let ask_and_wait = move || {
                 ask.send(()).expect("somebody listens");
                 answered.recv_timeout(Duration::from_secs(20)).is_ok()
             };
-            Reading::default().run(ask_and_wait).await
+            BlockingPool::default().run(ask_and_wait).await
         });
         asked.recv_timeout(Duration::from_secs(20)).expect("it began");
         tokio::spawn(async move { answer.send(()) });
-        assert!(reading.await.expect("it ends"), "the only worker was held up");
+        assert!(pool.await.expect("it ends"), "the only worker was held up");
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
     async fn no_more_is_read_at_once_than_there_are_processors() {
-        let reading = Arc::new(Reading(Semaphore::new(2)));
+        let pool = Arc::new(BlockingPool(Semaphore::new(2)));
         let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
         let tasks: Vec<_> = (0..8)
             .map(|_| {
-                let (reading, now, most) = (reading.clone(), now.clone(), most.clone());
+                let (pool, now, most) = (pool.clone(), now.clone(), most.clone());
                 tokio::spawn(async move {
                     let work = || {
                         most.fetch_max(now.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
                         std::thread::sleep(Duration::from_millis(5));
                         now.fetch_sub(1, Ordering::SeqCst);
                     };
-                    reading.run(work).await;
+                    pool.run(work).await;
                 })
             })
             .collect();

@@ -1,4 +1,4 @@
-//! The types that exist: the platform's, those that the operator registered, those of plugins, and targets.
+//! The catalog of resource types: platform types, custom types, plugin types and `target`.
 
 use crate::target_type::TargetRules;
 use formwork_forma::Schemas;

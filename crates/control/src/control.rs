@@ -4,7 +4,7 @@ use crate::formation::MaskedTemplates;
 use crate::target_type::TargetPlugin;
 use crate::{
     ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, access::logins::Logins,
-    blocking::Reading, deploy::handler_limits::Turns, finish::Finisher, instance,
+    blocking::BlockingPool, deploy::handler_limits::HandlerLimits, finish::Finisher, instance,
 };
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_forma::Schemas;
@@ -42,8 +42,8 @@ pub struct Control {
     pub(crate) default_project: DefaultProject,
     pub(crate) logins: Logins,
     pub(crate) masked_templates: MaskedTemplates,
-    pub(crate) turns: Arc<Turns>,
-    pub(crate) reading: Reading,
+    pub(crate) handler_limits: Arc<HandlerLimits>,
+    pub(crate) blocking: BlockingPool,
 }
 
 /// The project that is meant where nothing names one; known once the store is open.
@@ -114,8 +114,8 @@ impl Control {
             limits: options.limits,
             default_project: DefaultProject::default(),
             masked_templates: MaskedTemplates::default(),
-            turns: Arc::default(),
-            reading: Reading::default(),
+            handler_limits: Arc::default(),
+            blocking: BlockingPool::default(),
         };
         let project = control.default_project().await?;
         let _ = control.default_project.0.set(project.id);

@@ -1,7 +1,9 @@
 //! What an operation's end makes of its formation's record: written in the same unit.
 
 use crate::forma;
-use crate::formation::{Deployed, FormationDoc, FormationStatus, Pending, forget_revisions, keep_revision};
+use crate::formation::{
+    FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
+};
 use async_trait::async_trait;
 use formwork_engine::{Ending, Engine, Hooks};
 use formwork_engine_core::resolve_outputs;
@@ -65,7 +67,7 @@ impl Finisher {
             FormationStatus::Active => {
                 let operation = self.reader.operation(ending.operation).await?;
                 let actor = operation.map_or_else(|| "".into(), |operation| operation.actor);
-                let deployed = Deployed { operation: ending.operation, actor, at: ending.at };
+                let deployed = RevisionSource { operation: ending.operation, actor, at: ending.at };
                 Ok(keep_revision(doc, id, project, deployed))
             }
             _ => Ok(Vec::new()),
@@ -89,7 +91,7 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
     })
 }
 
-fn close(doc: &mut FormationDoc, id: &StackId, pending: Pending, ending: &Ending<'_>) {
+fn close(doc: &mut FormationDoc, id: &StackId, pending: PendingDeploy, ending: &Ending<'_>) {
     doc.error = ending.failure.cloned();
     match (pending.kind, ending.status) {
         (OperationKind::Delete, OperationStatus::Succeeded) => {

@@ -4,7 +4,7 @@
 //! A use case decides for itself first of all; this is for requests that do not get that far.
 
 use crate::access::actions::{Target, Verb};
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::{Control, ControlError, Principal};
 use formwork_iam::Srn;
 use formwork_model::{Json, PlanHash, ProjectId, StackId, TypeName};
@@ -124,7 +124,7 @@ impl Control {
                 self.user(id).await.map(drop)
             }
             Gate::Admin { action, srn_type } => {
-                self.permit(p, &Question::global(*action, Srn::any_global(srn_type)), "").await.map(drop)
+                self.permit(p, &AccessRequest::global(*action, Srn::any_global(srn_type)), "").await.map(drop)
             }
         }
     }

@@ -30,8 +30,8 @@ mod target_type;
 
 pub use access::{AuditEntry, Login, NewToken, NewUser, Principal, Role, TokenRecord, UserView};
 pub use background::{
-    Cadence, DiscoveryTimers, FoundAll, FoundResource, HealthState, Place, PolicyAction, PolicyTimers,
-    Reaping, SyncTimers, Synchronize, Synchronized, TargetHealth, Unseen,
+    Cadence, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, PolicyAction, PolicyTimers,
+    ReapReport, SkipScope, SkippedObjects, SyncTimers, Synchronize, Synchronized, TargetHealth,
 };
 pub use control::{Control, ControlOptions};
 pub use deploy::{ChangeDetails, PropertyChange, check_decisions};
@@ -40,13 +40,13 @@ pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, Doomed, Origin, PlannedForma, StackDrift,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Origin, PlannedForma, StackDrift,
 };
 pub use formation::{
-    CreateFormation, Decisions, DeniedAction, Deploy, DriftChange, DriftFound, FormationDrift,
-    FormationStatus, FormationView, GraphEdgeView, GraphNodeView, GraphView, ObservePolicy, PlanChange,
-    PlanDiff, PlanFormation, PlannedFormation, Purge, PurgedFormation, ResourceDrift, RevisionView,
-    SavedPlanView, UpdateFormation, ValidateFormation, Validation, Whose,
+    CreateFormation, Decisions, DeniedAction, Deploy, DiscoveryScope, DriftChange, DriftFound,
+    FormationDrift, FormationStatus, FormationView, GraphEdgeView, GraphNodeView, GraphView, ObservePolicy,
+    PlanChange, PlanDiff, PlanFormation, PlannedFormation, Purge, PurgedFormation, ResourceDrift,
+    RevisionView, SavedPlanView, UpdateFormation, ValidateFormation, Validation,
 };
 pub use gate::Gate;
 pub use input::{JsonMap, Parameters, TemplateInput};
@@ -57,9 +57,12 @@ pub use inventory::{
 };
 pub use objects::{Owner, Project};
 pub use operations::{
-    Canceling, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
     UpdateState,
 };
+
+#[doc(hidden)]
+pub use {DestroySelector as Doomed, DiscoveryScope as Whose, SkipScope as Place, SkippedObjects as Unseen};
 
 pub(crate) use catalog::TypeCatalog;
 pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes};

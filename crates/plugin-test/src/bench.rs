@@ -4,8 +4,8 @@ use crate::calls;
 use crate::served::Served;
 use async_trait::async_trait;
 use formwork_control::{
-    Control, ControlError, ControlOptions, CreateFormation, Decisions, Deploy, DriftFound, ObservePolicy,
-    OutsideTypes, PlanFormation, PluginTypes, Principal, Role, TemplateInput, UpdateFormation, Whose,
+    Control, ControlError, ControlOptions, CreateFormation, Decisions, Deploy, DiscoveryScope, DriftFound,
+    ObservePolicy, OutsideTypes, PlanFormation, PluginTypes, Principal, Role, TemplateInput, UpdateFormation,
 };
 use formwork_engine::EngineOptions;
 use formwork_formation::{Limits, fill_references};
@@ -220,7 +220,7 @@ impl Deployer for Bench {
 
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
-        let found = self.control.discover(&self.principal, &formation, Whose::Others).await;
+        let found = self.control.discover(&self.principal, &formation, DiscoveryScope::Others).await;
         let found = found.map_err(|error| told(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(

@@ -5,7 +5,7 @@ use crate::declared::Declaration;
 use crate::pkl::{Shuffle, Site, text};
 use crate::stage::Stage;
 use formwork_control::{
-    AppliedForma, ApplyForma, Clock, Control, ControlError, ControlOptions, DestroyForma, Doomed,
+    AppliedForma, ApplyForma, Clock, Control, ControlError, ControlOptions, DestroyForma, DestroySelector,
     OutsideTypes, PlannedForma, PluginTypes, Principal, Role,
 };
 use formwork_engine::EngineOptions;
@@ -200,7 +200,7 @@ impl<'s> World<'s> {
     pub(crate) fn destroy(&self, forma: &Arc<Forma>) -> Result<(AppliedForma, Ended), Violation> {
         let Life { runtime, control, principal } = self.alive()?;
         runtime.block_on(async {
-            let what = Doomed::Declared(Arc::clone(forma));
+            let what = DestroySelector::Declared(Arc::clone(forma));
             let request = DestroyForma {
                 project_id: None,
                 what,

@@ -5,7 +5,7 @@
 
 use formwork_config::Settings;
 use formwork_control::{
-    Cadence, Control, DiscoveryTimers, PolicyAction, PolicyTimers, Reaping, SyncTimers, Synchronized,
+    Cadence, Control, DiscoveryTimers, PolicyAction, PolicyTimers, ReapReport, SyncTimers, Synchronized,
 };
 use std::time::Duration;
 use tokio::time::sleep;
@@ -75,7 +75,7 @@ async fn reap(control: &Control, settings: &Settings) {
         sleep(interval).await;
         match control.reap_everywhere().await {
             Ok(all) => {
-                for Reaping { project, targets, operation } in all {
+                for ReapReport { project, targets, operation } in all {
                     tracing::warn!(%project, ?targets, %operation, "targets were out of reach for too long: reaped");
                 }
             }

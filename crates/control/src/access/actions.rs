@@ -1,6 +1,6 @@
-//! Which actions the routes of a type take, and so which a template that declares it takes.
+//! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 
-use super::authorise::Question;
+use super::authorise::AccessRequest;
 use crate::{Control, ControlError, Principal, TypeCatalog};
 use formwork_iam::{Context, Srn, Tag};
 use formwork_model::{
@@ -36,16 +36,16 @@ pub(crate) enum Target<'a> {
     /// One that is yet to be made, of these properties.
     New(&'a Json),
     /// One that is yet to be made, of properties of which a plan may not know all.
-    Planned(Declared<'a>),
+    Planned(PlannedProperties<'a>),
     /// One that is there.
     Stored(&'a StoredObject),
     /// One of which nothing but its id matters.
     Named(&'a str),
 }
 
-/// Properties as a plan knows them.
+/// The properties of a resource as far as a plan knows them.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Declared<'a> {
+pub(crate) struct PlannedProperties<'a> {
     pub(crate) properties: &'a Planned,
     /// The logical ids of what the same plan makes.
     pub(crate) made: &'a BTreeSet<&'a str>,
@@ -90,13 +90,13 @@ impl Access {
     }
 
     /// What reading one resource takes.
-    pub(crate) fn getting<'a>(&self, p: &Principal, object: &'a StoredObject) -> Question<'a> {
+    pub(crate) fn getting<'a>(&self, p: &Principal, object: &'a StoredObject) -> AccessRequest<'a> {
         self.doing(p, self.route.get, object)
     }
 
     /// What reading takes of a project's resources of which nothing is known.
-    pub(crate) fn getting_any<'a>(&self, project: &'a ProjectId) -> Question<'a> {
-        Question {
+    pub(crate) fn getting_any<'a>(&self, project: &'a ProjectId) -> AccessRequest<'a> {
+        AccessRequest {
             action: self.route.permission(self.route.get).into(),
             srn: Srn::unknown(project, self.srn_type),
             project: Some(project),
@@ -106,12 +106,22 @@ impl Access {
     }
 
     /// What one of the route's operations on a resource takes.
-    pub(crate) fn doing<'a>(&self, p: &Principal, operation: &str, object: &'a StoredObject) -> Question<'a> {
+    pub(crate) fn doing<'a>(
+        &self,
+        p: &Principal,
+        operation: &str,
+        object: &'a StoredObject,
+    ) -> AccessRequest<'a> {
         self.taking(p, self.route.permission(operation), object)
     }
 
     /// What an action on a resource takes.
-    pub(crate) fn taking<'a>(&self, p: &Principal, action: String, object: &'a StoredObject) -> Question<'a> {
+    pub(crate) fn taking<'a>(
+        &self,
+        p: &Principal,
+        action: String,
+        object: &'a StoredObject,
+    ) -> AccessRequest<'a> {
         self.question(p, action, object.project.as_ref(), Target::Stored(object))
     }
 
@@ -125,7 +135,7 @@ impl Access {
         verb: Verb,
         project: Option<&'a ProjectId>,
         target: Target<'_>,
-    ) -> Result<Question<'a>, ControlError> {
+    ) -> Result<AccessRequest<'a>, ControlError> {
         Ok(self.question(p, self.action(verb)?, project, target))
     }
 
@@ -155,7 +165,7 @@ impl Access {
         action: String,
         project: Option<&'a ProjectId>,
         target: Target<'_>,
-    ) -> Question<'a> {
+    ) -> AccessRequest<'a> {
         // What is stored is read only for whom it matters to.
         let asks_for_tags = p.subject.asks_for_tags();
         let shown = match target {
@@ -184,7 +194,7 @@ impl Access {
             (Name::Unknown, Some(project)) => Srn::unknown(project, self.srn_type),
             (Name::Unknown, None) => Srn::any_global(self.srn_type),
         };
-        Question { action: action.into(), srn, project, context, admin_only: self.admin_only() }
+        AccessRequest { action: action.into(), srn, project, context, admin_only: self.admin_only() }
     }
 }
 
@@ -202,7 +212,7 @@ fn text_at<'a>(properties: &'a Json, parent: &str) -> &'a str {
     properties.get(parent).and_then(Json::as_str).unwrap_or(ANY)
 }
 
-impl<'a> Declared<'a> {
+impl<'a> PlannedProperties<'a> {
     /// The tags, as far as they are known; `None` if none are declared.
     pub(crate) fn context(self) -> Option<Context> {
         let tags = self.properties.at(&Path::of(["tags"]))?;
@@ -255,11 +265,11 @@ impl<'a> Declared<'a> {
 /// as they are, or nobody asks for them.
 pub(crate) fn retagging<'a>(
     p: &Principal,
-    question: &Question<'a>,
+    question: &AccessRequest<'a>,
     context: Context,
-) -> Option<Question<'a>> {
+) -> Option<AccessRequest<'a>> {
     let matters = p.subject.asks_for_tags() && context != question.context;
-    matters.then(|| Question { context, ..question.clone() })
+    matters.then(|| AccessRequest { context, ..question.clone() })
 }
 
 /// What deleting an object takes; `None` if there is no route that does.
@@ -267,7 +277,7 @@ pub(crate) fn deleting<'a>(
     catalog: &TypeCatalog,
     p: &Principal,
     object: &'a StoredObject,
-) -> Option<Question<'a>> {
+) -> Option<AccessRequest<'a>> {
     let access = Access::of(catalog, &object.type_name.as_str().into()).ok()?;
     access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(object)).ok()
 }

@@ -1,4 +1,4 @@
-//! The audit, as people read it.
+//! Reading the audit log, and auditing reads in projects that ask for it.
 
 use crate::{Control, ControlError, Principal};
 use formwork_model::{Json, ProjectId, Timestamp};

@@ -30,8 +30,8 @@ impl Credential {
     }
 }
 
-/// Who stands behind a credential, as far as it was followed.
-struct Trail {
+/// The limits collected while following a credential to its owner.
+struct CredentialLimits {
     /// The limits of the keys on the way.
     layers: Vec<Layer>,
     scope: Option<ProjectId>,
@@ -54,7 +54,7 @@ impl Control {
             let user = self.logins.verify(bearer.expose(), self.clock.now());
             // Who else has the key that logins are signed with must not be able to name a token.
             let user = user.filter(|user| user.as_str().starts_with("user_")).ok_or_else(unauthorized)?;
-            return self.principal(&user, Trail { layers: Vec::new(), scope: None }).await;
+            return self.principal(&user, CredentialLimits { layers: Vec::new(), scope: None }).await;
         }
         if let Some(token) = self.token_of(bearer).await? {
             let actor = ActorId::from(token.id.as_str());
@@ -86,8 +86,8 @@ impl Control {
     }
 
     /// Follows a credential to who was there before any: a user, or the data directory's token.
-    async fn follow(&self, credential: Credential) -> Result<(ActorId, Trail), ControlError> {
-        let mut trail = Trail { layers: Vec::new(), scope: None };
+    async fn follow(&self, credential: Credential) -> Result<(ActorId, CredentialLimits), ControlError> {
+        let mut trail = CredentialLimits { layers: Vec::new(), scope: None };
         let mut credential = credential;
         for _ in 0..MOST_CREDENTIALS {
             let maker = match credential {
@@ -116,7 +116,7 @@ impl Control {
     }
 
     /// A user, or the data directory's token, under the limits of a trail.
-    async fn principal(&self, id: &ActorId, trail: Trail) -> Result<Principal, ControlError> {
+    async fn principal(&self, id: &ActorId, trail: CredentialLimits) -> Result<Principal, ControlError> {
         let object = self.reader.object(id.as_str()).await?.ok_or_else(unauthorized)?;
         let (role, own) = if object.type_name == super::tokens::TYPE {
             // Any other token was followed to who made it.
@@ -160,7 +160,7 @@ impl Control {
     }
 }
 
-impl Trail {
+impl CredentialLimits {
     /// Confines what follows to a project; one that is confined to two can do nothing.
     fn confine(&mut self, project: ProjectId) -> Result<(), ControlError> {
         match &self.scope {

@@ -1,5 +1,5 @@
-//! What a principal may do. Decided before any effect; every decision on a write is audited: one
-//! that allows in the transaction of the effect, a refusal by itself.
+//! Permission checks. Each runs before any effect. Every decision on a write is audited: an allowed one in the
+//! transaction of the write, a denied one on its own.
 
 use crate::{Control, ControlError, Principal};
 use formwork_iam::{Context, Decision, Srn, decide};
@@ -7,9 +7,9 @@ use formwork_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx};
 use std::borrow::Cow;
 
-/// What is to be decided.
+/// An action on a resource, to be checked against the permissions of a caller.
 #[derive(Clone, Debug)]
-pub(crate) struct Question<'a> {
+pub(crate) struct AccessRequest<'a> {
     /// The action (`agents:CreateAgent`).
     pub(crate) action: Cow<'a, str>,
     /// On what.
@@ -22,7 +22,7 @@ pub(crate) struct Question<'a> {
     pub(crate) admin_only: bool,
 }
 
-impl<'a> Question<'a> {
+impl<'a> AccessRequest<'a> {
     /// About something in a project.
     pub(crate) fn new(action: impl Into<Cow<'a, str>>, project: &'a ProjectId, srn: Srn) -> Self {
         Self {
@@ -177,7 +177,7 @@ impl Control {
         p.scope.as_ref().is_none_or(|scope| scope == project)
     }
 
-    fn decision(p: &Principal, question: &Question<'_>) -> Decision {
+    fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
         let mut decision = decide(&p.subject, &question.action, &question.srn, &question.context);
         let in_reach = question.project.is_none_or(|project| Self::sees(p, project));
         decision.allowed &= in_reach && (!question.admin_only || p.is_admin());
@@ -185,12 +185,12 @@ impl Control {
     }
 
     /// Whether the principal may do something. For what only reads.
-    pub(crate) fn may(p: &Principal, question: &Question<'_>) -> bool {
+    pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
         Self::decision(p, question).allowed
     }
 
     /// Demands that the principal may read something; a refusal is not audited.
-    pub(crate) fn demand(p: &Principal, question: &Question<'_>) -> Result<(), ControlError> {
+    pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
         if Self::may(p, question) { Ok(()) } else { Err(forbidden()) }
     }
 
@@ -202,7 +202,7 @@ impl Control {
     pub(crate) async fn permit(
         &self,
         p: &Principal,
-        question: &Question<'_>,
+        question: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<Permit, ControlError> {
         let record = self.judged(p, question, subject);
@@ -214,7 +214,7 @@ impl Control {
     }
 
     /// What is decided, as the audit has it.
-    pub(crate) fn judged(&self, p: &Principal, question: &Question<'_>, subject: &str) -> AuditRecord {
+    pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
         let decision = Self::decision(p, question);
         AuditRecord {
             at: self.clock.now(),
@@ -256,8 +256,9 @@ impl Control {
             (None, None) => self.project_ids().await?,
             _ => vec![Self::project_of(p, named)?],
         };
-        let may =
-            |project: &ProjectId| Self::may(p, &Question::new(action, project, Srn::any(project, srn_type)));
+        let may = |project: &ProjectId| {
+            Self::may(p, &AccessRequest::new(action, project, Srn::any(project, srn_type)))
+        };
         Ok(Some(candidates.into_iter().filter(may).collect()))
     }
 }

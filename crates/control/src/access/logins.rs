@@ -102,12 +102,12 @@ impl Logins {
     }
 
     /// What counts an attempt: the source with the account, and the source.
-    fn places(&self, username: &str, source: &str) -> (Place, Place) {
+    fn places(&self, username: &str, source: &str) -> (AttemptKey, AttemptKey) {
         let place = |kind: &[u8], account: &str| {
             let digest = self.places.token(&[b"login attempts", kind, account.as_bytes(), source.as_bytes()]);
             let mut short = [0; 16];
             short.copy_from_slice(&digest[..16]);
-            Place(short)
+            AttemptKey(short)
         };
         (place(b"pair", username), place(b"source", ""))
     }
@@ -118,10 +118,10 @@ impl Logins {
     }
 }
 
-/// A source, with an account or without, as a keyed digest: of one size however long the name is that
-/// somebody tries, and of a value that nobody can choose.
+/// The keyed digest of a source, with or without an account. Its size is fixed, and a caller cannot choose its
+/// value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-struct Place([u8; 16]);
+struct AttemptKey([u8; 16]);
 
 /// Failures since a moment.
 #[derive(Clone, Copy, Debug)]
@@ -144,15 +144,15 @@ impl Window {
 
 #[derive(Debug, Default)]
 struct Limiter {
-    failures: HashMap<Place, Window>,
+    failures: HashMap<AttemptKey, Window>,
     /// The pairs of sources and accounts that logins came from, with the last one. Only who has a
     /// password gets in here, so nobody can crowd others out.
-    known: HashMap<Place, Timestamp>,
+    known: HashMap<AttemptKey, Timestamp>,
 }
 
 impl Limiter {
     /// Counts an attempt everywhere, or answers for how many milliseconds there may be none.
-    fn attempt(&mut self, pair: Place, source: Place, now: Timestamp) -> Option<i64> {
+    fn attempt(&mut self, pair: AttemptKey, source: AttemptKey, now: Timestamp) -> Option<i64> {
         let known = self.known.get(&pair).is_some_and(|last| now.0 - last.0 < KNOWN_MILLIS);
         let limits = std::iter::once(pair).chain((!known).then_some(source));
         for place in limits {
@@ -175,7 +175,7 @@ impl Limiter {
     }
 
     /// Remembers that a login came from there; if there are too many, the older half is forgotten.
-    fn know(&mut self, pair: Place, now: Timestamp) {
+    fn know(&mut self, pair: AttemptKey, now: Timestamp) {
         if self.known.len() >= MOST_KNOWN && !self.known.contains_key(&pair) {
             let mut ages: Vec<_> = self.known.values().map(|last| last.0).collect();
             let middle = ages.len() / 2;
@@ -330,7 +330,7 @@ mod tests {
         }
         assert!(logins.attempt(&name, "here", NOW).is_err());
         assert!(logins.attempt(&name[1..], "here", NOW).is_ok(), "another name");
-        assert_eq!(size_of::<(Place, Window)>(), 32, "all that is kept of it");
+        assert_eq!(size_of::<(AttemptKey, Window)>(), 32, "all that is kept of it");
     }
 
     #[test]

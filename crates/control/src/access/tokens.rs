@@ -1,6 +1,6 @@
 //! Bearer tokens: kept as keyed digests, found by them, shown once.
 
-use super::authorise::{Permit, Question, demand_project};
+use super::authorise::{AccessRequest, Permit, demand_project};
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_iam::Srn;
@@ -138,7 +138,7 @@ impl Control {
     ) -> Result<Permit, ControlError> {
         let srn = Srn::global(TYPE, if subject.is_empty() { "*" } else { subject });
         // No policy names tokens: without limits is all there is.
-        let question = Question { admin_only: !p.is_unlimited(), ..Question::global(action, srn) };
+        let question = AccessRequest { admin_only: !p.is_unlimited(), ..AccessRequest::global(action, srn) };
         self.permit(p, &question, subject).await
     }
 

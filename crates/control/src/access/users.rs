@@ -1,6 +1,6 @@
 //! Users: who logs in, and what policies let them do (`formations-behaviour.md` §6.1).
 
-use super::authorise::Question;
+use super::authorise::AccessRequest;
 use super::passwords;
 use crate::input::check_text;
 use crate::{Control, ControlError, Principal, Role, ids};
@@ -151,7 +151,7 @@ impl Control {
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub async fn create_user(&self, p: &Principal, new: NewUser) -> Result<UserView, ControlError> {
-        let question = Question::global("users:CreateUser", Srn::any_global(TYPE));
+        let question = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
         let permit = self.permit(p, &question, &new.username).await?;
         let detail = serde_json::json!({ "username": new.username, "role": new.role });
         let object = self.new_user(new).await?;
@@ -169,7 +169,7 @@ impl Control {
         limit: usize,
         offset: usize,
     ) -> Result<Page<UserView>, ControlError> {
-        Self::demand(p, &Question::global("users:ListUsers", Srn::any_global(TYPE)))?;
+        Self::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
         let page = self.reader.objects(&all(limit, offset)).await?;
         let items = page.items.into_iter().filter_map(UserRecord::from_object).map(UserRecord::view);
         Ok(Page { items: items.collect(), total: page.total })
@@ -180,7 +180,7 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub async fn get_user(&self, p: &Principal, id: &str) -> Result<UserView, ControlError> {
-        Self::demand(p, &Question::global("users:GetUser", Srn::global(TYPE, id)))?;
+        Self::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
         Ok(self.user(id).await?.view())
     }
 
@@ -197,7 +197,8 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub async fn delete_user(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
-        let permit = self.permit(p, &Question::global("users:DeleteUser", Srn::global(TYPE, id)), id).await?;
+        let permit =
+            self.permit(p, &AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id)), id).await?;
         let user = self.user(id).await?;
         let record = permit.record(id, serde_json::json!({ "username": user.doc.username }));
         let doomed = id.to_owned();
@@ -271,8 +272,8 @@ impl Control {
     }
 
     /// Whether policies may be attached to a user.
-    pub(crate) fn attaching(id: &str) -> Question<'static> {
-        Question::global("users:AttachUserPolicies", Srn::global(TYPE, id))
+    pub(crate) fn attaching(id: &str) -> AccessRequest<'static> {
+        AccessRequest::global("users:AttachUserPolicies", Srn::global(TYPE, id))
     }
 
     pub(crate) async fn user(&self, id: &str) -> Result<UserRecord, ControlError> {

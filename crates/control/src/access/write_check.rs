@@ -1,5 +1,5 @@
-//! A decision on its way into the transaction of its effect: there it holds for the very object that
-//! is changed, and for whatever else the effect would reach.
+//! Checks an access decision again inside the transaction of its write: against the exact version of the
+//! object, and against every object that the write cascades to.
 
 use super::actions::{Access, deleting, retagging};
 use super::authorise::{demand_project, forbidden};
@@ -11,23 +11,23 @@ use formwork_store_core::{AuditRecord, DomainError, DomainTx, StoredObject};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A decision that goes with a call over REST.
-pub(crate) struct Decided {
+/// An access decision for a REST call, checked again inside the transaction of the write.
+pub(crate) struct WriteCheck {
     pub(crate) record: AuditRecord,
     /// The project that must still be there.
     pub(crate) made_in: Option<ProjectId>,
     /// What was decided about, if it is there.
-    pub(crate) about: Option<About>,
+    pub(crate) about: Option<CheckedObject>,
 }
 
-/// What was decided about, and who for.
-pub(crate) struct About {
+/// The object that the decision was made for, and the caller.
+pub(crate) struct CheckedObject {
     pub(crate) principal: Principal,
     pub(crate) object: StoredObject,
     pub(crate) catalog: Arc<TypeCatalog>,
 }
 
-impl Companion for Decided {
+impl Companion for WriteCheck {
     fn before(&self, tx: &mut dyn DomainTx) -> Result<(), DomainError> {
         self.made_in.as_ref().map_or(Ok(()), |project| demand_project(tx, project))
     }
@@ -44,7 +44,7 @@ impl Companion for Decided {
     }
 
     fn changed(&self, object: &StoredObject) -> Result<(), DomainError> {
-        let demanded = |about: &About| about.demand_tags(&self.record.action, object);
+        let demanded = |about: &CheckedObject| about.demand_tags(&self.record.action, object);
         self.about.as_ref().map_or(Ok(()), demanded)
     }
 
@@ -61,7 +61,7 @@ impl Companion for Decided {
     }
 }
 
-impl About {
+impl CheckedObject {
     /// Demands that all these may be deleted. What is missing is told by kind: which they are, is
     /// not for everybody to know.
     fn demand_along(&self, objects: &[StoredObject]) -> Result<(), DomainError> {
@@ -160,8 +160,8 @@ mod tests {
             allowed: true,
             detail: Json::Null,
         };
-        let about = Some(About { principal, object: object(1), catalog });
-        let decided = Decided { record, made_in: None, about };
+        let about = Some(CheckedObject { principal, object: object(1), catalog });
+        let decided = WriteCheck { record, made_in: None, about };
         assert!(decided.found(&object(1)).is_ok());
         let conflict = decided.found(&object(2));
         assert!(

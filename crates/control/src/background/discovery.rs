@@ -1,9 +1,10 @@
-//! What discovery has found at the targets of a project and nobody declares: kept so that declaring it adopts it.
+//! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
+//! imports it.
 
-use super::reap::Reaped;
+use super::reap::ReapedTargets;
 use super::stack_policies::acting;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::forma::plan::{Making, stack_question};
+use crate::forma::plan::{FormaPlanInput, stack_request};
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{DiscoverRequest, Discovered, Undiscovered};
 use formwork_model::{
@@ -33,9 +34,9 @@ const FIRST_LOOK: u64 = 10_000;
 #[derive(Debug, Default)]
 pub struct DiscoveryTimers(BTreeMap<(RowId, Generation), Timestamp>);
 
-/// What is kept of a found object.
+/// The stored record of an unmanaged object that discovery found.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct FoundDoc {
+pub(crate) struct UnmanagedDoc {
     pub(crate) target: TargetName,
     pub(crate) type_name: TypeName,
     pub(crate) native_id: NativeId,
@@ -59,9 +60,9 @@ pub struct FoundResource {
     pub properties: Json,
 }
 
-/// What a search has found.
+/// The result of a discovery run.
 #[derive(Clone, Debug, Default)]
-pub struct FoundAll {
+pub struct DiscoveryReport {
     /// The objects that nobody declares.
     pub found: Vec<FoundResource>,
     /// The types that could not be looked for, and where.
@@ -79,12 +80,12 @@ impl Control {
         p: &Principal,
         project: Option<&ProjectId>,
         target: Option<&str>,
-    ) -> Result<FoundAll, ControlError> {
+    ) -> Result<DiscoveryReport, ControlError> {
         const ACTION: &str = "stacks:ApplyStack";
         let project = self.project_to_write(p, project, ACTION).await?;
-        Self::demand(p, &stack_question(ACTION, &project, "*"))?;
+        Self::demand(p, &stack_request(ACTION, &project, "*"))?;
         let rows = self.reader.rows(&target_stack(&project)).await?;
-        Reaped::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
+        ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
         let wanted = |row: &&Row| {
             row.current.is_some()
                 && !row.is_reaped()
@@ -94,7 +95,7 @@ impl Control {
         if let Some(name) = target.filter(|_| targets.is_empty()) {
             return Err(ControlError::not_found("Target", name));
         }
-        let mut all = FoundAll::default();
+        let mut all = DiscoveryReport::default();
         for target in targets {
             self.discover_at(p, &project, target, &mut all).await?;
         }
@@ -110,7 +111,7 @@ impl Control {
         &self,
         timers: &mut DiscoveryTimers,
         interval: u64,
-    ) -> Result<Option<FoundAll>, ControlError> {
+    ) -> Result<Option<DiscoveryReport>, ControlError> {
         let (mut all, mut next) = (None, BTreeMap::new());
         for project in self.project_ids().await? {
             let mut targets = self.reader.rows(&target_stack(&project)).await?;
@@ -140,7 +141,7 @@ impl Control {
         p: &Principal,
         project: &ProjectId,
         target: &Row,
-        all: &mut FoundAll,
+        all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
         let discoveries = self.engine.discover(self.search_at(p, project, target).await?).await;
         // What was listed is of another place if the target was changed meanwhile.
@@ -155,14 +156,14 @@ impl Control {
             all.left_out.push((target.label.to_string(), left_out));
         }
         let (mut docs, mut scopes) = (Vec::new(), Scopes::new(self, ScopeSource::Plugins));
-        for doc in discoveries.found.into_iter().map(|found| FoundDoc::of(target, found)) {
+        for doc in discoveries.found.into_iter().map(|found| UnmanagedDoc::of(target, found)) {
             if complete.contains(&doc.type_name) && doc.is_unmanaged(project, &mut scopes).await? {
                 docs.push(doc);
             }
         }
         // Listings of what was found call no plugin, and need the scopes that decided it.
         scopes.record().await?;
-        all.found.extend(docs.iter().map(FoundDoc::shown));
+        all.found.extend(docs.iter().map(UnmanagedDoc::shown));
         self.keep_found(project, target, complete, &docs).await
     }
 
@@ -174,7 +175,7 @@ impl Control {
         target: &Row,
     ) -> Result<DiscoverRequest, ControlError> {
         let found = self.reader.objects(&records(project, Some(target.label.as_str()))).await?.items;
-        let found = found.iter().filter_map(FoundDoc::read);
+        let found = found.iter().filter_map(UnmanagedDoc::read);
         let mut labels: BTreeMap<_, _> =
             found.map(|doc| ((doc.type_name, doc.native_id), doc.label)).collect();
         let mut managed = BTreeSet::new();
@@ -203,7 +204,7 @@ impl Control {
         project: &ProjectId,
         target: &Row,
         complete: BTreeSet<TypeName>,
-        docs: &[FoundDoc],
+        docs: &[UnmanagedDoc],
     ) -> Result<(), ControlError> {
         let query = records(project, Some(target.label.as_str()));
         let found: Vec<NewObject> = docs.iter().map(|doc| doc.record(project)).collect();
@@ -212,7 +213,7 @@ impl Control {
             for record in tx.list(&query)?.items {
                 if new.get(record.id.as_str()).is_some_and(|new| new.doc == record.doc) {
                     new.remove(record.id.as_str());
-                } else if FoundDoc::read(&record).is_none_or(|doc| complete.contains(&doc.type_name)) {
+                } else if UnmanagedDoc::read(&record).is_none_or(|doc| complete.contains(&doc.type_name)) {
                     tx.delete(&record.id)?;
                 }
             }
@@ -233,10 +234,10 @@ impl Control {
     pub(crate) async fn adopt_found(
         &self,
         p: &Principal,
-        making: &mut Making,
+        input: &mut FormaPlanInput,
         plan: &Plan,
     ) -> Result<bool, ControlError> {
-        let desired = &mut making.desired;
+        let desired = &mut input.desired;
         let project = desired.project.clone();
         let created = created(plan);
         if created.is_empty() || !self.has_found(&project).await? {
@@ -251,27 +252,27 @@ impl Control {
                 }
             }
         }
-        making.imports = self.imports(p, desired, &making.rows).await?;
+        input.imports = self.imports(p, desired, &input.rows).await?;
         // What is gone since is not there to be adopted.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
             let Some(key) = ImportKey::of(resource) else { continue };
-            if matches!(making.imports.get(&key), Some(Import::Gone(_))) {
-                making.imports.remove(&key);
+            if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
+                input.imports.remove(&key);
                 resource.import = None;
                 resource.handling.found = false;
             }
         }
-        Ok(!making.imports.is_empty())
+        Ok(!input.imports.is_empty())
     }
 
     /// All that was found at a project's targets that are not reaped, by target, type and id. What is declared since is
     /// among it.
-    pub(crate) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<FoundDoc>, ControlError> {
+    pub(crate) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
         let reaped = self.reaped(project).await?;
         let records = self.reader.objects(&records(project, None)).await?.items;
-        let mut docs: Vec<FoundDoc> = records.iter().filter_map(FoundDoc::read).collect();
+        let mut docs: Vec<UnmanagedDoc> = records.iter().filter_map(UnmanagedDoc::read).collect();
         docs.retain(|doc| !reaped.contains(&doc.target));
-        let key = |doc: &FoundDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
+        let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
         docs.sort_by_cached_key(key);
         Ok(docs)
     }
@@ -295,7 +296,7 @@ impl Control {
             for key in ["label", "native_id"] {
                 let key = key_at(key, target, &resource.type_name, name.as_str());
                 let record = self.reader.find_object(Some(project), FOUND, &key).await?;
-                let Some(doc) = record.as_ref().and_then(FoundDoc::read) else { continue };
+                let Some(doc) = record.as_ref().and_then(UnmanagedDoc::read) else { continue };
                 if doc.is_unmanaged(project, scopes).await? {
                     return Ok(Some(doc.native_id));
                 }
@@ -305,7 +306,7 @@ impl Control {
     }
 }
 
-impl FoundDoc {
+impl UnmanagedDoc {
     fn of(target: &Row, found: Discovered) -> Self {
         Self {
             target: target.label.as_str().into(),

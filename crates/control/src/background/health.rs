@@ -1,7 +1,7 @@
-//! Whether targets can be reached, and for how long they could not (`forma-behaviour.md` §6.5).
+//! Target health: whether a target is reachable, and for how long it has not been.
 //!
-//! Syncs, discoveries and the reaper's probes are the samples. A record is about one generation of a target's row, so
-//! whatever changes the target starts it afresh, and a sample that comes late is dropped.
+//! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the
+//! target's row, so a change to the target resets it and a late sample is dropped.
 
 use crate::{Control, ControlError};
 use formwork_engine::Reachability;

@@ -8,10 +8,10 @@ pub(crate) mod stack_policies;
 mod sync;
 mod sync_schedule;
 
-pub use discovery::{DiscoveryTimers, FoundAll, FoundResource};
+pub use discovery::{DiscoveryReport, DiscoveryTimers, FoundResource};
 pub use health::{HealthState, TargetHealth};
 pub use policy_schedule::PolicyTimers;
-pub use reap::Reaping;
+pub use reap::ReapReport;
 pub use stack_policies::PolicyAction;
-pub use sync::{Place, Synchronize, Synchronized, Unseen};
+pub use sync::{SkipScope, SkippedObjects, Synchronize, Synchronized};
 pub use sync_schedule::{Cadence, SyncTimers};

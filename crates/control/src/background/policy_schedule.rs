@@ -1,4 +1,4 @@
-//! When the policies of stacks are due: a pure reading of what is kept and of the clock.
+//! Computes when the policies of stacks are due, from their records and the time. No I/O.
 
 use formwork_model::{Json, StackId, Timestamp};
 use std::collections::BTreeMap;
@@ -9,9 +9,9 @@ const LONGEST_PAUSE: u64 = 300_000;
 /// Moments before 2000-01-01 are mistakes, in milliseconds since 1970.
 const EARLIEST: i64 = 946_684_800_000;
 
-/// The end of a stack.
+/// When and how a TTL policy destroys a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct End {
+pub(crate) struct Expiry {
     /// When.
     pub(crate) at: Timestamp,
     /// Whether what depends on it in other stacks goes along.
@@ -29,14 +29,14 @@ pub(crate) fn effective<'a>(own: &'a [Json], named: &'a BTreeMap<String, Json>) 
 
 /// When a stack ends: the earliest of what its TTL policies say. A time to live counts from the stack's first moment,
 /// so that applying it again never lengthens it.
-pub(super) fn end(policies: &[&Json], created_at: Timestamp) -> Option<End> {
+pub(super) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
     let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
         let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
             (Some(seconds), _) => created_at.plus(seconds.saturating_mul(1000)),
             (None, Some(text)) => moment(text)?,
             (None, None) => return None,
         };
-        Some(End { at, cascade: policy["OnDependents"] == "cascade" })
+        Some(Expiry { at, cascade: policy["OnDependents"] == "cascade" })
     });
     // Of two for the same moment, the one that takes less with it.
     ends.min_by_key(|end| (end.at, end.cascade))
@@ -114,8 +114,8 @@ mod tests {
             json!({ "Type": "auto-reconcile", "IntervalSeconds": 1 }),
         ];
         let all: Vec<&Json> = policies.iter().collect();
-        assert_eq!(end(&all, CREATED), Some(End { at: CREATED.plus(30_000), cascade: false }));
-        assert_eq!(end(&all[..1], CREATED), Some(End { at: CREATED.plus(60_000), cascade: true }));
+        assert_eq!(end(&all, CREATED), Some(Expiry { at: CREATED.plus(30_000), cascade: false }));
+        assert_eq!(end(&all[..1], CREATED), Some(Expiry { at: CREATED.plus(60_000), cascade: true }));
         assert_eq!(end(&all[2..], CREATED), None);
         let never = [
             json!({ "Type": "ttl", "ExpiresAt": "soon" }),

@@ -1,13 +1,13 @@
-//! Giving up the resources of a target that has been out of reach for too long (`forma-behaviour.md` §6.6).
+//! Reaping: abandons the resources of a target that has been unreachable for too long.
 //!
-//! Reaping is an operation of one step, which marks the target. The rows at it stay as they are and are passed over, so
-//! declaring the target again loses nothing, and no late write can bring back what was given up.
+//! It is an operation of one step, which marks the target. The rows on the target stay and are skipped, so
+//! declaring the target again loses nothing, and no late write can restore an abandoned resource.
 
 use super::health::HealthState;
 use super::stack_policies::{REAPER, acting};
-use crate::forma::cascade::Named;
+use crate::forma::cascade::RequestScope;
 use crate::forma::destroy::DESTROY;
-use crate::forma::plan::stack_question;
+use crate::forma::plan::stack_request;
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{Reachability, Share};
 use formwork_forma::{Forma, is_forma_stack};
@@ -23,11 +23,11 @@ const MOST: usize = 50;
 /// Of how many types an object is read to see whether a target is back.
 const PROBES: usize = 16;
 
-/// The targets that are reaped.
+/// The names of the reaped targets of a project.
 #[derive(Debug, Default)]
-pub(crate) struct Reaped(BTreeSet<TargetName>);
+pub(crate) struct ReapedTargets(BTreeSet<TargetName>);
 
-impl Reaped {
+impl ReapedTargets {
     /// Those among some rows.
     pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
         Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
@@ -69,9 +69,9 @@ impl Reaped {
     }
 }
 
-/// What the reaper did.
+/// The result of reaping the targets of one project.
 #[derive(Debug)]
-pub struct Reaping {
+pub struct ReapReport {
     /// In which project.
     pub project: ProjectId,
     /// With which targets.
@@ -82,15 +82,15 @@ pub struct Reaping {
 
 impl Control {
     /// The reaped targets of a project.
-    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<Reaped, ControlError> {
-        Ok(Reaped::among(&self.reader.rows(&target_stack(project)).await?))
+    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
+        Ok(ReapedTargets::among(&self.reader.rows(&target_stack(project)).await?))
     }
 
     /// Does what [`reap`](Self::reap) does in all projects. A fault of one is logged, and the others go on.
     ///
     /// # Errors
     /// The projects can't be listed.
-    pub async fn reap_everywhere(&self) -> Result<Vec<Reaping>, ControlError> {
+    pub async fn reap_everywhere(&self) -> Result<Vec<ReapReport>, ControlError> {
         let mut all = Vec::new();
         for project in self.project_ids().await? {
             match self.reap(&acting(REAPER, &project), Some(&project)).await {
@@ -112,9 +112,9 @@ impl Control {
         &self,
         p: &Principal,
         project: Option<&ProjectId>,
-    ) -> Result<Option<Reaping>, ControlError> {
+    ) -> Result<Option<ReapReport>, ControlError> {
         let project = self.project_to_write(p, project, DESTROY).await?;
-        Self::demand(p, &stack_question(DESTROY, &project, "*"))?;
+        Self::demand(p, &stack_request(DESTROY, &project, "*"))?;
         let targets = self.reader.rows(&target_stack(&project)).await?;
         let mut due = Vec::new();
         for target in targets.iter().filter(|row| row.current.is_some()) {
@@ -127,11 +127,11 @@ impl Control {
         }
         let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
         let permits = self.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
-        let named = Named { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
+        let named = RequestScope { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
         let operation = self
             .redeclare(p, permits, marked(&project, self.all_following(&project, &due).await?), &due, &named)
             .await?;
-        Ok(operation.map(|operation| Reaping { project, targets, operation }))
+        Ok(operation.map(|operation| ReapReport { project, targets, operation }))
     }
 
     async fn is_to_be_reaped(

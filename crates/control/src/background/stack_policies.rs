@@ -1,15 +1,15 @@
-//! What policies of stacks do once they are due: ordinary operations, each with a plan, events and an actor of its own.
+//! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
 
 use super::policy_schedule::{PolicyTimers, effective, end, interval};
 use crate::access::authorise::Permits;
-use crate::forma::Doomed;
+use crate::forma::DestroySelector;
 use crate::forma::apply::APPLY;
-use crate::forma::cascade::{Named, demand_asked_for};
+use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::destroy::{DESTROY, DestroyForma};
-use crate::forma::plan::{Making, stack_question};
+use crate::forma::plan::{FormaPlanInput, stack_request};
 use crate::forma::stacks::StackRecord;
-use crate::forma::start::CarryingOut;
-use crate::formation::Ready;
+use crate::forma::start::StartForma;
+use crate::formation::PreparedPlan;
 use crate::query::Query;
 use crate::{Control, ControlError, Decisions, Principal, Role};
 use formwork_iam::{Layer, Subject};
@@ -95,7 +95,7 @@ impl Control {
         project: Option<&ProjectId>,
     ) -> Result<Vec<PolicyAction>, ControlError> {
         let project = self.project_to_write(p, project, DESTROY).await?;
-        Self::demand(p, &stack_question(DESTROY, &project, "*"))?;
+        Self::demand(p, &stack_request(DESTROY, &project, "*"))?;
         let named = self.named_policies(&project).await?;
         let mut actions = Vec::new();
         for stack in self.stack_records(&project, &Query::default(), "stack").await? {
@@ -121,7 +121,7 @@ impl Control {
         label: &str,
     ) -> Result<Option<OperationId>, ControlError> {
         let project = self.project_to_write(p, project, APPLY).await?;
-        Self::demand(p, &stack_question(APPLY, &project, label))?;
+        Self::demand(p, &stack_request(APPLY, &project, label))?;
         let stacks = self.stack_records(&project, &Query::default(), "stack").await?;
         let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
         let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
@@ -194,7 +194,7 @@ impl Control {
     ) -> Result<Option<OperationId>, ControlError> {
         let request = DestroyForma {
             project_id: Some(project.clone()),
-            what: Doomed::Stack(stack.doc.label.clone()),
+            what: DestroySelector::Stack(stack.doc.label.clone()),
             cascade,
             simulate: false,
             plan_hash: None,
@@ -217,7 +217,7 @@ impl Control {
         let reaped = self.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
-        let own = Named { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
+        let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
         self.redeclare(
             p,
             permits,
@@ -239,33 +239,33 @@ impl Control {
         permits: Permits,
         desired: Desired,
         made_from: &[Row],
-        own: &Named,
+        own: &RequestScope,
     ) -> Result<Option<OperationId>, ControlError> {
         let project = &desired.project.clone();
-        let mut making = Making::new(desired);
-        making.reach.following = made_from.iter().map(|row| row.id.clone()).collect();
-        self.load(p, &mut making).await?;
-        demand_unchanged(made_from, &making.rows)?;
-        let planning = match self.forma_plan(&making) {
-            Err(error) if leave_out_lost(&mut making.desired, &error) => self.forma_plan(&making),
+        let mut input = FormaPlanInput::new(desired);
+        input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
+        self.load(p, &mut input).await?;
+        demand_unchanged(made_from, &input.rows)?;
+        let planning = match self.forma_plan(&input) {
+            Err(error) if leave_out_lost(&mut input.desired, &error) => self.forma_plan(&input),
             planned => planned,
         }?;
-        let planning = self.with_reach(p, &mut making, planning, OnFailure::Continue).await?;
+        let planning = self.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         let Planning { plan, mut secrets, warnings } = planning;
         // What is reached is loaded anew, and these with it.
-        demand_unchanged(made_from, &making.rows)?;
-        demand_asked_for(&self.beyond(&plan, own).await?, false)?;
-        self.add_row_secrets(&plan, &making.rows, &mut secrets).await?;
+        demand_unchanged(made_from, &input.rows)?;
+        demand_asked_for(&self.cascaded(&plan, own).await?, false)?;
+        self.add_row_secrets(&plan, &input.rows, &mut secrets).await?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
-        let Making { rows, observed, .. } = making;
-        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
-        let permitted = self.permit_plan(p, permits, "", project, &ready, &Decisions::new()).await?;
+        let FormaPlanInput { rows, observed, .. } = input;
+        let prepared = PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
+        let permitted = self.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
-        let planned = self.with_changes(p, project, &ready, Vec::new(), self.changes(&ready)).await?;
+        let planned = self.with_changes(p, project, &prepared, Vec::new(), self.changes(&prepared)).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
-        let work = CarryingOut { project, kind, ready, planned, records, permitted };
-        Ok(self.carry_out(p, work, &Decisions::new()).await?.operation)
+        let work = StartForma { project, kind, prepared, planned, records, permitted };
+        Ok(self.start_forma(p, work, &Decisions::new()).await?.operation)
     }
 }
 

@@ -1,12 +1,12 @@
-//! Looking at what there is, without anybody planning: objects of all stacks, some at a time, so that what changed
-//! behind our back is known before the next plan. It makes no operation and changes no plan.
+//! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
+//! next plan. It starts no operation and affects no plan.
 
-use super::reap::Reaped;
+use super::reap::ReapedTargets;
 use super::stack_policies::acting;
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
-use crate::forma::plan::{PLAN, stack_question};
+use crate::forma::plan::{PLAN, stack_request};
 use crate::formation::{FORMATION, FormationRecord, live_link};
-use crate::inventory::lists::Listed;
+use crate::inventory::lists::SearchableRow;
 use crate::query::{Query, RESOURCES};
 use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift};
 use formwork_engine::{Reachability, Share};
@@ -63,27 +63,27 @@ pub struct Synchronized {
     /// How much more differs.
     pub not_listed: usize,
     /// Why objects were not seen, one line for each reason and place.
-    pub unseen: Vec<Unseen>,
+    pub unseen: Vec<SkippedObjects>,
     /// Which objects answered and which did not.
     looked: Vec<(RowId, bool)>,
     /// What that says of the project's targets.
     reached: BTreeSet<(TargetName, Reachability)>,
 }
 
-/// Objects that were not seen for one reason.
+/// Objects that a sync did not read, all for the same reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Unseen {
+pub struct SkippedObjects {
     /// What they have in common: a stack, a namespace, a type, a target.
-    pub place: Place,
+    pub place: SkipScope,
     /// How many.
     pub resources: usize,
     /// Why not; the first of them if there are several.
     pub reason: String,
 }
 
-/// What objects have in common.
+/// What skipped objects have in common.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum SkipScope {
     /// A stack that an operation changes.
     Stack(String),
     /// A namespace that no plugin serves.
@@ -95,13 +95,13 @@ pub enum Place {
 }
 
 impl Synchronized {
-    fn unseen(&mut self, place: Place, resources: usize, reason: &str) {
+    fn unseen(&mut self, place: SkipScope, resources: usize, reason: &str) {
         if resources == 0 {
             return;
         }
         match self.unseen.iter_mut().find(|known| known.place == place) {
             Some(known) => known.resources += resources,
-            None => self.unseen.push(Unseen { place, resources, reason: reason.to_owned() }),
+            None => self.unseen.push(SkippedObjects { place, resources, reason: reason.to_owned() }),
         }
     }
 
@@ -115,7 +115,7 @@ impl Synchronized {
         let room = LISTED.saturating_sub(self.drifted.len());
         self.not_listed += other.not_listed + other.drifted.len().saturating_sub(room);
         self.drifted.extend(other.drifted.into_iter().take(room));
-        for Unseen { place, resources, reason } in other.unseen {
+        for SkippedObjects { place, resources, reason } in other.unseen {
             self.unseen(place, resources, &reason);
         }
         self.looked.extend(other.looked);
@@ -136,37 +136,38 @@ fn unlooked(project: &ProjectId, error: &ControlError) {
     tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot look at a project's objects");
 }
 
-/// A stack to look at: of a forma, or a formation.
-pub(crate) struct Looked {
+/// The id and name of a stack or formation whose objects are to be read.
+pub(crate) struct StackRef {
     pub(crate) id: StackId,
     pub(crate) name: String,
 }
 
-/// What is the same for all objects of a look.
-struct Scene<'a> {
+/// The values that all reads of one sync share.
+struct SyncContext<'a> {
     p: &'a Principal,
     project: &'a ProjectId,
     targets: Vec<Row>,
-    reaped: Reaped,
+    reaped: ReapedTargets,
     /// Where nothing answered, and why.
-    silent: Mutex<BTreeMap<Site, String>>,
+    silent: Mutex<BTreeMap<GroupKey, String>>,
 }
 
-/// Objects that are reached the same way: by the stack of their target, its name, and their namespace.
-type Site = (StackId, TargetName, String);
+/// Identifies objects that are read through one connection: the stack of their target, its name, and their
+/// namespace.
+type GroupKey = (StackId, TargetName, String);
 
 /// A stack's objects of one namespace at one target.
 struct Group<'a> {
-    stack: &'a Looked,
+    stack: &'a StackRef,
     /// The targets that the stack can name: a formation's own, or the project's.
     targets: &'a [Row],
-    site: Site,
+    site: GroupKey,
 }
 
 impl Group<'_> {
-    fn place(&self) -> Place {
+    fn place(&self) -> SkipScope {
         let (_, target, namespace) = &self.site;
-        Place::Target(target.to_string(), namespace.clone())
+        SkipScope::Target(target.to_string(), namespace.clone())
     }
 }
 
@@ -182,10 +183,10 @@ impl Control {
         request: &Synchronize,
     ) -> Result<Synchronized, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
-        Self::demand(p, &stack_question(PLAN, &project, "*"))?;
+        Self::demand(p, &stack_request(PLAN, &project, "*"))?;
         let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
         let stacks = self.looked_at(p, &project, &query).await?;
-        self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&Listed { stack, row })).await
+        self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row })).await
     }
 
     /// Looks at what is due by now, of all projects. `None`: nothing was.
@@ -242,7 +243,7 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-    ) -> Result<(Vec<Looked>, Vec<Candidate>), ControlError> {
+    ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
         let stacks = self.looked_at(p, project, &Query::default()).await?;
         let reaped = self.reaped(project).await?;
         let mut candidates = Vec::new();
@@ -277,11 +278,11 @@ impl Control {
         p: &Principal,
         project: &ProjectId,
         query: &Query,
-    ) -> Result<Vec<Looked>, ControlError> {
+    ) -> Result<Vec<StackRef>, ControlError> {
         let mut found = Vec::new();
         for stack in self.stack_records(project, query, "stack").await? {
-            if Self::may(p, &stack_question(PLAN, project, &stack.doc.label)) {
-                found.push(Looked { id: stack.id, name: stack.doc.label });
+            if Self::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
+                found.push(StackRef { id: stack.id, name: stack.doc.label });
             }
         }
         let formations = ListQuery {
@@ -295,7 +296,7 @@ impl Control {
             let record = FormationRecord::from_object(object)?;
             let is_asked_for = query.allows("stack", &record.doc.name);
             if is_asked_for && Self::may(p, &record.question("formations:PlanFormation")) {
-                found.push(Looked { id: record.id, name: record.doc.name });
+                found.push(StackRef { id: record.id, name: record.doc.name });
             }
         }
         Ok(found)
@@ -305,11 +306,17 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        stacks: &[Looked],
+        stacks: &[StackRef],
         is_wanted: impl Fn(&str, &Row) -> bool + Sync,
     ) -> Result<Synchronized, ControlError> {
         let targets = self.reader.rows(&target_stack(project)).await?;
-        let scene = Scene { p, project, reaped: Reaped::among(&targets), targets, silent: Mutex::default() };
+        let scene = SyncContext {
+            p,
+            project,
+            reaped: ReapedTargets::among(&targets),
+            targets,
+            silent: Mutex::default(),
+        };
         let looks: Vec<_> =
             stacks.iter().map(|stack| self.look_at_stack(&scene, stack, &is_wanted).boxed()).collect();
         let mut looks = stream::iter(looks).buffer_unordered(STACKS);
@@ -327,8 +334,8 @@ impl Control {
 
     async fn look_at_stack(
         &self,
-        scene: &Scene<'_>,
-        stack: &Looked,
+        scene: &SyncContext<'_>,
+        stack: &StackRef,
         is_wanted: &(impl Fn(&str, &Row) -> bool + Sync),
     ) -> Result<Synchronized, ControlError> {
         let mut report = Synchronized::default();
@@ -344,20 +351,20 @@ impl Control {
         } else {
             (stack.id.clone(), &own_targets)
         };
-        let mut groups: BTreeMap<Site, Vec<Row>> = BTreeMap::new();
+        let mut groups: BTreeMap<GroupKey, Vec<Row>> = BTreeMap::new();
         for row in rows {
             let Some(object) = &row.current else { continue };
             if self.registry.plugin(&object.type_name).is_none() {
                 let namespace = namespace(object.type_name.as_str());
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
-                report.unseen(Place::Namespace(namespace), 1, "no plugin serves it");
+                report.unseen(SkipScope::Namespace(namespace), 1, "no plugin serves it");
             } else if self.can_be_read(&row) {
                 let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
                 groups.entry(site).or_default().push(row);
             } else {
                 report.skipped += 1;
-                report.unseen(Place::Type(object.type_name.to_string()), 1, "it can't be read");
+                report.unseen(SkipScope::Type(object.type_name.to_string()), 1, "it can't be read");
             }
         }
         let looks: Vec<_> = groups
@@ -374,7 +381,7 @@ impl Control {
     /// Looks at a group: by lists as far as that goes, then by reads, some at a time.
     async fn look_at_group(
         &self,
-        scene: &Scene<'_>,
+        scene: &SyncContext<'_>,
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
@@ -412,7 +419,7 @@ impl Control {
     /// Reads some objects, unless an operation holds their stack.
     async fn look_at_chunk(
         &self,
-        scene: &Scene<'_>,
+        scene: &SyncContext<'_>,
         group: &Group<'_>,
         rows: &[Row],
     ) -> Result<Synchronized, ControlError> {
@@ -480,19 +487,19 @@ impl Control {
     }
 }
 
-impl Scene<'_> {
-    fn silence(&self, site: &Site) -> Option<String> {
+impl SyncContext<'_> {
+    fn silence(&self, site: &GroupKey) -> Option<String> {
         self.silent.lock().unwrap_or_else(PoisonError::into_inner).get(site).cloned()
     }
 }
 
 impl Synchronized {
-    fn pass_over(&mut self, stack: &Looked, resources: usize) {
+    fn pass_over(&mut self, stack: &StackRef, resources: usize) {
         self.skipped += resources;
-        self.unseen(Place::Stack(stack.name.clone()), resources, "an operation changes it");
+        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation changes it");
     }
 
-    fn count(&mut self, stack: &Looked, row: &Row, drift: Option<ResourceDrift>) {
+    fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {
         self.checked += 1;
         self.looked.push((row.id.clone(), true));
         let Some(drift) = drift else {

@@ -1,4 +1,4 @@
-//! When objects are to be looked at again: a pure reading of when they were seen last and of the clock.
+//! Computes when objects are due for a sync, from when they were last read and the time. No I/O.
 
 use formwork_model::{RowId, Timestamp, TypeName};
 use std::collections::BTreeMap;
@@ -45,9 +45,9 @@ pub(crate) struct Candidate {
     pub(crate) seen: Option<Timestamp>,
 }
 
-/// What is due.
+/// The rows that are due for a sync.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Due {
+pub(crate) struct DueRows {
     /// The objects, the one that was not seen for the longest time first.
     pub(crate) rows: Vec<RowId>,
     /// When to ask again.
@@ -78,7 +78,7 @@ impl SyncTimers {
         cadence: &Cadence,
         now: Timestamp,
         most: usize,
-    ) -> Due {
+    ) -> DueRows {
         let mut due = Vec::new();
         let mut next = now.plus(LONGEST_WAIT);
         for candidate in candidates {
@@ -104,7 +104,7 @@ impl SyncTimers {
         let next = next.max(now.plus(SHORTEST_WAIT));
         self.next = Some(next);
         self.keep_only(candidates);
-        Due { rows, next }
+        DueRows { rows, next }
     }
 
     /// When an object is due, and when it was seen last.
@@ -163,7 +163,7 @@ mod tests {
         Cadence { others: Some(minutes * MINUTE), by_type: Vec::new() }
     }
 
-    fn rows(due: &Due) -> Vec<&str> {
+    fn rows(due: &DueRows) -> Vec<&str> {
         due.rows.iter().map(RowId::as_str).collect()
     }
 

@@ -1,10 +1,10 @@
-//! A formation only does what the caller could do directly (seed 4): every resource of a plan is
-//! asked for as the action that its route takes, and all that is missing is told at once.
+//! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
+//! its caller could do directly. All missing actions are reported together.
 
-use crate::access::actions::{Access, Declared, Target, Verb, deleting, retagging};
-use crate::access::authorise::{Permits, Question};
+use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, retagging};
+use crate::access::authorise::{AccessRequest, Permits};
 use crate::formation::deploy::Decisions;
-use crate::formation::plan::{DeniedAction, Ready};
+use crate::formation::plan::{DeniedAction, PreparedPlan};
 use crate::{Control, ControlError, Principal};
 use formwork_iam::Context;
 use formwork_model::{
@@ -16,18 +16,18 @@ use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// What a plan takes: which actions, each with how often, and those that are missing.
+/// The actions that a plan requires, how often it requires each, and those that the caller lacks.
 #[derive(Default)]
-pub(crate) struct Demands<'a> {
+pub(crate) struct PlanPermissions<'a> {
     pub(crate) denied: Vec<DeniedAction>,
     counts: BTreeMap<String, usize>,
     /// A replacement may delete in two steps what a person deletes once.
     told: BTreeSet<(&'a Label, TypeName, String)>,
 }
 
-/// Decides over the steps of one plan. Most of them ask the same: whether things of a type may be
-/// made in the project. That is decided once per type.
-struct Asking<'a> {
+/// Checks the steps of one plan. Most steps ask whether a type may be created in the project, so that is
+/// decided once per type.
+struct PermissionCheck<'a> {
     control: &'a Control,
     principal: &'a Principal,
     project: &'a ProjectId,
@@ -51,36 +51,36 @@ impl Control {
         &'a self,
         p: &'a Principal,
         project: &'a ProjectId,
-        ready: &'a Ready,
+        prepared: &'a PreparedPlan,
         decisions: &'a Decisions,
-    ) -> Result<Demands<'a>, ControlError> {
+    ) -> Result<PlanPermissions<'a>, ControlError> {
         // The id of what a handler makes is whatever the handler says.
         let makes = |step: &&Step| {
             matches!(step.action, Action::Create | Action::Replace)
                 && !self.catalog.is_outside(&step.type_name)
         };
-        let steps = &ready.plan.steps;
-        let mut asking = Asking {
+        let steps = &prepared.plan.steps;
+        let mut check = PermissionCheck {
             control: self,
             principal: p,
             project,
-            rows: ready.rows.iter().map(|row| (&row.id, row)).collect(),
+            rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
             made: steps.iter().filter(makes).map(|step| step.label.as_str()).collect(),
             adopting: steps.iter().filter_map(adopting).collect(),
             stored: HashMap::new(),
             access: HashMap::new(),
             decided: HashMap::new(),
         };
-        let adopted = asking.adopted(&ready.plan, decisions);
-        asking.look(steps, &adopted).await?;
-        let mut demands = Demands::default();
+        let adopted = check.adopted(&prepared.plan, decisions);
+        check.look(steps, &adopted).await?;
+        let mut demands = PlanPermissions::default();
         for step in steps {
-            asking.ask(step, &mut demands)?;
+            check.ask(step, &mut demands)?;
         }
         for adopted in &adopted {
-            asking.ask_to_adopt(adopted, &mut demands)?;
+            check.ask_to_adopt(adopted, &mut demands)?;
         }
-        asking.ask_for_what_goes_along(steps, &mut demands).await?;
+        check.ask_for_what_goes_along(steps, &mut demands).await?;
         Ok(demands)
     }
 
@@ -95,11 +95,11 @@ impl Control {
         permits: impl Into<Permits>,
         subject: &str,
         project: &ProjectId,
-        ready: &Ready,
+        prepared: &PreparedPlan,
         decisions: &Decisions,
     ) -> Result<PermittedPlan, ControlError> {
         let permits = permits.into();
-        let Demands { denied, counts, .. } = self.demands(p, project, ready, decisions).await?;
+        let PlanPermissions { denied, counts, .. } = self.demands(p, project, prepared, decisions).await?;
         if denied.is_empty() {
             return Ok(PermittedPlan { permits, counts });
         }
@@ -126,7 +126,7 @@ impl PermittedPlan {
     }
 }
 
-impl<'a> Demands<'a> {
+impl<'a> PlanPermissions<'a> {
     fn note(&mut self, label: &'a Label, type_name: &TypeName, action: &str, allowed: bool) {
         *self.counts.entry(action.to_owned()).or_default() += 1;
         if !allowed && self.told.insert((label, type_name.clone(), action.to_owned())) {
@@ -139,29 +139,29 @@ impl<'a> Demands<'a> {
     }
 }
 
-/// An object that becomes a resource's.
-struct Adopted<'a> {
+/// An existing object that the plan imports.
+struct Adoption<'a> {
     label: &'a Label,
     type_name: &'a TypeName,
     native_id: &'a NativeId,
 }
 
-impl<'a> Asking<'a> {
+impl<'a> PermissionCheck<'a> {
     /// The objects that the plan takes over: those that it adopts, and those that a person says
     /// earlier creates made.
-    fn adopted(&self, plan: &'a formwork_model::Plan, decisions: &'a Decisions) -> Vec<Adopted<'a>> {
+    fn adopted(&self, plan: &'a formwork_model::Plan, decisions: &'a Decisions) -> Vec<Adoption<'a>> {
         let mut adopted = Vec::new();
         for step in &plan.steps {
             let label = &step.label;
             match &step.action {
                 Action::Adopt { native_id } => {
-                    adopted.push(Adopted { label, type_name: &step.type_name, native_id });
+                    adopted.push(Adoption { label, type_name: &step.type_name, native_id });
                 }
                 Action::Resolve => {
                     let Some(intent) = self.row(step).and_then(|row| row.intent.as_ref()) else { continue };
                     let decided = super::decisions::adopted_by(plan, step, decisions);
                     let type_name = &intent.type_name;
-                    adopted.extend(decided.map(|native_id| Adopted { label, type_name, native_id }));
+                    adopted.extend(decided.map(|native_id| Adoption { label, type_name, native_id }));
                 }
                 _ => {}
             }
@@ -170,7 +170,7 @@ impl<'a> Asking<'a> {
     }
 
     /// Looks at what is there, as far as anything of it is asked for.
-    async fn look(&mut self, steps: &'a [Step], adopted: &[Adopted<'a>]) -> Result<(), ControlError> {
+    async fn look(&mut self, steps: &'a [Step], adopted: &[Adoption<'a>]) -> Result<(), ControlError> {
         let mut wanted: Vec<(&TypeName, &NativeId)> = Vec::new();
         for step in steps {
             let Some(_) = verb(step).filter(|verb| *verb != Verb::Create) else { continue };
@@ -210,7 +210,7 @@ impl<'a> Asking<'a> {
     }
 
     /// Asks for what a step does, if it takes an action at all.
-    fn ask(&mut self, step: &'a Step, demands: &mut Demands<'a>) -> Result<(), ControlError> {
+    fn ask(&mut self, step: &'a Step, demands: &mut PlanPermissions<'a>) -> Result<(), ControlError> {
         let Some(verb) = verb(step) else { return Ok(()) };
         // A type without actions of its own is gated on the request's alone.
         let Some(access) = self.access_of(&step.type_name) else { return Ok(()) };
@@ -244,13 +244,13 @@ impl<'a> Asking<'a> {
         step: &'a Step,
         verb: Verb,
         native_id: Option<&'a NativeId>,
-    ) -> Result<Question<'a>, ControlError> {
+    ) -> Result<AccessRequest<'a>, ControlError> {
         let nothing = formwork_model::Planned::default();
         let sent;
         let target = match (native_id, native_id.and_then(|id| self.stored.get(id))) {
             (None, _) => {
                 let properties = step.after.as_ref().unwrap_or(&nothing);
-                Target::Planned(Declared { properties, made: &self.made })
+                Target::Planned(PlannedProperties { properties, made: &self.made })
             }
             (Some(_), Some(object)) => Target::Stored(object),
             // Of one that is gone, what it was part of is all that can matter.
@@ -268,13 +268,17 @@ impl<'a> Asking<'a> {
     /// The tags that an update leaves, where it declares some.
     fn tags_after(&self, step: &Step, verb: Verb) -> Option<Context> {
         let properties = step.after.as_ref().filter(|_| verb == Verb::Update)?;
-        Declared { properties, made: &self.made }.context()
+        PlannedProperties { properties, made: &self.made }.context()
     }
 
     /// Whoever takes an object over could change it from then on, so they must be able to see and
     /// change it now; one of a type that is never changed, to delete it. An object that is not there
     /// is refused where it is looked for.
-    fn ask_to_adopt(&mut self, adopted: &Adopted<'a>, demands: &mut Demands<'a>) -> Result<(), ControlError> {
+    fn ask_to_adopt(
+        &mut self,
+        adopted: &Adoption<'a>,
+        demands: &mut PlanPermissions<'a>,
+    ) -> Result<(), ControlError> {
         let Some(access) = self.access_of(adopted.type_name) else { return Ok(()) };
         let Some(object) = self.stored.get(adopted.native_id) else { return Ok(()) };
         let verb = if access.action(Verb::Update).is_ok() { Verb::Update } else { Verb::Delete };
@@ -291,7 +295,7 @@ impl<'a> Asking<'a> {
     async fn ask_for_what_goes_along(
         &mut self,
         steps: &'a [Step],
-        demands: &mut Demands<'a>,
+        demands: &mut PlanPermissions<'a>,
     ) -> Result<(), ControlError> {
         if self.principal.is_unlimited() {
             return Ok(());

@@ -1,6 +1,8 @@
-//! Turns at calling handlers on behalf of requests that deploy nothing: validating, planning, looking.
-//! A handler is somebody else's server, so how much of it one caller, and all of them together, can
-//! take at once is bounded, and so is how many requests wait for it.
+//! Concurrency limits for calls to handlers and plugins from requests that deploy nothing, such as validate and
+//! plan.
+//!
+//! A handler is an external server, so the calls of each caller and of all callers are limited, and so is the
+//! number of waiting requests.
 
 use crate::ControlError;
 use formwork_model::{ActorId, WireCode};
@@ -18,48 +20,48 @@ const LOOKS_EACH: usize = 2;
 /// The most requests of one caller that take turns, waiting ones included.
 const REQUESTS_EACH: usize = 32;
 
-/// Everybody's turns.
+/// The concurrency limits of all callers.
 #[derive(Debug)]
-pub(crate) struct Turns {
-    of_all: Share,
+pub(crate) struct HandlerLimits {
+    of_all: Quota,
     callers: Mutex<HashMap<ActorId, Caller>>,
 }
 
-/// What may run at once.
+/// How many calls and reads may run at once.
 #[derive(Clone, Debug)]
-struct Share {
+struct Quota {
     calls: Arc<Semaphore>,
     looks: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
 struct Caller {
-    share: Share,
+    share: Quota,
     requests: usize,
 }
 
-impl Share {
+impl Quota {
     fn new(calls: usize, looks: usize) -> Self {
         Self { calls: Arc::new(Semaphore::new(calls)), looks: Arc::new(Semaphore::new(looks)) }
     }
 }
 
-impl Default for Turns {
+impl Default for HandlerLimits {
     fn default() -> Self {
-        Self { of_all: Share::new(CALLS, LOOKS), callers: Mutex::default() }
+        Self { of_all: Quota::new(CALLS, LOOKS), callers: Mutex::default() }
     }
 }
 
-impl Turns {
+impl HandlerLimits {
     /// A request's place among those of its caller: whoever stands behind the credential.
     ///
     /// # Errors
     /// `RATE_LIMITED` if the caller has too many.
-    pub(crate) fn enter(self: &Arc<Self>, who: &ActorId) -> Result<Visit, ControlError> {
+    pub(crate) fn enter(self: &Arc<Self>, who: &ActorId) -> Result<RequestSlot, ControlError> {
         let mut callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
         let caller = callers
             .entry(who.clone())
-            .or_insert_with(|| Caller { share: Share::new(CALLS_EACH, LOOKS_EACH), requests: 0 });
+            .or_insert_with(|| Caller { share: Quota::new(CALLS_EACH, LOOKS_EACH), requests: 0 });
         if caller.requests >= REQUESTS_EACH {
             return Err(ControlError::new(
                 WireCode::RateLimited,
@@ -68,39 +70,39 @@ impl Turns {
             .with_meta(serde_json::json!({ "retry_after_seconds": 1 })));
         }
         caller.requests += 1;
-        Ok(Visit { turns: Arc::clone(self), who: who.clone(), share: caller.share.clone() })
+        Ok(RequestSlot { handler_limits: Arc::clone(self), who: who.clone(), share: caller.share.clone() })
     }
 }
 
-/// A request that takes turns.
+/// The slot of one request. Dropping it frees the slot.
 #[derive(Debug)]
-pub(crate) struct Visit {
-    turns: Arc<Turns>,
+pub(crate) struct RequestSlot {
+    handler_limits: Arc<HandlerLimits>,
     who: ActorId,
-    share: Share,
+    share: Quota,
 }
 
-impl Visit {
+impl RequestSlot {
     /// Makes a call to a handler when it is its turn.
     pub(crate) async fn call<T>(&self, call: impl Future<Output = T>) -> T {
         // One's own turn first: who waits for it holds nothing that others wait for. Neither is ever
         // closed.
         let _own = self.share.calls.acquire().await;
-        let _of_all = self.turns.of_all.calls.acquire().await;
+        let _of_all = self.handler_limits.of_all.calls.acquire().await;
         call.await
     }
 
     /// Looks at a formation's objects when it is its turn.
     pub(crate) async fn look<T>(&self, look: impl Future<Output = T>) -> T {
         let _own = self.share.looks.acquire().await;
-        let _of_all = self.turns.of_all.looks.acquire().await;
+        let _of_all = self.handler_limits.of_all.looks.acquire().await;
         look.await
     }
 }
 
-impl Drop for Visit {
+impl Drop for RequestSlot {
     fn drop(&mut self) {
-        let mut callers = self.turns.callers.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut callers = self.handler_limits.callers.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(caller) = callers.get_mut(&self.who) else { return };
         caller.requests -= 1;
         if caller.requests == 0 {
@@ -117,16 +119,16 @@ mod tests {
 
     /// How many of so many calls for each of these callers run at once, at most.
     async fn at_once(callers: &[&str], calls: usize) -> usize {
-        let turns = Arc::new(Turns::default());
+        let handler_limits = Arc::new(HandlerLimits::default());
         let (running, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
-        let visits: Vec<_> =
-            callers.iter().map(|who| turns.enter(&(*who).into()).expect("there is room")).collect();
+        let slots: Vec<_> =
+            callers.iter().map(|who| handler_limits.enter(&(*who).into()).expect("there is room")).collect();
         let call = || async {
             most.fetch_max(running.fetch_add(1, Ordering::SeqCst) + 1, Ordering::SeqCst);
             tokio::task::yield_now().await;
             running.fetch_sub(1, Ordering::SeqCst);
         };
-        join_all(visits.iter().flat_map(|visit| (0..calls).map(|_| visit.call(call())))).await;
+        join_all(slots.iter().flat_map(|slot| (0..calls).map(|_| slot.call(call())))).await;
         most.load(Ordering::SeqCst)
     }
 
@@ -139,13 +141,14 @@ mod tests {
 
     #[test]
     fn requests_are_bounded_and_forgotten() {
-        let turns = Arc::new(Turns::default());
+        let handler_limits = Arc::new(HandlerLimits::default());
         let who = ActorId::from("ada");
-        let visits: Vec<_> = (0..REQUESTS_EACH).map(|_| turns.enter(&who).expect("one of them")).collect();
-        assert_eq!(turns.enter(&who).expect_err("too many").code, WireCode::RateLimited);
-        assert!(turns.enter(&"bob".into()).is_ok(), "somebody else");
-        drop(visits);
-        assert!(turns.callers.lock().expect("no panic").is_empty());
-        assert!(turns.enter(&who).is_ok());
+        let slots: Vec<_> =
+            (0..REQUESTS_EACH).map(|_| handler_limits.enter(&who).expect("one of them")).collect();
+        assert_eq!(handler_limits.enter(&who).expect_err("too many").code, WireCode::RateLimited);
+        assert!(handler_limits.enter(&"bob".into()).is_ok(), "somebody else");
+        drop(slots);
+        assert!(handler_limits.callers.lock().expect("no panic").is_empty());
+        assert!(handler_limits.enter(&who).is_ok());
     }
 }

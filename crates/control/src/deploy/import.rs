@@ -1,4 +1,4 @@
-//! Imports: finding the objects that declarations are to take over, and asking whether the caller may.
+//! Imports: reads the objects that declarations import, and checks that the caller may import them.
 
 use super::scopes::{Location, ScopeSource, Scopes};
 use crate::{Control, ControlError, Principal};
@@ -10,9 +10,9 @@ use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
 use std::collections::BTreeMap;
 
-/// A declaration that is to take over an object, and the row of its label if there is one already.
+/// A declaration that imports an object, and the row of its label if there is one.
 #[derive(Clone)]
-struct Wanted<'a> {
+struct ImportRequest<'a> {
     stack: &'a StackId,
     resource: &'a ResourceDesired,
     native_id: &'a NativeId,
@@ -21,7 +21,7 @@ struct Wanted<'a> {
     target: TargetName,
 }
 
-impl Wanted<'_> {
+impl ImportRequest<'_> {
     fn location<'a>(&'a self, project: &'a ProjectId) -> Location<'a> {
         Location { project, stack: self.stack, target: &self.target }
     }
@@ -40,9 +40,9 @@ impl Control {
         rows: &[Row],
     ) -> Result<Imports, ControlError> {
         let mut imports = Imports::new();
-        let mut free: BTreeMap<RowId, Wanted<'_>> = BTreeMap::new();
+        let mut free: BTreeMap<RowId, ImportRequest<'_>> = BTreeMap::new();
         let mut scopes = Scopes::new(self, ScopeSource::Plugins);
-        let mut earlier: BTreeMap<_, Vec<Wanted<'_>>> = BTreeMap::new();
+        let mut earlier: BTreeMap<_, Vec<ImportRequest<'_>>> = BTreeMap::new();
         for wanted in wanted(desired, rows).collect::<Vec<_>>() {
             let (project, type_name) = (&desired.project, &wanted.resource.type_name);
             let mut why = self.why_not(p, project, &wanted, rows, &mut scopes).await?;
@@ -86,7 +86,7 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        wanted: &Wanted<'_>,
+        wanted: &ImportRequest<'_>,
         rows: &[Row],
         scopes: &mut Scopes<'_>,
     ) -> Result<Option<String>, ControlError> {
@@ -109,7 +109,7 @@ impl Control {
 }
 
 /// The declarations whose object no row of theirs has yet.
-fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = Wanted<'a>> {
+fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = ImportRequest<'a>> {
     let stacks = desired.stacks.iter();
     let resources = stacks.flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
     resources.filter_map(|(stack, resource)| {
@@ -122,21 +122,21 @@ fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = Wan
         let row = of_label().find(|row| row.is_live()).or_else(|| of_label().next());
         let has_one = row.is_some_and(|row| row.current.is_some());
         let target = resource.target.clone().unwrap_or_else(|| "".into());
-        (!has_one).then_some(Wanted { stack: &stack.id, resource, native_id, row, target })
+        (!has_one).then_some(ImportRequest { stack: &stack.id, resource, native_id, row, target })
     })
 }
 
-fn key(wanted: &Wanted<'_>) -> ImportKey {
+fn key(wanted: &ImportRequest<'_>) -> ImportKey {
     ImportKey::new(wanted.resource, wanted.native_id)
 }
 
-fn names_nothing(wanted: &Wanted<'_>) -> String {
+fn names_nothing(wanted: &ImportRequest<'_>) -> String {
     format!("names no `{}` of this project", wanted.resource.type_name)
 }
 
 /// A row that stands for the object, to look at it.
-fn to_be(id: &RowId, wanted: &Wanted<'_>) -> Row {
-    let Wanted { stack, resource, native_id, .. } = *wanted;
+fn to_be(id: &RowId, wanted: &ImportRequest<'_>) -> Row {
+    let ImportRequest { stack, resource, native_id, .. } = *wanted;
     let target = TargetRev { name: wanted.target.clone(), revision: 0 };
     let object = Object {
         native_id: native_id.clone(),

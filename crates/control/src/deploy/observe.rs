@@ -1,4 +1,4 @@
-//! Ledger rows of a formation: loading, observing, the secrets they keep.
+//! Reads the live state of rows from their providers.
 
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{ObserveRequest, Share};
@@ -46,11 +46,11 @@ impl Control {
         let request = self.observing(p, project, live, all, share);
         if goes_outside {
             // Slow on purpose, spare looks take turns of their own: the same caller's plans don't queue behind them.
-            let visit = match share {
-                Share::Whole => self.turns.enter(&p.owner)?,
-                Share::Spare => self.turns.enter(&format!("{}/spare", p.owner).into())?,
+            let slot = match share {
+                Share::Whole => self.handler_limits.enter(&p.owner)?,
+                Share::Spare => self.handler_limits.enter(&format!("{}/spare", p.owner).into())?,
             };
-            return Ok(visit.look(self.engine.observe(request)).await);
+            return Ok(slot.look(self.engine.observe(request)).await);
         }
         Ok(self.engine.observe(request).await)
     }

@@ -1,5 +1,4 @@
-//! What handlers of custom types, and plugins, say of a declaration before anything is done (seed 4, "What
-//! each optional capability buys").
+//! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
 
 use crate::{Control, ControlError, Principal};
 use formwork_handler::Known;
@@ -56,11 +55,11 @@ impl Control {
         if questions.is_empty() {
             return Ok(all);
         }
-        let visit = Arc::new(self.turns.enter(&p.owner)?);
+        let slot = Arc::new(self.handler_limits.enter(&p.owner)?);
         let mut answers: Vec<Answer> = Vec::with_capacity(calls.len());
         for Call { plugin, request } in calls {
-            let visit = Arc::clone(&visit);
-            answers.push(Box::pin(async move { visit.call(plugin.validate(request)).await }));
+            let slot = Arc::clone(&slot);
+            answers.push(Box::pin(async move { slot.call(plugin.validate(request)).await }));
         }
         // In the order of the declaration, whoever answers first.
         let mut answers = stream::iter(answers).buffered(PARALLEL);
@@ -73,7 +72,7 @@ impl Control {
     }
 
     /// What there is to ask about a resource, and whom; `None` if nobody is asked.
-    fn question<'r>(&self, resource: &'r ResourceDesired) -> Option<(Question<'r>, Call)> {
+    fn question<'r>(&self, resource: &'r ResourceDesired) -> Option<(Validation<'r>, Call)> {
         let rules = self.catalog.get(&resource.type_name)?;
         if !rules.capabilities().validate {
             return None;
@@ -87,7 +86,7 @@ impl Control {
             properties,
             secret_paths,
         };
-        Some((Question { resource, left_out, redactor }, Call { plugin, request }))
+        Some((Validation { resource, left_out, redactor }, Call { plugin, request }))
     }
 }
 
@@ -100,15 +99,15 @@ struct Call {
 /// What a handler will say.
 type Answer = Pin<Box<dyn Future<Output = Result<Vec<PropertyProblem>, PluginError>> + Send>>;
 
-/// A question to a handler.
-struct Question<'r> {
+/// What is needed to turn the response to a `validate` call into diagnostics.
+struct Validation<'r> {
     resource: &'r ResourceDesired,
     /// What it was not told, since it is not known yet.
     left_out: Vec<Path>,
     redactor: Redactor,
 }
 
-impl Question<'_> {
+impl Validation<'_> {
     fn diagnostics(
         &self,
         answer: Result<Vec<PropertyProblem>, PluginError>,

@@ -37,8 +37,8 @@ pub(crate) struct Relocations {
     pub(crate) checked: BTreeSet<RowId>,
 }
 
-/// Two addresses that are not known to lead to different places.
-enum Sameness {
+/// The relation of two addresses that are not known to have different scopes.
+enum ScopeMatch {
     Same,
     /// Why it is not known.
     Unknown(String),
@@ -160,11 +160,11 @@ impl Check<'_> {
         let Some((endpoint, sameness)) = self.compare(old_target, &target).await? else { return Ok(None) };
         let seen = self.read(endpoint, rows).await;
         let (why, doubtful) = match &sameness {
-            Sameness::Same => ("a read failed", listed(rows, &seen, is_failed)),
-            Sameness::Unknown(why) => (why.as_str(), listed(rows, &seen, |seen| !is_gone(seen))),
+            ScopeMatch::Same => ("a read failed", listed(rows, &seen, is_failed)),
+            ScopeMatch::Unknown(why) => (why.as_str(), listed(rows, &seen, |seen| !is_gone(seen))),
         };
         if doubtful.is_empty() {
-            return Ok(matches!(sameness, Sameness::Same).then_some(seen));
+            return Ok(matches!(sameness, ScopeMatch::Same).then_some(seen));
         }
         let message =
             format!("Cannot tell whether the resources of target `{old}` are also on target `{new}`: {why}");
@@ -232,7 +232,7 @@ impl Check<'_> {
         }
         let Some((endpoint, sameness)) = self.compare(old, &target).await? else { return Ok(None) };
         let seen = self.read(endpoint, &rows).await;
-        let Sameness::Unknown(why) = sameness else { return Ok(Some(seen)) };
+        let ScopeMatch::Unknown(why) = sameness else { return Ok(Some(seen)) };
         let doubtful = listed(&rows, &seen, |seen| !is_gone(seen));
         if doubtful.is_empty() {
             return Ok(None);
@@ -277,7 +277,7 @@ impl Check<'_> {
         &self,
         old: &Row,
         new: &'e NewEndpoint,
-    ) -> Result<Option<(&'e Endpoint, Sameness)>, ControlError> {
+    ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
         let (control, old_endpoint) = (self.control, Endpoint::from(old.clone()));
         let recorded = recorded(&*control.reader, &old.id).await?;
         let first = match &recorded {
@@ -291,15 +291,15 @@ impl Check<'_> {
         let sameness = match (first, control.scope(self.project, endpoint).await) {
             (_, Ok(new)) if new.is_empty() => None,
             (_, Err(failure)) => {
-                Some(Sameness::Unknown(format!("the new address failed: {}", failure.message)))
+                Some(ScopeMatch::Unknown(format!("the new address failed: {}", failure.message)))
             }
             (Err(failure), Ok(_)) => {
-                Some(Sameness::Unknown(format!("the old address failed: {}", failure.message)))
+                Some(ScopeMatch::Unknown(format!("the old address failed: {}", failure.message)))
             }
-            (Ok(old), Ok(new)) if old == new => Some(Sameness::Same),
+            (Ok(old), Ok(new)) if old == new => Some(ScopeMatch::Same),
             // The server behind the old address may have been rebuilt since its scope was recorded.
             (Ok(_), Ok(new)) if recorded.is_some() && !old.is_reaped() => {
-                (control.scope(self.project, &old_endpoint).await == Ok(new)).then_some(Sameness::Same)
+                (control.scope(self.project, &old_endpoint).await == Ok(new)).then_some(ScopeMatch::Same)
             }
             (Ok(_), Ok(_)) => None,
         };

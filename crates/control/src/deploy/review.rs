@@ -1,6 +1,6 @@
 //! Plugins' reviews of a plan: warnings are attached to changes, and rejections fail the plan.
 
-use crate::formation::Ready;
+use crate::formation::PreparedPlan;
 use crate::{Control, ControlError, PlanChange, Principal};
 use formwork_engine::ReviewPlan;
 use formwork_model::{
@@ -16,28 +16,30 @@ impl Control {
     pub(crate) async fn reviewed_changes(
         &self,
         p: &Principal,
-        ready: &Ready,
+        prepared: &PreparedPlan,
     ) -> Result<Vec<PlanChange>, ControlError> {
-        let mut changes = self.changes(ready);
+        let mut changes = self.changes(prepared);
         let steps: Vec<&Step> =
-            ready.plan.steps.iter().filter(|step| self.is_reviewed(ready, step)).collect();
+            prepared.plan.steps.iter().filter(|step| self.is_reviewed(prepared, step)).collect();
         if steps.is_empty() {
             return Ok(changes);
         }
         let request = ReviewPlan {
             actor: &p.actor,
             trace: p.trace.as_deref(),
-            plan: &ready.plan,
+            plan: &prepared.plan,
             steps: &steps,
-            rows: &ready.rows,
-            secrets: &ready.secrets,
+            rows: &prepared.rows,
+            secrets: &prepared.secrets,
         };
-        let visit = self.turns.enter(&p.owner)?;
-        let mut reviews = visit.look(self.engine.review(request)).await;
+        let slot = self.handler_limits.enter(&p.owner)?;
+        let mut reviews = slot.look(self.engine.review(request)).await;
         let mut found = Diagnostics::default();
         for change in &mut changes {
             for id in change.details.steps.clone() {
-                let (Some(review), Some(step)) = (reviews.remove(&id), ready.plan.step(id)) else { continue };
+                let (Some(review), Some(step)) = (reviews.remove(&id), prepared.plan.step(id)) else {
+                    continue;
+                };
                 change.details.warnings.extend(review.warnings);
                 for problem in review.rejections {
                     if step.when == Condition::Always {
@@ -53,13 +55,13 @@ impl Control {
     }
 
     /// Whether a step changes an object of a plugin. An object that could not be read has a warning already.
-    fn is_reviewed(&self, ready: &Ready, step: &Step) -> bool {
+    fn is_reviewed(&self, prepared: &PreparedPlan, step: &Step) -> bool {
         let RowRef::Existing(row) = &step.row else { return false };
         matches!(
             step.action,
             Action::Update | Action::Replace | Action::Delete { .. } | Action::Cleanup { .. }
         ) && self.catalog.is_outside(&step.type_name)
-            && !matches!(ready.observed.get(row), Some(Observation::Failed { .. }))
+            && !matches!(prepared.observed.get(row), Some(Observation::Failed { .. }))
     }
 }
 

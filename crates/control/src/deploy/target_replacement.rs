@@ -1,4 +1,4 @@
-//! Targets that become others: what of their configuration says so, and what keeps them from it.
+//! Target replacement: which configuration changes force it, and which resources prevent it.
 
 use crate::Control;
 use formwork_model::{

@@ -1,4 +1,4 @@
-//! Whether what a forma declares is there in the version of the API that its target speaks (seed 2).
+//! Checks that the types and properties of a forma exist in the API version of their target.
 
 use crate::{Control, ControlError};
 use formwork_forma::Forma;

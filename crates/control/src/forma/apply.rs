@@ -3,8 +3,8 @@
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Origin;
-use super::plan::{ReadyForma, stack_labels, stack_question};
-use super::start::{CarryingOut, labels_of};
+use super::plan::{PreparedForma, stack_labels, stack_request};
+use super::start::{StartForma, labels_of};
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal};
 use formwork_forma::Forma;
 use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, WireCode};
@@ -92,21 +92,21 @@ impl Control {
         let labels = stack_labels(&request.forma);
         let permits = self.permit_stacks(p, APPLY, &project, &labels).await?;
         self.demand_project(&project).await?;
-        let made = self.forma_ready(p, &project, request).await?;
-        demand_asked_for(&made.beyond, request.cascade)?;
+        let made = self.prepare_forma(p, &project, request).await?;
+        demand_asked_for(&made.cascaded, request.cascade)?;
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
-        let ReadyForma { ready, records, drift, .. } = made;
+        let PreparedForma { prepared, records, drift, .. } = made;
         // Cascades reach other stacks, and moves take rows out of them.
-        for label in labels_of(&ready.plan).difference(&labels) {
-            Self::demand(p, &stack_question(APPLY, &project, label))?;
+        for label in labels_of(&prepared.plan).difference(&labels) {
+            Self::demand(p, &stack_request(APPLY, &project, label))?;
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
-        self.demand_hash(&ready, request.plan_hash).await?;
-        let planned = self.shown(p, &project, &ready, drift).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        self.demand_hash(&prepared, request.plan_hash).await?;
+        let planned = self.shown(p, &project, &prepared, drift).await?;
         let kind = OperationKind::Update;
-        let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };
-        self.carry_out(p, work, decisions).await
+        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
+        self.start_forma(p, work, decisions).await
     }
 }

@@ -1,10 +1,10 @@
-//! What a forma's plan reaches beyond what the forma declares: what lives at a target that becomes another one, and
-//! what refers to what is replaced or goes. It follows as its rows have it, or goes along.
+//! Cascades: changes to resources that the forma does not declare, because their target or a resource that they
+//! refer to is replaced or deleted. They are re-applied from their rows, or deleted.
 
 use super::from_rows::Rows;
-use super::plan::{Making, stack_labels};
+use super::plan::{FormaPlanInput, stack_labels};
 use super::stacks::StackDoc;
-use super::targets::Becoming;
+use super::targets::TargetReplacements;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::{Control, ControlError};
 use formwork_forma::{Forma, stack_id};
@@ -16,9 +16,9 @@ use formwork_model::{
 use formwork_planner::KnownStacks;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a plan reaches beyond what is declared.
+/// The rows that a plan changes although the forma does not declare them.
 #[derive(Debug, Default)]
-pub(crate) struct Reach {
+pub(crate) struct Cascade {
     /// The rows that go along.
     pub(super) going: BTreeSet<RowId>,
     /// The rows that follow.
@@ -27,22 +27,22 @@ pub(crate) struct Reach {
     pub(crate) known: KnownStacks,
 }
 
-/// A resource of a stack that the forma does not name, and what would happen to it.
+/// A change to a resource in a stack that the forma does not name.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Beyond {
+pub(crate) struct CascadedChange {
     pub(crate) stack: String,
     pub(crate) type_name: String,
     pub(crate) label: String,
     pub(crate) action: &'static str,
 }
 
-/// The stacks and targets that somebody named, and so wants changed.
-pub(crate) struct Named {
+/// The stacks and targets that a request names. A change to any other is a cascade.
+pub(crate) struct RequestScope {
     pub(crate) stacks: BTreeSet<StackId>,
     pub(crate) targets: BTreeSet<String>,
 }
 
-impl Named {
+impl RequestScope {
     /// Those that a forma names.
     pub(crate) fn of(forma: &Forma, project: &ProjectId) -> Self {
         let stacks = stack_labels(forma);
@@ -58,14 +58,14 @@ impl Named {
     }
 }
 
-/// A row that a plan reaches.
-struct Reached {
+/// A row that depends on one that the plan replaces or deletes.
+struct Dependent {
     row: Row,
     /// Whether what it refers to goes for good.
     goes: bool,
 }
 
-impl Reach {
+impl Cascade {
     /// Whether it has a row already.
     pub(crate) fn has(&self, row: &RowId) -> bool {
         self.going.contains(row) || self.following.contains(row)
@@ -79,15 +79,15 @@ impl Control {
     /// What would have to follow, and can't.
     pub(crate) async fn extend(
         &self,
-        making: &mut Making,
+        input: &mut FormaPlanInput,
         plan: &Plan,
         on_failure: OnFailure,
     ) -> Result<bool, ControlError> {
-        let Making { desired, reach, rows, .. } = making;
-        let reached = self.reached(plan, rows, reach).await?;
+        let FormaPlanInput { desired, cascade, rows, .. } = input;
+        let reached = self.reached(plan, rows, cascade).await?;
         let mut found = Diagnostics::default();
         let mut known = Rows::new();
-        for Reached { row, goes } in &reached {
+        for Dependent { row, goes } in &reached {
             let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
                 found.push(of_a_formation(row));
                 continue;
@@ -95,7 +95,7 @@ impl Control {
             let resource = self.following(&desired.project, row, &mut known).await?;
             let stack = stack_in(desired, &row.stack, key, on_failure);
             if *goes {
-                reach.going.insert(row.id.clone());
+                cascade.going.insert(row.id.clone());
                 continue;
             }
             let Some(resource) = resource else {
@@ -103,11 +103,11 @@ impl Control {
                 continue;
             };
             stack.resources.push(resource);
-            reach.following.insert(row.id.clone());
+            cascade.following.insert(row.id.clone());
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
                 let Some(referred) = self.reader.row(reference).await? else { continue };
                 if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
-                    reach.known.insert(key, referred.stack);
+                    cascade.known.insert(key, referred.stack);
                 }
             }
         }
@@ -115,7 +115,12 @@ impl Control {
     }
 
     /// The rows that refer to what is replaced or goes, and that the plan says nothing of.
-    async fn reached(&self, plan: &Plan, rows: &[Row], reach: &Reach) -> Result<Vec<Reached>, ControlError> {
+    async fn reached(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+        cascade: &Cascade,
+    ) -> Result<Vec<Dependent>, ControlError> {
         let (mut changing, mut stacks) = (BTreeMap::new(), BTreeSet::new());
         let mut planned = Vec::new();
         for step in &plan.steps {
@@ -134,7 +139,7 @@ impl Control {
         }
         let planned = BTreeSet::from_iter(planned);
         let mut reached: BTreeMap<RowId, Row> = BTreeMap::new();
-        let is_new = |row: &RowId| !planned.contains(row) && !reach.has(row);
+        let is_new = |row: &RowId| !planned.contains(row) && !cascade.has(row);
         for row in rows.iter().filter(|row| row.is_live() && is_new(&row.id)) {
             if row.references.iter().any(|on| changing.contains_key(on)) {
                 reached.insert(row.id.clone(), row.clone());
@@ -149,7 +154,7 @@ impl Control {
             }
         }
         let goes = |row: &Row| row.references.iter().any(|on| changing.get(on) == Some(&true));
-        Ok(reached.into_values().map(|row| Reached { goes: goes(&row), row }).collect())
+        Ok(reached.into_values().map(|row| Dependent { goes: goes(&row), row }).collect())
     }
 
     /// Refuses to make a target another one while something lives there that may not be created anew elsewhere, in
@@ -160,11 +165,11 @@ impl Control {
     pub(super) async fn demand_portable(
         &self,
         forma: &Forma,
-        becoming: &Becoming,
+        replacements: &TargetReplacements,
         plan: &Plan,
         rows: &[Row],
     ) -> Result<(), ControlError> {
-        if becoming.is_empty() {
+        if replacements.is_empty() {
             return Ok(());
         }
         let targets = target_stack(&plan.project);
@@ -172,7 +177,7 @@ impl Control {
         let leaving = leaving(plan);
         let mut found = Diagnostics::default();
         for target in &forma.targets {
-            let Some(fixed) = becoming.get(target.label.as_str()) else { continue };
+            let Some(fixed) = replacements.get(target.label.as_str()) else { continue };
             let is_it = |row: &&Row| row.stack == targets && row.label.as_str() == target.label.as_str();
             let Some(id) = rows.iter().find(is_it).map(|row| &row.id) else { continue };
             let mut standing = Vec::new();
@@ -198,9 +203,13 @@ impl Control {
     }
 
     /// What happens to resources of stacks that nobody named.
-    pub(crate) async fn beyond(&self, plan: &Plan, named: &Named) -> Result<Vec<Beyond>, ControlError> {
+    pub(crate) async fn cascaded(
+        &self,
+        plan: &Plan,
+        named: &RequestScope,
+    ) -> Result<Vec<CascadedChange>, ControlError> {
         let mut names: BTreeMap<&StackId, String> = BTreeMap::new();
-        let mut beyond = Vec::new();
+        let mut cascaded = Vec::new();
         for step in plan.steps.iter().filter(|step| !named.is_named(step)) {
             let action = match step.action {
                 Action::NoOp | Action::Read | Action::Delete { replacing: true } => continue,
@@ -209,14 +218,14 @@ impl Control {
             if !names.contains_key(&step.stack) {
                 names.insert(&step.stack, self.name_of_stack(&step.stack).await?);
             }
-            beyond.push(Beyond {
+            cascaded.push(CascadedChange {
                 stack: names[&step.stack].clone(),
                 type_name: step.type_name.to_string(),
                 label: step.label.to_string(),
                 action,
             });
         }
-        Ok(beyond)
+        Ok(cascaded)
     }
 
     /// The name of a stack of the desired project; `None` for a formation, which only its own template changes.
@@ -252,38 +261,38 @@ impl Control {
 }
 
 /// Refuses to touch stacks that the forma does not name, unless that was asked for.
-pub(crate) fn demand_asked_for(beyond: &[Beyond], cascade: bool) -> Result<(), ControlError> {
-    if cascade || beyond.is_empty() {
+pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Result<(), ControlError> {
+    if cascade || cascaded.is_empty() {
         return Ok(());
     }
-    let listed: Vec<Json> = beyond.iter().map(Beyond::to_json).collect();
-    let message = format!("{} Change them too with --on-dependents cascade.", told(beyond));
+    let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
+    let message = format!("{} Change them too with --on-dependents cascade.", told(cascaded));
     Err(ControlError::new(WireCode::StillReferenced, message)
         .with_meta(serde_json::json!({ "dependents": listed })))
 }
 
 /// Says which resources of stacks that the forma does not name would be changed.
-pub(super) fn warning(beyond: &[Beyond]) -> Option<Diagnostic> {
-    if beyond.is_empty() {
+pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
+    if cascaded.is_empty() {
         return None;
     }
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), told(beyond));
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), told(cascaded));
     let mut warning = warning.hint("this takes `--on-dependents cascade`");
-    warning.notes = beyond.iter().map(Beyond::in_words).collect();
+    warning.notes = cascaded.iter().map(CascadedChange::in_words).collect();
     Some(warning)
 }
 
-fn told(beyond: &[Beyond]) -> String {
-    let named: Vec<String> = beyond.iter().take(10).map(Beyond::in_words).collect();
-    let more = if beyond.len() > named.len() { ", …" } else { "" };
+fn told(cascaded: &[CascadedChange]) -> String {
+    let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::in_words).collect();
+    let more = if cascaded.len() > named.len() { ", …" } else { "" };
     format!(
         "{} resource(s) of stacks that the forma does not name would follow: {}{more}.",
-        beyond.len(),
+        cascaded.len(),
         named.join(", ")
     )
 }
 
-impl Beyond {
+impl CascadedChange {
     fn in_words(&self) -> String {
         format!("{} `{}/{}/{}`", self.action, self.stack, self.type_name, self.label)
     }

@@ -2,12 +2,12 @@
 
 use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
-use super::stacks::{Known, RecordChanges};
-use super::start::CarryingOut;
+use super::stacks::{NamedStack, RecordChanges};
+use super::start::StartForma;
 use crate::background::stack_policies::EXPIRER;
-use crate::formation::Ready;
-use crate::inventory::lists::Listed;
-use crate::query::{DOOMED, Query};
+use crate::formation::PreparedPlan;
+use crate::inventory::lists::SearchableRow;
+use crate::query::{DESTROYABLE, Query};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
@@ -27,7 +27,7 @@ pub struct DestroyForma {
     /// In which project.
     pub project_id: Option<ProjectId>,
     /// Which resources.
-    pub what: Doomed,
+    pub what: DestroySelector,
     /// Whether what depends on it goes along; otherwise that is refused.
     pub cascade: bool,
     /// Whether to only say what would go.
@@ -38,9 +38,9 @@ pub struct DestroyForma {
     pub origin: Origin,
 }
 
-/// Which resources are to be destroyed.
+/// Selects the resources to destroy.
 #[derive(Clone, Debug)]
-pub enum Doomed {
+pub enum DestroySelector {
     /// Those that a forma declares.
     Declared(Arc<Forma>),
     /// Those that a query finds (`forma-behaviour.md` §7.1).
@@ -49,8 +49,8 @@ pub enum Doomed {
     Stack(String),
 }
 
-/// The same, understood.
-enum Wanted<'a> {
+/// A parsed [`DestroySelector`].
+enum RowFilter<'a> {
     Declared {
         resources: BTreeSet<(&'a str, &'a TypeName, &'a Label)>,
         /// The targets whose configuration comes from resources: they don't outlive those. All, where nothing but
@@ -61,39 +61,39 @@ enum Wanted<'a> {
     Stack(&'a str),
 }
 
-impl Wanted<'_> {
+impl RowFilter<'_> {
     fn has(&self, stack: &str, row: &Row) -> bool {
         match self {
             Self::Declared { targets, .. } if stack == TARGET_STACK => targets.contains(row.label.as_str()),
             Self::Declared { resources, .. } => resources.contains(&(stack, &row.type_name, &row.label)),
             Self::Found(_) | Self::Stack(_) if stack == TARGET_STACK => false,
             Self::Stack(wanted) => *wanted == stack,
-            Self::Found(query) => query.passes(&Listed { stack, row }),
+            Self::Found(query) => query.passes(&SearchableRow { stack, row }),
         }
     }
 }
 
-impl Doomed {
-    fn understood(&self) -> Result<Wanted<'_>, ControlError> {
+impl DestroySelector {
+    fn understood(&self) -> Result<RowFilter<'_>, ControlError> {
         match self {
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
                 let goes =
                     |it: &&formwork_forma::Target| forma.resources.is_empty() || has_reference(&it.config);
-                Ok(Wanted::Declared {
+                Ok(RowFilter::Declared {
                     resources: resources.map(|it| (&*it.stack, &it.type_name, &it.label)).collect(),
                     targets: forma.targets.iter().filter(goes).map(|it| it.label.as_str()).collect(),
                 })
             }
             Self::Found(text) => {
-                let query = Query::parse(text, &DOOMED)?;
+                let query = Query::parse(text, &DESTROYABLE)?;
                 if query.is_empty() {
                     let message = "The query asks for nothing in particular, so everything would be destroyed. Name what is to go: `stack:NAME`.";
                     return Err(ControlError::validation(message));
                 }
-                Ok(Wanted::Found(query))
+                Ok(RowFilter::Found(query))
             }
-            Self::Stack(label) => Ok(Wanted::Stack(label)),
+            Self::Stack(label) => Ok(RowFilter::Stack(label)),
         }
     }
 
@@ -107,8 +107,8 @@ impl Doomed {
     }
 }
 
-/// What goes when something is destroyed.
-struct Falling {
+/// The rows that a destroy removes: the selected ones and their dependents.
+struct DestroySet {
     /// All of it.
     doomed: BTreeSet<RowId>,
     /// What was asked for.
@@ -117,7 +117,7 @@ struct Falling {
     along: Vec<Json>,
 }
 
-impl Falling {
+impl DestroySet {
     fn of(request: &DestroyForma, all: &[(String, Vec<Row>)]) -> Result<Self, ControlError> {
         let wanted = request.what.understood()?;
         let live = || {
@@ -152,11 +152,11 @@ impl Falling {
 }
 
 /// Nothing was destroyed, since this depends on it.
-fn still_referenced(what: &Doomed, along: &[Json]) -> ControlError {
+fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
     let others = match what {
-        Doomed::Declared(_) => "that the forma does not declare depend on what it does",
-        Doomed::Stack(_) => "of other stacks depend on what this one has",
-        Doomed::Found(_) => "that the query does not find depend on what it does",
+        DestroySelector::Declared(_) => "that the forma does not declare depend on what it does",
+        DestroySelector::Stack(_) => "of other stacks depend on what this one has",
+        DestroySelector::Found(_) => "that the query does not find depend on what it does",
     };
     let message = format!(
         "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",
@@ -192,7 +192,7 @@ impl Control {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
         let all = self.stack_rows(&project).await?;
-        let Falling { doomed, asked, along } = Falling::of(request, &all)?;
+        let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
         let may_go_along = request.cascade || request.simulate;
         let going = if may_go_along { &doomed } else { &asked };
         let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
@@ -210,32 +210,32 @@ impl Control {
             self.reaped(&project).await?.demand_none_of(targets)?;
         }
         let RecordChanges { writes: records, settings } = match &request.what {
-            Doomed::Declared(forma) => {
+            DestroySelector::Declared(forma) => {
                 // What is not declared of a stack stays, and the stack with it.
                 let has_more =
                     |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
                 let remains = |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
                 self.policies_gone(&project, forma, remains).await?
             }
-            Doomed::Found(_) | Doomed::Stack(_) => RecordChanges::default(),
+            DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
         };
-        let mut ready = self.teardown(&project, &all, &doomed).await?;
-        ready.warnings.extend(warnings);
+        let mut prepared = self.teardown(&project, &all, &doomed).await?;
+        prepared.warnings.extend(warnings);
         if !settings.is_empty() {
-            super::settings::attach(Arc::make_mut(&mut ready.plan), settings);
-            ready.hash = ready.plan.hash();
+            super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
+            prepared.hash = prepared.plan.hash();
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
-        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
         if request.simulate {
-            crate::check_decisions(&ready.plan, decisions)?;
+            crate::check_decisions(&prepared.plan, decisions)?;
             return Ok(AppliedForma { operation: None, planned });
         }
-        self.demand_hash(&ready, request.plan_hash).await?;
+        self.demand_hash(&prepared, request.plan_hash).await?;
         let kind = OperationKind::Delete;
-        self.carry_out(
+        self.start_forma(
             p,
-            CarryingOut { project: &project, kind, ready, planned, records, permitted },
+            StartForma { project: &project, kind, prepared, planned, records, permitted },
             decisions,
         )
         .await
@@ -257,8 +257,8 @@ impl Control {
                 stacks.push(self.known_stack(project, label).await?);
             }
         }
-        let forma = if let Doomed::Declared(forma) = &request.what { Some(&**forma) } else { None };
-        request.origin.check(Mode::Reconcile, &Known::docs(&stacks)?, forma)
+        let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
+        request.origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)
     }
 
     /// The rows of all of a project's stacks, by label.
@@ -281,7 +281,7 @@ impl Control {
         project: &ProjectId,
         all: &[(String, Vec<Row>)],
         doomed: &BTreeSet<RowId>,
-    ) -> Result<Ready, ControlError> {
+    ) -> Result<PreparedPlan, ControlError> {
         let mut stacks = Vec::new();
         let mut rows = Vec::new();
         let targets = target_stack(project);
@@ -324,7 +324,7 @@ impl Control {
             planning.map_err(|found| super::safeguards::unplannable(&found))?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
-        Ok(Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings })
+        Ok(PreparedPlan { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings })
     }
 }
 

@@ -1,6 +1,6 @@
 //! What was changed behind our back and a plan would write over.
 
-use super::plan::{PLAN, ReadyForma, stack_question};
+use super::plan::{PLAN, PreparedForma, stack_request};
 use crate::{Control, ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
@@ -42,7 +42,7 @@ impl Control {
         label: &str,
     ) -> Result<StackDrift, ControlError> {
         let project = Self::project_of(p, project)?;
-        Self::demand(p, &stack_question(PLAN, &project, label))?;
+        Self::demand(p, &stack_request(PLAN, &project, label))?;
         let stack = self.known_stack(&project, label).await?;
         if stack.record.is_none() {
             return Err(ControlError::not_found("Stack", label));
@@ -102,8 +102,8 @@ impl Control {
 ///
 /// # Errors
 /// `DRIFTED`.
-pub(super) fn demand_no_drift(forma: &Forma, ready: &ReadyForma) -> Result<(), ControlError> {
-    let drift = &ready.drift;
+pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result<(), ControlError> {
+    let drift = &prepared.drift;
     if drift.is_empty() {
         return Ok(());
     }
@@ -116,7 +116,7 @@ pub(super) fn demand_no_drift(forma: &Forma, ready: &ReadyForma) -> Result<(), C
     );
     let mut found = Diagnostics::default();
     for drift in drift {
-        let at = declared_at(forma, &ready.ready.plan, &ready.ready.rows, drift);
+        let at = declared_at(forma, &prepared.prepared.plan, &prepared.prepared.rows, drift);
         for (path, message) in told(drift) {
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);

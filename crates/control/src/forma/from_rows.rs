@@ -1,6 +1,7 @@
-//! Rows as they were declared, for what has no forma at hand: extract, policies, cascades and patches.
+//! Rebuilds declarations from rows, for work that has no forma: extract, policies, cascades and patches.
 //!
-//! A reference to what was renamed or moved since it was sent has the old label and stack, and only the row knows what it means.
+//! A stored reference keeps the label and stack that it was sent with. After a rename or a move, only the row
+//! knows which resource it means.
 
 use crate::{Control, ControlError};
 use formwork_forma::extract::write::{Observed, ObservedLeaf, ObservedPart};

@@ -1,8 +1,8 @@
 //! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
 
 use super::APPLY;
-use super::plan::{Making, PLAN, stack_labels, stack_question};
-use super::stacks::{Known, StackDoc};
+use super::plan::{FormaPlanInput, PLAN, stack_labels, stack_request};
+use super::stacks::{NamedStack, StackDoc};
 use crate::{ApplyForma, Control, ControlError, Principal};
 use formwork_forma::stack_id;
 use formwork_model::{
@@ -23,10 +23,10 @@ impl Control {
         &self,
         p: &Principal,
         request: &ApplyForma,
-        stacks: &[Known],
-        making: &mut Making,
+        stacks: &[NamedStack],
+        input: &mut FormaPlanInput,
     ) -> Result<(), ControlError> {
-        let Making { desired, reach, relocations, .. } = making;
+        let FormaPlanInput { desired, cascade, relocations, .. } = input;
         let (project, forma) = (&desired.project, &request.forma);
         let is_declared = |name: &&String| forma.targets.iter().any(|target| target.label.as_str() == *name);
         if let Some(name) = forma.selection.readdress.iter().find(|name| !is_declared(name)) {
@@ -40,12 +40,12 @@ impl Control {
             labels.insert("*".to_owned());
         }
         relocations.may_connect =
-            labels.iter().all(|label| Self::may(p, &stack_question(APPLY, project, label)));
+            labels.iter().all(|label| Self::may(p, &stack_request(APPLY, project, label)));
 
-        let is_empty = |stack: &&Known| desired.stacks.iter().all(|it| it.id != stack.id);
+        let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|it| it.id != stack.id);
         for stack in stacks.iter().filter(is_empty).filter(|_| request.mode == Mode::Reconcile) {
             relocations.facts.sources.insert(stack.id.clone());
-            reach.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
+            cascade.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
         }
         let aliases = forma.resources.iter().filter_map(|resource| Some(resource.alias.as_ref()?.as_str()));
         let named: BTreeSet<&str> =
@@ -53,9 +53,9 @@ impl Control {
         for label in named {
             let stack = self.known_stack(project, label).await?;
             if stack.record.is_some() {
-                Self::demand(p, &stack_question(PLAN, project, label))?;
+                Self::demand(p, &stack_request(PLAN, project, label))?;
                 relocations.names_stacks = true;
-                reach.known.insert(StackKey::new(project.clone(), label), stack.id);
+                cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
         }
         Ok(())

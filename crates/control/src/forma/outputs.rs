@@ -1,7 +1,7 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
 
-use super::plan::{each_ref, stack_question};
+use super::plan::{each_ref, stack_request};
 use crate::query::Query;
 use crate::{Control, ControlError, Principal};
 use formwork_engine_core::shown_by;
@@ -17,8 +17,8 @@ use std::convert::Infallible;
 /// The permission that reading a stack's outputs needs, on it and on each stack that they refer to.
 const LIST: &str = "stacks:ListStacks";
 
-/// Outputs by name, in the form that a forma has on the wire.
-pub(crate) type Declared = IndexMap<String, Json>;
+/// Declared outputs by name, in the wire format of a forma.
+pub(crate) type OutputDeclarations = IndexMap<String, Json>;
 
 /// The outputs of one stack.
 #[derive(Clone, Debug)]
@@ -32,7 +32,7 @@ pub struct StackOutputs {
 }
 
 /// The outputs of a forma that may be stored.
-pub(crate) fn declared(forma: &Forma) -> Declared {
+pub(crate) fn declared(forma: &Forma) -> OutputDeclarations {
     let public = forma.outputs.iter().filter(|(_, value)| !is_secret(value));
     public.map(|(name, value)| (name.to_string(), wire::write_value(value))).collect()
 }
@@ -105,7 +105,7 @@ impl Control {
         for reference in references(value) {
             if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
                 && !rows.contains_key(&*stack.name)
-                && Self::may(p, &stack_question(LIST, project, &stack.name))
+                && Self::may(p, &stack_request(LIST, project, &stack.name))
             {
                 rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
             }

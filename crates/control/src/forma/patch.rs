@@ -2,7 +2,7 @@
 //! filled in from what is there, so that nothing is taken away (`forma-behaviour.md` §4.4).
 
 use super::from_rows::{Rows, expression};
-use super::plan::Making;
+use super::plan::FormaPlanInput;
 use crate::{Control, ControlError};
 use formwork_forma::{Annotations, stack_id};
 use formwork_model::{
@@ -17,8 +17,11 @@ use std::sync::Arc;
 impl Control {
     /// Completes the patched resources that have an object, or, once there are imports, those that adopt one. What is
     /// filled in may refer to stacks that are not loaded yet. Answers with a warning for each change by hand that is kept.
-    pub(super) async fn complete_patch(&self, making: &mut Making) -> Result<Vec<Diagnostic>, ControlError> {
-        let Making { desired, rows, observed, imports, relocations, .. } = making;
+    pub(super) async fn complete_patch(
+        &self,
+        input: &mut FormaPlanInput,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let FormaPlanInput { desired, rows, observed, imports, relocations, .. } = input;
         let (mut known, mut warnings) = (Rows::new(), Vec::new());
         let mut own = BTreeMap::new();
         for row in rows.iter().filter(|row| row.current.is_some() && imports.is_empty()) {

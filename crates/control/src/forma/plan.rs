@@ -1,14 +1,14 @@
-//! Planning a forma: from what it declares, over the rows of all its stacks, to one plan.
+//! Plans a forma against the rows of all its stacks.
 
-use super::cascade::{Beyond, Named, Reach};
+use super::cascade::{Cascade, CascadedChange, RequestScope};
 use super::settings::{self, SettingChange};
-use super::stacks::{Known, RecordChanges};
-use super::targets::{mark, still_becoming};
+use super::stacks::{NamedStack, RecordChanges};
+use super::targets::{mark, still_replaced};
 use super::{safeguards, selection};
-use crate::access::authorise::Question;
-use crate::background::reap::Reaped;
+use crate::access::authorise::AccessRequest;
+use crate::background::reap::ReapedTargets;
 use crate::deploy::relocation::Relocations;
-use crate::formation::Ready;
+use crate::formation::PreparedPlan;
 use crate::{
     ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift,
 };
@@ -55,18 +55,18 @@ impl PlannedForma {
     }
 }
 
-/// A plan's parts while it is being made: what should exist, and what is known of it.
-pub(crate) struct Making {
+/// Inputs for planning a forma. They grow as planning finds more stacks and rows that it needs.
+pub(crate) struct FormaPlanInput {
     pub(crate) desired: Desired,
     pub(crate) rows: Vec<Row>,
     pub(crate) known: KnownStacks,
     pub(crate) observed: BTreeMap<RowId, Observation>,
     pub(crate) imports: Imports,
-    pub(crate) reach: Reach,
+    pub(crate) cascade: Cascade,
     pub(super) relocations: Relocations,
 }
 
-impl Making {
+impl FormaPlanInput {
     pub(crate) fn new(desired: Desired) -> Self {
         Self {
             desired,
@@ -74,20 +74,20 @@ impl Making {
             known: KnownStacks::new(),
             observed: BTreeMap::new(),
             imports: Imports::new(),
-            reach: Reach::default(),
+            cascade: Cascade::default(),
             relocations: Relocations::default(),
         }
     }
 }
 
-/// Everything that applying a forma needs.
-pub(crate) struct ReadyForma {
-    pub(crate) ready: Ready,
+/// A prepared plan of a forma, with the record writes, drift and cascades that belong to it.
+pub(crate) struct PreparedForma {
+    pub(crate) prepared: PreparedPlan,
     /// The writes to the records of stacks and policies.
     pub(crate) records: Vec<ObjectWrite>,
     pub(crate) drift: Vec<ResourceDrift>,
     /// What is changed of stacks that the forma does not name.
-    pub(crate) beyond: Vec<Beyond>,
+    pub(crate) cascaded: Vec<CascadedChange>,
 }
 
 impl Control {
@@ -100,13 +100,13 @@ impl Control {
     }
 
     /// Whether formae may be applied in a project at all.
-    pub(crate) fn applying(project: &ProjectId) -> Question<'_> {
-        stack_question("stacks:ApplyStack", project, "*")
+    pub(crate) fn applying(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request("stacks:ApplyStack", project, "*")
     }
 
     /// Whether formae may be planned in a project at all.
-    pub(crate) fn planning_formae(project: &ProjectId) -> Question<'_> {
-        stack_question(PLAN, project, "*")
+    pub(crate) fn planning_formae(project: &ProjectId) -> AccessRequest<'_> {
+        stack_request(PLAN, project, "*")
     }
 
     /// Plans a forma. Nothing is changed.
@@ -118,8 +118,8 @@ impl Control {
         p: &Principal,
         request: &ApplyForma,
     ) -> Result<PlannedForma, ControlError> {
-        let (project, ReadyForma { ready, drift, .. }) = self.forma_to_show(p, request).await?;
-        self.shown(p, &project, &ready, drift).await
+        let (project, PreparedForma { prepared, drift, .. }) = self.forma_to_show(p, request).await?;
+        self.shown(p, &project, &prepared, drift).await
     }
 
     /// Plans for somebody who may look.
@@ -127,14 +127,14 @@ impl Control {
         &self,
         p: &Principal,
         request: &ApplyForma,
-    ) -> Result<(ProjectId, ReadyForma), ControlError> {
+    ) -> Result<(ProjectId, PreparedForma), ControlError> {
         let project = Self::project_of(p, request.project_id.as_ref())?;
         for label in stack_labels(&request.forma) {
-            Self::demand(p, &stack_question(PLAN, &project, &label))?;
+            Self::demand(p, &stack_request(PLAN, &project, &label))?;
         }
         self.demand_project(&project).await?;
-        let ready = self.forma_ready(p, &project, request).await?;
-        Ok((project, ready))
+        let prepared = self.prepare_forma(p, &project, request).await?;
+        Ok((project, prepared))
     }
 
     /// What people see of a plan.
@@ -142,11 +142,11 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        ready: &Ready,
+        prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
     ) -> Result<PlannedForma, ControlError> {
-        let changes = self.reviewed_changes(p, ready).await?;
-        self.with_changes(p, project, ready, drift, changes).await
+        let changes = self.reviewed_changes(p, prepared).await?;
+        self.with_changes(p, project, prepared, drift, changes).await
     }
 
     /// The same, with changes that the caller has worked out.
@@ -154,26 +154,26 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        ready: &Ready,
+        prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
         changes: Vec<PlanChange>,
     ) -> Result<PlannedForma, ControlError> {
-        let settings = SettingChange::of_plan(&ready.plan);
-        let unauthorized = self.demands(p, project, ready, &Decisions::new()).await?.denied;
-        let Ready { plan, hash, warnings, .. } = ready;
+        let settings = SettingChange::of_plan(&prepared.plan);
+        let unauthorized = self.demands(p, project, prepared, &Decisions::new()).await?.denied;
+        let PreparedPlan { plan, hash, warnings, .. } = prepared;
         let (plan, warnings) = (Arc::clone(plan), warnings.clone());
         Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
     }
 
     /// Observes and plans. The targets are part of it only if one of them changes, so that formae which
     /// live at the same targets do not wait for each other.
-    pub(super) async fn forma_ready(
+    pub(super) async fn prepare_forma(
         &self,
         p: &Principal,
         project: &ProjectId,
         request: &ApplyForma,
-    ) -> Result<ReadyForma, ControlError> {
-        let named = Named::of(&request.forma, project);
+    ) -> Result<PreparedForma, ControlError> {
+        let named = RequestScope::of(&request.forma, project);
         let narrowed = selection::narrowed(&request.forma)?;
         let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);
@@ -190,45 +190,45 @@ impl Control {
         kept.extend(self.check_outputs(p, project, &request.forma).await?);
         let stacks = self.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
-        kept.extend(request.origin.check(request.mode, &Known::docs(&stacks)?, Some(&request.forma))?);
+        kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
         let targets = self.reader.rows(&target_stack(project)).await?;
-        Reaped::among(&targets).demand_declared(&request.forma)?;
+        ReapedTargets::among(&targets).demand_declared(&request.forma)?;
         self.demand_versions(&request.forma, &targets).await?;
-        let becoming = self.becoming(&request.forma, &targets)?;
-        mark(&mut desired, &becoming);
+        let replacements = self.replacements(&request.forma, &targets)?;
+        mark(&mut desired, &replacements);
         super::secret_settings::seal(&mut desired, &request.forma, &targets);
         self.demand_sound(&request.forma, &desired, &targets)?;
         if self.leaves_targets_alone(&desired, targets) {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
-        let mut making = Making::new(desired);
-        self.allow_moves(p, request, &stacks, &mut making).await?;
-        self.load(p, &mut making).await?;
-        let becoming = still_becoming(becoming, &making.desired);
-        kept.extend(safeguards::inherit(request, &stacks, &mut making)?);
+        let mut input = FormaPlanInput::new(desired);
+        self.allow_moves(p, request, &stacks, &mut input).await?;
+        self.load(p, &mut input).await?;
+        let replacements = still_replaced(replacements, &input.desired);
+        kept.extend(safeguards::inherit(request, &stacks, &mut input)?);
         if request.mode == Mode::Patch {
-            kept.extend(self.complete_patch(&mut making).await?);
-            self.load(p, &mut making).await?;
+            kept.extend(self.complete_patch(&mut input).await?);
+            self.load(p, &mut input).await?;
         }
-        if self.read_imports(p, &mut making).await? {
-            self.complete_patch(&mut making).await?;
+        if self.read_imports(p, &mut input).await? {
+            self.complete_patch(&mut input).await?;
         }
-        let mut planning = self.forma_plan(&making)?;
-        self.demand_portable(&request.forma, &becoming, &planning.plan, &making.rows).await?;
-        if self.adopt_found(p, &mut making, &planning.plan).await? {
-            self.complete_patch(&mut making).await?;
-            planning = self.forma_plan(&making)?;
+        let mut planning = self.forma_plan(&input)?;
+        self.demand_portable(&request.forma, &replacements, &planning.plan, &input.rows).await?;
+        if self.adopt_found(p, &mut input, &planning.plan).await? {
+            self.complete_patch(&mut input).await?;
+            planning = self.forma_plan(&input)?;
         }
-        if making.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
+        if input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
             && !changes_targets(&planning.plan)
         {
-            making.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
-            self.load(p, &mut making).await?;
-            planning = self.forma_plan(&making)?;
+            input.desired.stacks.retain(|stack| !is_target_stack(&stack.id));
+            self.load(p, &mut input).await?;
+            planning = self.forma_plan(&input)?;
         }
-        planning = self.with_reach(p, &mut making, planning, request.on_failure).await?;
-        self.demand_accepted(p, &making.desired, &planning.plan).await?;
-        let Making { rows, observed, .. } = making;
+        planning = self.with_cascade(p, &mut input, planning, request.on_failure).await?;
+        self.demand_accepted(p, &input.desired, &planning.plan).await?;
+        let FormaPlanInput { rows, observed, .. } = input;
         let Planning { mut plan, mut secrets, warnings } = planning;
         let RecordChanges { writes: records, settings } =
             self.records_for(project, request, &stacks, &plan).await?;
@@ -237,11 +237,12 @@ impl Control {
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
         kept.extend(self.managed_elsewhere(&plan).await?);
         let drift = self.drift_under(&plan, &rows, &observed);
-        let beyond = self.beyond(&plan, &named).await?;
+        let cascaded = self.cascaded(&plan, &named).await?;
         let hash = plan.hash();
-        let warnings = warnings.iter().cloned().chain(kept).chain(super::cascade::warning(&beyond)).collect();
-        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings };
-        Ok(ReadyForma { ready, records, drift, beyond })
+        let warnings =
+            warnings.iter().cloned().chain(kept).chain(super::cascade::warning(&cascaded)).collect();
+        let prepared = PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
+        Ok(PreparedForma { prepared, records, drift, cascaded })
     }
 
     /// Whether the targets, planned by themselves, stay as they are: that spares planning all resources twice. Of one that
@@ -249,35 +250,35 @@ impl Control {
     fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
         let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
         let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
-        let planned = self.forma_plan(&Making { rows, ..Making::new(targets) });
+        let planned = self.forma_plan(&FormaPlanInput { rows, ..FormaPlanInput::new(targets) });
         planned.is_ok_and(|planning| !changes_targets(&planning.plan))
     }
 
     /// A plan with all that follows or goes along.
-    pub(crate) async fn with_reach(
+    pub(crate) async fn with_cascade(
         &self,
         p: &Principal,
-        making: &mut Making,
+        input: &mut FormaPlanInput,
         mut planning: Planning,
         on_failure: OnFailure,
     ) -> Result<Planning, ControlError> {
-        while self.extend(making, &planning.plan, on_failure).await? {
-            self.load(p, making).await?;
-            planning = self.forma_plan(making)?;
+        while self.extend(input, &planning.plan, on_failure).await? {
+            self.load(p, input).await?;
+            planning = self.forma_plan(input)?;
         }
         Ok(planning)
     }
 
-    pub(crate) fn forma_plan(&self, making: &Making) -> Result<Planning, ControlError> {
+    pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<Planning, ControlError> {
         plan(&PlanRequest {
             kind: OperationKind::Update,
-            desired: &making.desired,
-            rows: &making.rows,
-            known: &making.known,
-            going: &making.reach.going,
-            moves: &making.relocations.facts,
-            observations: &making.observed,
-            imports: &making.imports,
+            desired: &input.desired,
+            rows: &input.rows,
+            known: &input.known,
+            going: &input.cascade.going,
+            moves: &input.relocations.facts,
+            observations: &input.observed,
+            imports: &input.imports,
             catalog: &*self.catalog,
             key: &self.key,
             incomplete: false,
@@ -287,11 +288,11 @@ impl Control {
 
     /// Loads the rows of the stacks that should exist and of those that they refer to, and looks at the objects of
     /// what may change, once each.
-    pub(crate) async fn load(&self, p: &Principal, making: &mut Making) -> Result<(), ControlError> {
-        let desired = &making.desired;
+    pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
+        let desired = &input.desired;
         let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
         let mut known = referred(desired);
-        let reached = making.reach.known.iter().filter(|(_, id)| !is_own(id));
+        let reached = input.cascade.known.iter().filter(|(_, id)| !is_own(id));
         known.extend(reached.map(|(key, id)| (key.clone(), id.clone())));
         let mut rows = Vec::new();
         for id in desired.stacks.iter().map(|stack| &stack.id).chain(known.values()).collect::<Vec<_>>() {
@@ -299,33 +300,30 @@ impl Control {
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
-        self.relocate(p, &mut making.desired, (&rows, &known), &mut making.relocations, &mut making.observed)
+        self.relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, &mut input.observed)
             .await?;
-        let desired = &making.desired;
-        let moved: BTreeSet<&RowId> = making.relocations.moves.iter().map(|it| &it.row).collect();
+        let desired = &input.desired;
+        let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
         let declares: BTreeSet<&StackId> = (desired.stacks.iter())
             .filter(|stack| stack.resources.iter().any(|it| it.handling.follows.is_none()))
             .map(|stack| &stack.id)
             .collect();
         let reaped =
-            Reaped::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
+            ReapedTargets::among(rows.iter().filter(|row| row.is_reaped() && !declares_target(desired, row)));
         let to_see = |row: &&Row| {
             let may_change =
-                declares.contains(&row.stack) || making.reach.has(&row.id) || moved.contains(&row.id);
-            may_change
-                && self.can_be_read(row)
-                && !reaped.hides(row)
-                && !making.observed.contains_key(&row.id)
+                declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
+            may_change && self.can_be_read(row) && !reaped.hides(row) && !input.observed.contains_key(&row.id)
         };
         let to_see = rows.iter().filter(to_see).cloned().collect();
         let seen = self.observe_with(p, &desired.project, to_see, &rows, Share::Whole).await?;
-        making.observed.extend(seen);
-        (making.rows, making.known) = (rows, known);
+        input.observed.extend(seen);
+        (input.rows, input.known) = (rows, known);
         Ok(())
     }
 
     /// Stacks that are only named must exist, and so must those that are patched.
-    fn demand_stacks(request: &ApplyForma, stacks: &[Known]) -> Result<(), ControlError> {
+    fn demand_stacks(request: &ApplyForma, stacks: &[NamedStack]) -> Result<(), ControlError> {
         let mut found = Diagnostics::default();
         let source = &request.forma.source_map;
         for named in &request.forma.known_stacks {
@@ -405,6 +403,6 @@ pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
     used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()
 }
 
-pub(crate) fn stack_question<'a>(action: &'a str, project: &'a ProjectId, label: &str) -> Question<'a> {
-    Question::new(action, project, Srn::new(project, super::SRN_TYPE, label))
+pub(crate) fn stack_request<'a>(action: &'a str, project: &'a ProjectId, label: &str) -> AccessRequest<'a> {
+    AccessRequest::new(action, project, Srn::new(project, super::SRN_TYPE, label))
 }

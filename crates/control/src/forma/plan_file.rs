@@ -1,15 +1,15 @@
-//! Plans in files: what was shown is what is carried out, whoever kept the file meanwhile.
+//! Plan files: a plan that is applied later, exactly as it was shown.
 //!
-//! The plan is there for everybody to read. What it sends that is secret, and what else carrying it out takes, is
-//! sealed by the instance's key under the digest of all the rest, so that a file that was edited, damaged or made
-//! elsewhere opens nothing.
+//! The plan itself is readable. Its secrets and the other inputs for starting it are encrypted with the
+//! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
+//! by another instance is rejected.
 
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
-use super::plan::{ReadyForma, stack_question};
-use super::start::{CarryingOut, labels_of};
+use super::plan::{PreparedForma, stack_request};
+use super::start::{StartForma, labels_of};
 use super::{APPLY, PLAN};
-use crate::formation::Ready;
+use crate::formation::PreparedPlan;
 use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal};
 use formwork_model::{
     Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId, RowRef,
@@ -41,9 +41,9 @@ pub struct ApplyPlanFile {
     pub simulate: bool,
 }
 
-/// What everybody may read.
+/// The part of a plan file that is not encrypted.
 #[derive(Serialize, Deserialize)]
-struct Public {
+struct PublicPart {
     formwork_plan: u64,
     instance: KeyId,
     project_id: ProjectId,
@@ -54,9 +54,9 @@ struct Public {
     plan: Plan,
 }
 
-/// What carrying the plan out takes beside it and its secrets.
+/// The encrypted inputs for starting the plan, other than its secrets.
 #[derive(Serialize, Deserialize)]
-struct Rest {
+struct SealedPart {
     /// The stacks whose rows it needs.
     stacks: BTreeSet<StackId>,
     /// The rows that it uses and does not change, with the revisions that they had.
@@ -67,11 +67,11 @@ struct Rest {
     observed: Vec<Observation>,
 }
 
-/// A file that was opened.
-struct Opened {
-    public: Public,
+/// A plan file after it was authenticated and decrypted.
+struct PlanFile {
+    public: PublicPart,
     secrets: SecretSlots,
-    rest: Rest,
+    rest: SealedPart,
 }
 
 impl Control {
@@ -86,14 +86,14 @@ impl Control {
         request: &ApplyForma,
     ) -> Result<(PlannedForma, String), ControlError> {
         let (project, made) = self.forma_to_show(p, request).await?;
-        demand_asked_for(&made.beyond, request.cascade)?;
-        self.demand_hash(&made.ready, request.plan_hash).await?;
+        demand_asked_for(&made.cascaded, request.cascade)?;
+        self.demand_hash(&made.prepared, request.plan_hash).await?;
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
-        let ReadyForma { ready, records, drift, .. } = made;
-        let text = self.sealed(request, &project, &ready, records)?;
-        let planned = self.shown(p, &project, &ready, drift).await?;
+        let PreparedForma { prepared, records, drift, .. } = made;
+        let text = self.sealed(request, &project, &prepared, records)?;
+        let planned = self.shown(p, &project, &prepared, drift).await?;
         Ok((planned, text))
     }
 
@@ -101,28 +101,33 @@ impl Control {
         &self,
         request: &ApplyForma,
         project: &ProjectId,
-        ready: &Ready,
+        prepared: &PreparedPlan,
         records: Vec<ObjectWrite>,
     ) -> Result<String, ControlError> {
-        let public = Public {
+        let public = PublicPart {
             formwork_plan: FORMAT,
             instance: self.key.id(),
             project_id: project.clone(),
             created_at: self.clock.now(),
             mode: request.mode,
             force: request.force,
-            plan_hash: ready.hash,
-            plan: Plan::clone(&ready.plan),
+            plan_hash: prepared.hash,
+            plan: Plan::clone(&prepared.plan),
         };
-        let rest = Rest {
-            stacks: ready.rows.iter().map(|row| row.stack.clone()).chain(own_stacks(&ready.plan)).collect(),
-            used: used(&ready.plan, &ready.rows),
+        let rest = SealedPart {
+            stacks: prepared
+                .rows
+                .iter()
+                .map(|row| row.stack.clone())
+                .chain(own_stacks(&prepared.plan))
+                .collect(),
+            used: used(&prepared.plan, &prepared.rows),
             records,
-            observed: ready.observed.values().cloned().collect(),
+            observed: prepared.observed.values().cloned().collect(),
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal = |under: &Json, slot: &str, value: &[u8]| self.key.seal(&bound(under, slot), value);
-        let slots = ready.secrets.iter().map(|(slot, secret)| {
+        let slots = prepared.secrets.iter().map(|(slot, secret)| {
             (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
         });
         let slots: Vec<(SlotId, Sealed)> = slots.collect();
@@ -145,7 +150,7 @@ impl Control {
         request: ApplyPlanFile,
         decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
-        let Opened { public, secrets, rest } = self.opened(&request.text)?;
+        let PlanFile { public, secrets, rest } = self.opened(&request.text)?;
         if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
             let message = format!("The plan is of the project '{}', not of '{named}'.", public.project_id);
             return Err(ControlError::validation(message));
@@ -154,7 +159,7 @@ impl Control {
         let labels = labels_of(&public.plan);
         if request.simulate {
             for label in &labels {
-                Self::demand(p, &stack_question(PLAN, &project, label))?;
+                Self::demand(p, &stack_request(PLAN, &project, label))?;
             }
         }
         let permits = if request.simulate {
@@ -169,22 +174,23 @@ impl Control {
         }
         demand_unmoved(&public.plan, &rest.used, &rows)?;
         let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
-        let Public { plan, plan_hash: hash, .. } = public;
-        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
-        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
-        crate::check_decisions(&ready.plan, decisions)?;
+        let PublicPart { plan, plan_hash: hash, .. } = public;
+        let prepared =
+            PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
+        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
+        crate::check_decisions(&prepared.plan, decisions)?;
         let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, decisions).await?;
+        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         let (kind, records) = (OperationKind::Update, rest.records);
-        self.carry_out(
+        self.start_forma(
             p,
-            CarryingOut { project: &project, kind, ready, planned, records, permitted },
+            StartForma { project: &project, kind, prepared, planned, records, permitted },
             decisions,
         )
         .await
     }
 
-    fn opened(&self, text: &str) -> Result<Opened, ControlError> {
+    fn opened(&self, text: &str) -> Result<PlanFile, ControlError> {
         let refused = |why: &str| ControlError::validation(format!("The plan file can't be used: {why}."));
         let mut document: Json = read_stored(text).map_err(|_| refused("it is no plan of Formwork"))?;
         let format = document[MARK].as_u64();
@@ -214,8 +220,8 @@ impl Control {
             secrets.insert(slot.clone(), Secret::new(secret));
         }
         let other = || refused("it was made by another version of Formwork; plan again");
-        let rest: Rest = serde_json::from_slice(rest.expose()).map_err(|_| other())?;
-        let public: Public = serde_json::from_value(document).map_err(|_| other())?;
+        let rest: SealedPart = serde_json::from_slice(rest.expose()).map_err(|_| other())?;
+        let public: PublicPart = serde_json::from_value(document).map_err(|_| other())?;
         if public.plan.format != PLAN_FORMAT {
             return Err(other());
         }
@@ -223,7 +229,7 @@ impl Control {
         if public.plan.hash() != public.plan_hash {
             return Err(edited());
         }
-        Ok(Opened { public, secrets, rest })
+        Ok(PlanFile { public, secrets, rest })
     }
 }
 

@@ -1,7 +1,7 @@
 //! The records of policies with a name, which the stacks of a project refer to.
 
 use super::settings::SettingChange;
-use super::stacks::{Known, RecordChanges};
+use super::stacks::{NamedStack, RecordChanges};
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma::Forma;
@@ -36,7 +36,7 @@ impl Control {
         &self,
         project: &ProjectId,
         request: &ApplyForma,
-        stacks: &[Known],
+        stacks: &[NamedStack],
         plan: &Plan,
     ) -> Result<RecordChanges, ControlError> {
         let forma = &request.forma;

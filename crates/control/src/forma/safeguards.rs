@@ -1,7 +1,7 @@
 //! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
 
-use super::plan::Making;
-use super::stacks::{Known, StackDoc};
+use super::plan::FormaPlanInput;
+use super::stacks::{NamedStack, StackDoc};
 use crate::{ApplyForma, Control, ControlError, Principal};
 use formwork_forma::Safeguards;
 use formwork_model::{
@@ -18,31 +18,30 @@ use std::collections::HashMap;
 /// Returns a warning for each stack whose new flags a patch cannot give to all of its resources.
 pub(super) fn inherit(
     request: &ApplyForma,
-    stacks: &[Known],
-    making: &mut Making,
+    stacks: &[NamedStack],
+    input: &mut FormaPlanInput,
 ) -> Result<Vec<Diagnostic>, ControlError> {
     let forma = &request.forma;
     let is_patch = request.mode == Mode::Patch;
     let declared: HashMap<&Path, _> = forma.resources.iter().map(|it| (&it.path, it)).collect();
     let mut warnings = Vec::new();
-    for stack in &mut making.desired.stacks {
+    for stack in &mut input.desired.stacks {
         let Some(known) = stacks.iter().find(|known| known.id == stack.id) else { continue };
         let own = forma.stacks.iter().find(|it| *it.label == *known.label);
         if own.is_some() && !is_patch {
             continue;
         }
         let stored = known.record.as_ref().map(StackDoc::read).transpose()?.unwrap_or_default().safeguards;
-        let rows =
-            making.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
+        let rows = input.rows.iter().filter(|row| is_patch && row.stack == stack.id && row.current.is_some());
         let mut rows: HashMap<_, &Row> = rows.map(|row| ((&row.type_name, row.label.clone()), row)).collect();
         for resource in &mut stack.resources {
             let Some(declaration) = declared.get(&resource.path) else { continue };
             let mut labels = std::iter::once(&declaration.label).chain(&declaration.alias);
             let row = labels.find_map(|label| rows.remove(&(&declaration.type_name, label.clone())));
             let row = row.or_else(|| {
-                let moves = making.relocations.moves.iter();
+                let moves = input.relocations.moves.iter();
                 let here = moves.filter(|it| is_patch && it.stack == stack.key && it.label == resource.label);
-                here.filter_map(|it| making.rows.iter().find(|row| row.id == it.row))
+                here.filter_map(|it| input.rows.iter().find(|row| row.id == it.row))
                     .find(|row| row.type_name == declaration.type_name)
             });
             let before =
@@ -89,23 +88,23 @@ impl Control {
     pub(super) async fn read_imports(
         &self,
         p: &Principal,
-        making: &mut Making,
+        input: &mut FormaPlanInput,
     ) -> Result<bool, ControlError> {
-        if making.desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
+        if input.desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
             return Ok(false);
         }
-        let stored = making.rows.len();
-        let (new_targets, redactor) = self.new_targets(&making.desired, &making.rows);
-        making.rows.extend(new_targets);
-        let imports = self.imports(p, &making.desired, &making.rows).await;
-        making.rows.truncate(stored);
-        making.imports = imports?;
-        for import in making.imports.values_mut() {
+        let stored = input.rows.len();
+        let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
+        input.rows.extend(new_targets);
+        let imports = self.imports(p, &input.desired, &input.rows).await;
+        input.rows.truncate(stored);
+        input.imports = imports?;
+        for import in input.imports.values_mut() {
             if let Import::Refused(why) = import {
                 *why = redactor.redact(why).into_owned();
             }
         }
-        Ok(!making.imports.is_empty())
+        Ok(!input.imports.is_empty())
     }
 
     /// Stand-ins for the rows of targets that the plan creates, so that a first apply can import. They hold their

@@ -41,8 +41,8 @@ pub(crate) struct StackDoc {
     /// The flags that resources inherit which other formae add to it.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(super) safeguards: Safeguards,
-    #[serde(default, skip_serializing_if = "super::outputs::Declared::is_empty")]
-    pub(crate) outputs: super::outputs::Declared,
+    #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
+    pub(crate) outputs: super::outputs::OutputDeclarations,
 }
 
 impl StackDoc {
@@ -65,7 +65,11 @@ impl StackDoc {
                 Mode::Reconcile => stack.safeguards,
                 Mode::Patch => stack.safeguards.or(before.safeguards),
             },
-            outputs: if mode == Mode::Patch { before.outputs } else { super::outputs::Declared::new() },
+            outputs: if mode == Mode::Patch {
+                before.outputs
+            } else {
+                super::outputs::OutputDeclarations::new()
+            },
         }
     }
 
@@ -89,14 +93,14 @@ fn attached(mut policies: Vec<Json>, more: Vec<Json>) -> Vec<Json> {
     policies
 }
 
-/// A stack that a forma names.
-pub(crate) struct Known {
+/// A stack that a forma names, with its record if it exists.
+pub(crate) struct NamedStack {
     pub(crate) label: String,
     pub(crate) id: StackId,
     pub(crate) record: Option<StoredObject>,
 }
 
-impl Known {
+impl NamedStack {
     /// The records of those of these stacks that exist.
     pub(crate) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
         stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
@@ -178,8 +182,8 @@ impl Control {
         &self,
         desired: &Desired,
         forma: &Forma,
-    ) -> Result<Vec<Known>, ControlError> {
-        let mut known: Vec<Known> = Vec::new();
+    ) -> Result<Vec<NamedStack>, ControlError> {
+        let mut known: Vec<NamedStack> = Vec::new();
         for stack in desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id)) {
             known.push(self.known_stack(&desired.project, &stack.key.name).await?);
         }
@@ -194,17 +198,21 @@ impl Control {
         Ok(known)
     }
 
-    pub(super) async fn known_stack(&self, project: &ProjectId, label: &str) -> Result<Known, ControlError> {
+    pub(super) async fn known_stack(
+        &self,
+        project: &ProjectId,
+        label: &str,
+    ) -> Result<NamedStack, ControlError> {
         let id = stack_id(project, label);
         let record = self.reader.object(id.as_str()).await?;
-        Ok(Known { label: label.to_owned(), id, record })
+        Ok(NamedStack { label: label.to_owned(), id, record })
     }
 
     /// A warning for each stack that a forma declares without resources and that keeps some.
     pub(super) async fn emptied_stacks(
         &self,
         request: &ApplyForma,
-        known: &[Known],
+        known: &[NamedStack],
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let forma = &request.forma;
@@ -240,12 +248,12 @@ impl Control {
         project: &ProjectId,
         request: &ApplyForma,
         plan: &Plan,
-        known: &[Known],
+        known: &[NamedStack],
         shared: &BTreeMap<String, Json>,
     ) -> Result<RecordChanges, ControlError> {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         let (forma, mode) = (&*request.forma, request.mode);
-        for Known { label, id, record } in known {
+        for NamedStack { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());

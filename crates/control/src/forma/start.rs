@@ -1,19 +1,19 @@
-//! From a plan of formae to an operation: asked for, allowed, begun.
+//! Authorises the stacks of a forma and starts its plan.
 
-use super::plan::stack_question;
+use super::plan::stack_request;
 use crate::access::authorise::Permits;
-use crate::formation::{Beginning, PermittedPlan, Ready};
+use crate::formation::{PermittedPlan, PreparedPlan, StartOperation};
 use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
 use formwork_store_core::ObjectWrite;
 use std::collections::BTreeSet;
 
-/// What carrying a plan out takes.
-pub(crate) struct CarryingOut<'a> {
+/// Inputs for starting the plan of a forma.
+pub(crate) struct StartForma<'a> {
     pub(crate) project: &'a ProjectId,
     pub(crate) kind: OperationKind,
-    pub(crate) ready: Ready,
+    pub(crate) prepared: PreparedPlan,
     /// What it is shown as.
     pub(crate) planned: PlannedForma,
     /// What becomes of the records of its stacks.
@@ -35,12 +35,12 @@ impl Control {
     ) -> Result<Permits, ControlError> {
         let mut permits = Vec::new();
         for label in labels {
-            permits.push(self.permit(p, &stack_question(action, project, label), label).await?);
+            permits.push(self.permit(p, &stack_request(action, project, label), label).await?);
         }
         let mut permits = permits.into_iter();
         let first = match permits.next() {
             Some(first) => first,
-            None => self.permit(p, &stack_question(action, project, "*"), "*").await?,
+            None => self.permit(p, &stack_request(action, project, "*"), "*").await?,
         };
         Ok(Permits::of_named(first, permits.collect()))
     }
@@ -49,21 +49,21 @@ impl Control {
     ///
     /// # Errors
     /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn carry_out(
+    pub(crate) async fn start_forma(
         &self,
         p: &Principal,
-        work: CarryingOut<'_>,
+        work: StartForma<'_>,
         decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
-        let CarryingOut { project, kind, ready, planned, records, permitted } = work;
-        crate::check_decisions(&ready.plan, decisions)?;
-        if is_idle(&ready.plan) && records.is_empty() {
+        let StartForma { project, kind, prepared, planned, records, permitted } = work;
+        crate::check_decisions(&prepared.plan, decisions)?;
+        if is_idle(&prepared.plan) && records.is_empty() {
             return Ok(AppliedForma { operation: None, planned });
         }
         let operation = OperationId::from(ids::mint("op"));
         // What the operation is said to be on; a plan of records alone has no stack.
-        let first = ready.plan.stacks.first().map(|stack| stack.id.clone());
-        let beginning = Beginning {
+        let first = prepared.plan.stacks.first().map(|stack| stack.id.clone());
+        let start = StartOperation {
             principal: p,
             project,
             stack: first.unwrap_or_else(|| stack_id(project, "*")),
@@ -73,7 +73,7 @@ impl Control {
             permitted,
             decisions,
         };
-        self.begin(ready, beginning).await?;
+        self.begin(prepared, start).await?;
         Ok(AppliedForma { operation: Some(operation), planned })
     }
 }

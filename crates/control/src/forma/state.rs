@@ -2,9 +2,9 @@
 
 use super::address::{Address, find};
 use super::destroy::DESTROY;
-use super::plan::{PLAN, stack_question};
-use super::start::CarryingOut;
-use crate::formation::Ready;
+use super::plan::{PLAN, stack_request};
+use super::start::StartForma;
+use crate::formation::PreparedPlan;
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
 use formwork_model::{
@@ -132,7 +132,7 @@ impl Control {
         let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
         let listed @ (stack, row) = find_row(name, &rows)?;
         let object = row.current.as_ref();
-        let may_plan = Self::may(p, &stack_question(PLAN, &project, stack));
+        let may_plan = Self::may(p, &stack_request(PLAN, &project, stack));
         Ok(vec![StateEntry {
             properties: object.map(|object| object.sent.masked()),
             attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
@@ -174,7 +174,7 @@ impl Control {
         // The engine gets the rows as they are.
         ready.rows.retain(|row| !going.contains(&row.id));
         ready.rows.extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
-        let ready = Ready { hash: ready.plan.hash(), ..ready };
+        let ready = PreparedPlan { hash: ready.plan.hash(), ..ready };
 
         let decisions = Decisions::new();
         let permitted = self.permit_plan(p, permits, "", &project, &ready, &decisions).await?;
@@ -184,8 +184,8 @@ impl Control {
         }
         self.demand_hash(&ready, request.plan_hash).await?;
         let (kind, records) = (OperationKind::Delete, Vec::new());
-        let work = CarryingOut { project: &project, kind, ready, planned, records, permitted };
-        self.carry_out(p, work, &Decisions::new()).await
+        let work = StartForma { project: &project, kind, ready, planned, records, permitted };
+        self.start_forma(p, work, &Decisions::new()).await
     }
 }
 

@@ -13,8 +13,8 @@ use formwork_model::{
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The targets that become others, by label, with what of their properties says so.
-pub(crate) type Becoming = BTreeMap<String, Vec<Path>>;
+/// The targets to replace, by label, each with the properties that force the replacement.
+pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
 impl Control {
     /// The rows that live at a target, in whichever stack.
@@ -32,9 +32,13 @@ impl Control {
     ///
     /// # Errors
     /// Each target that would be of another namespace: what lives there is of the one that it has.
-    pub(super) fn becoming(&self, forma: &Forma, rows: &[Row]) -> Result<Becoming, ControlError> {
+    pub(super) fn replacements(
+        &self,
+        forma: &Forma,
+        rows: &[Row],
+    ) -> Result<TargetReplacements, ControlError> {
         let mut found = Diagnostics::default();
-        let mut becoming = Becoming::new();
+        let mut replacements = TargetReplacements::new();
         for target in &forma.targets {
             let row = rows.iter().find(|row| row.label.as_str() == target.label.as_str());
             let Some(object) = row.and_then(|row| row.current.as_ref()) else { continue };
@@ -48,10 +52,10 @@ impl Control {
             fixed.retain(|key| !self.may_change(target, key));
             if !fixed.is_empty() {
                 let paths = fixed.into_iter().map(|key| Path::of(["config"]).key(key)).collect();
-                becoming.insert(target.label.to_string(), paths);
+                replacements.insert(target.label.to_string(), paths);
             }
         }
-        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(becoming) }
+        if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(replacements) }
     }
 
     /// Whether a target stays the one that it is when a key changes. Where it comes without hints, its namespace's
@@ -96,20 +100,20 @@ pub(crate) async fn target_records(
 }
 
 /// Notes which of the declared targets become others.
-pub(crate) fn mark(desired: &mut Desired, becoming: &Becoming) {
+pub(crate) fn mark(desired: &mut Desired, replacements: &TargetReplacements) {
     let targets = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for target in targets.flat_map(|stack| &mut stack.resources) {
-        target.handling.fixed = becoming.get(target.label.as_str()).cloned().unwrap_or_default();
+        target.handling.fixed = replacements.get(target.label.as_str()).cloned().unwrap_or_default();
     }
 }
 
 /// Drops the targets that turned out to change only their address.
-pub(super) fn still_becoming(mut becoming: Becoming, desired: &Desired) -> Becoming {
+pub(super) fn still_replaced(mut replacements: TargetReplacements, desired: &Desired) -> TargetReplacements {
     let targets = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id));
     for target in targets.flat_map(|stack| &stack.resources).filter(|it| it.handling.fixed.is_empty()) {
-        becoming.remove(target.label.as_str());
+        replacements.remove(target.label.as_str());
     }
-    becoming
+    replacements
 }
 
 fn another_namespace(forma: &Forma, target: &Target, before: &str) -> Diagnostic {

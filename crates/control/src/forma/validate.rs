@@ -1,5 +1,5 @@
-//! What can be told of a forma's mistakes before anything is done: by what plugins' schemas say of targets, by what a
-//! type's ids are made of, and by the plugins themselves.
+//! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
+//! and by asking the plugins.
 
 use crate::{Control, ControlError, Principal};
 use formwork_forma::versions::VERSION_KEYS;

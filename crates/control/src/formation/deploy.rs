@@ -1,9 +1,9 @@
 //! Deploys: create and update.
 
 use super::ObservePolicy;
-use super::plan::{Ready, Readying, UNNAMED, rebind};
-use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending, seal_template};
-use crate::access::authorise::Question;
+use super::plan::{FormationPlanInput, PreparedPlan, UNNAMED, rebind};
+use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy, seal_template};
+use crate::access::authorise::AccessRequest;
 use crate::deploy::authorise::PermittedPlan;
 use crate::deploy::decisions::decided_steps;
 use crate::input::{check_metadata, check_name, supplied};
@@ -74,8 +74,8 @@ pub struct Deploy {
     pub operation: OperationId,
 }
 
-/// What `begin` needs beside what is ready.
-pub(crate) struct Beginning<'a> {
+/// Inputs for starting an operation, other than its plan.
+pub(crate) struct StartOperation<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) project: &'a ProjectId,
     pub(crate) stack: StackId,
@@ -103,9 +103,9 @@ impl Control {
         let permit = self.permit(p, &Self::creating(&project), &request.name).await?;
         self.demand_project(&project).await?;
         check_name(&request.name)?;
-        let mut prepared = self.prepare(&request.template).await?;
+        let mut checked = self.prepare(&request.template).await?;
         let supplied = supplied(request.parameters.as_ref(), false);
-        let readying = Readying {
+        let plan_input = FormationPlanInput {
             principal: p,
             project: &project,
             name: UNNAMED,
@@ -115,29 +115,29 @@ impl Control {
             observe: ObservePolicy::Off,
             on_failure: request.on_failure,
         };
-        let mut ready = self.make_ready(&mut prepared, &readying).await?;
+        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         check_metadata(request.metadata.as_ref())?;
         let decisions = Decisions::new();
-        let permitted = self.permit_plan(p, permit, &request.name, &project, &ready, &decisions).await?;
-        self.demand_hash(&ready, request.plan_hash).await?;
+        let permitted = self.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
+        self.demand_hash(&prepared, request.plan_hash).await?;
         self.demand_free_name(&project, &request.name).await?;
         let stack = StackId::from(ids::mint("form"));
         let operation = OperationId::from(ids::mint("form_op"));
         rebind(
-            Arc::make_mut(&mut ready.plan),
+            Arc::make_mut(&mut prepared.plan),
             &stack,
             &StackKey::new(project.clone(), request.name.as_str()),
         );
-        let sealed = seal_template(&self.key, &stack, prepared.template.raw());
-        let pending = Pending {
+        let sealed = seal_template(&self.key, &stack, checked.template.raw());
+        let pending = PendingDeploy {
             operation: operation.clone(),
             kind: OperationKind::Create,
             template: Some(sealed),
-            resolved_parameters: resolved_parameters(&prepared.template, &supplied),
+            resolved_parameters: resolved_parameters(&checked.template, &supplied),
         };
         let doc = FormationDoc::creating(&request.name, request.metadata, pending);
         let record = doc.insert(&stack, &project);
-        let beginning = Beginning {
+        let start = StartOperation {
             principal: p,
             project: &project,
             stack,
@@ -147,7 +147,7 @@ impl Control {
             permitted,
             decisions: &decisions,
         };
-        self.begin(ready, beginning).await
+        self.begin(prepared, start).await
     }
 
     /// Begins a further deploy.
@@ -184,9 +184,9 @@ impl Control {
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         self.demand_idle(&existing).await?;
         let input = self.template_of(request.template, request.revision, Some(&existing)).await?;
-        let mut prepared = self.prepare(&input).await?;
+        let mut checked = self.prepare(&input).await?;
         let supplied = supplied(request.parameters.as_ref(), true);
-        let readying = Readying {
+        let plan_input = FormationPlanInput {
             principal: p,
             project: &existing.project,
             name: &existing.doc.name,
@@ -196,24 +196,24 @@ impl Control {
             observe: ObservePolicy::Live,
             on_failure: request.on_failure,
         };
-        let ready = self.make_ready(&mut prepared, &readying).await?;
+        let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let decisions = &request.decisions;
         let permitted =
-            self.permit_plan(p, permit, id.as_str(), &existing.project, &ready, decisions).await?;
-        self.demand_hash(&ready, request.plan_hash).await?;
+            self.permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions).await?;
+        self.demand_hash(&prepared, request.plan_hash).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
             metadata: request.metadata.unwrap_or_else(|| existing.doc.metadata.clone()),
-            pending: Some(Pending {
+            pending: Some(PendingDeploy {
                 operation: operation.clone(),
                 kind: OperationKind::Update,
-                template: Some(seal_template(&self.key, id, prepared.template.raw())),
-                resolved_parameters: resolved_parameters(&prepared.template, &supplied),
+                template: Some(seal_template(&self.key, id, checked.template.raw())),
+                resolved_parameters: resolved_parameters(&checked.template, &supplied),
             }),
             ..existing.doc.clone()
         };
-        let beginning = Beginning {
+        let start = StartOperation {
             principal: p,
             project: &existing.project,
             stack: id.clone(),
@@ -223,16 +223,20 @@ impl Control {
             permitted,
             decisions: &request.decisions,
         };
-        self.begin(ready, beginning).await
+        self.begin(prepared, start).await
     }
 
     /// Begins an operation: from here on it is durable and goes on by itself.
-    pub(crate) async fn begin(&self, ready: Ready, beginning: Beginning<'_>) -> Result<Deploy, ControlError> {
-        let Beginning { principal, project, stack, operation, kind, records, permitted, decisions } =
-            beginning;
+    pub(crate) async fn begin(
+        &self,
+        prepared: PreparedPlan,
+        start: StartOperation<'_>,
+    ) -> Result<Deploy, ControlError> {
+        let StartOperation { principal, project, stack, operation, kind, records, permitted, decisions } =
+            start;
         let of_forma = is_forma_stack(&stack);
-        let plan = ready.plan;
-        let decided = decided_steps(&plan, &ready.rows, decisions)?;
+        let plan = prepared.plan;
+        let decided = decided_steps(&plan, &prepared.rows, decisions)?;
         let new_rows = plan.steps.iter().filter_map(|step| match step.row {
             RowRef::New(number) => Some(number + 1),
             RowRef::Existing(_) => None,
@@ -241,7 +245,7 @@ impl Control {
             (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
         // Rows that are written together are then neighbours in each index, and a commit touches few pages.
         minted.sort_unstable();
-        let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": ready.hash });
+        let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
         if !decisions.is_empty() {
             detail["unknown_outcomes"] = serde_json::json!(decisions);
         }
@@ -253,8 +257,8 @@ impl Control {
             actor: principal.actor.clone(),
             trace: principal.trace.clone(),
             plan: plan.clone(),
-            secrets: ready.secrets,
-            rows: ready.rows,
+            secrets: prepared.secrets,
+            rows: prepared.rows,
             minted,
             objects: records,
             requires: vec![project.to_string()],
@@ -313,8 +317,8 @@ impl Control {
     }
 
     /// Whether a formation may be made in a project.
-    pub(crate) fn creating(project: &ProjectId) -> Question<'_> {
-        Question::new("formations:CreateFormation", project, Srn::any(project, super::SRN_TYPE))
+    pub(crate) fn creating(project: &ProjectId) -> AccessRequest<'_> {
+        AccessRequest::new("formations:CreateFormation", project, Srn::any(project, super::SRN_TYPE))
     }
 
     pub(super) async fn demand_free_name(&self, project: &ProjectId, name: &str) -> Result<(), ControlError> {

@@ -1,8 +1,8 @@
 //! Teardown: everything the ledger stands for goes; the template is not needed.
 
-use super::deploy::{Beginning, Decisions, Deploy};
-use super::plan::Ready;
-use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending};
+use super::deploy::{Decisions, Deploy, StartOperation};
+use super::plan::PreparedPlan;
+use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use crate::operations::name_failures;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_model::{
@@ -51,15 +51,16 @@ impl Control {
             planning.map_err(|found| refused(&existing, &rows, &found))?;
         let hash = plan.hash();
         let warnings = warnings.iter().cloned().collect();
-        let ready = Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings };
+        let prepared =
+            PreparedPlan { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings };
         // What may not be done at all comes before what can't be done just now.
         let permitted =
-            self.permit_plan(p, permit, id.as_str(), &existing.project, &ready, decisions).await?;
-        self.preflight(p, &existing, &ready.rows).await?;
+            self.permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions).await?;
+        self.preflight(p, &existing, &prepared.rows).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Deleting,
-            pending: Some(Pending {
+            pending: Some(PendingDeploy {
                 operation: operation.clone(),
                 kind: OperationKind::Delete,
                 template: None,
@@ -67,7 +68,7 @@ impl Control {
             }),
             ..existing.doc.clone()
         };
-        let beginning = Beginning {
+        let start = StartOperation {
             principal: p,
             project: &existing.project,
             stack: id.clone(),
@@ -77,7 +78,7 @@ impl Control {
             permitted,
             decisions,
         };
-        self.begin(ready, beginning).await
+        self.begin(prepared, start).await
     }
 
     async fn preflight(

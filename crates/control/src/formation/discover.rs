@@ -5,14 +5,14 @@ use formwork_engine::{DiscoverRequest, Discoveries};
 use formwork_model::{Catalog as _, Json, Path, Row, StackId, Stored, TARGET_TYPE, TypeName};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Which objects are of interest.
+/// Which objects discovery reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Whose {
+pub enum DiscoveryScope {
     /// Those that the formation doesn't stand for.
     #[default]
     Others,
     /// All.
-    Everybodys,
+    All,
 }
 
 impl Control {
@@ -25,16 +25,16 @@ impl Control {
         &self,
         p: &Principal,
         id: &StackId,
-        whose: Whose,
+        scope: DiscoveryScope,
     ) -> Result<Discoveries, ControlError> {
         let record = self.formation_record(p, id).await?;
         Self::demand(p, &record.question("formations:PlanFormation"))?;
         let rows = self.reader.rows(id).await?;
-        let managed: BTreeSet<_> = match whose {
-            Whose::Others => {
+        let managed: BTreeSet<_> = match scope {
+            DiscoveryScope::Others => {
                 rows.iter().flat_map(Row::objects).map(|(kind, id)| (kind.clone(), id.clone())).collect()
             }
-            Whose::Everybodys => BTreeSet::new(),
+            DiscoveryScope::All => BTreeSet::new(),
         };
         let mut all = Discoveries::default();
         for target in rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())

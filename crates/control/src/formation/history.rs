@@ -46,8 +46,8 @@ struct RevisionDoc {
     at: Timestamp,
 }
 
-/// The deploy that makes a revision.
-pub(crate) struct Deployed<'a> {
+/// The deploy that creates a revision.
+pub(crate) struct RevisionSource<'a> {
     pub(crate) operation: &'a OperationId,
     pub(crate) actor: ActorId,
     pub(crate) at: Timestamp,
@@ -58,7 +58,7 @@ pub(crate) fn keep_revision(
     doc: &mut FormationDoc,
     id: &StackId,
     project: Option<&ProjectId>,
-    deployed: Deployed<'_>,
+    deployed: RevisionSource<'_>,
 ) -> Vec<ObjectWrite> {
     let Some(template) = doc.template.clone() else { return Vec::new() };
     doc.revision += 1;

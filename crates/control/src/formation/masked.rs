@@ -13,19 +13,19 @@ const MOST: usize = 10_000;
 /// Masked templates by formation, each of one version of its record. The types, and so what they
 /// mark, stay the same as long as the process lives.
 #[derive(Debug, Default)]
-pub(crate) struct MaskedTemplates(Mutex<Remembered>);
+pub(crate) struct MaskedTemplates(Mutex<Cache>);
 
 #[derive(Debug, Default)]
-struct Remembered {
+struct Cache {
     by_formation: BTreeMap<StackId, Entry>,
     /// In the order in which they came, outdated ones included.
     order: VecDeque<(StackId, u64)>,
     bytes: usize,
 }
 
-/// What a stored template may be read as.
+/// A stored template in the form that may be shown.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Readable {
+pub(crate) struct MaskedTemplate {
     /// The template with its declared credentials masked.
     pub(crate) template: Arc<Json>,
     /// The outputs that are credentials.
@@ -35,13 +35,13 @@ pub(crate) struct Readable {
 #[derive(Debug)]
 struct Entry {
     version: u64,
-    readable: Arc<Readable>,
+    readable: Arc<MaskedTemplate>,
     bytes: usize,
 }
 
 impl MaskedTemplates {
     /// The masked template of a version of a formation's record.
-    pub(crate) fn get(&self, id: &StackId, version: u64) -> Option<Arc<Readable>> {
+    pub(crate) fn get(&self, id: &StackId, version: u64) -> Option<Arc<MaskedTemplate>> {
         let remembered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let entry = remembered.by_formation.get(id).filter(|entry| entry.version == version);
         entry.map(|entry| Arc::clone(&entry.readable))
@@ -49,7 +49,7 @@ impl MaskedTemplates {
 
     /// Remembers one in place of that of another version; the oldest make room. `bytes`: how long
     /// it is as it is written.
-    pub(super) fn put(&self, id: &StackId, version: u64, readable: &Arc<Readable>, bytes: usize) {
+    pub(super) fn put(&self, id: &StackId, version: u64, readable: &Arc<MaskedTemplate>, bytes: usize) {
         if bytes > MOST_BYTES {
             return;
         }
@@ -67,7 +67,7 @@ impl MaskedTemplates {
     }
 }
 
-impl Remembered {
+impl Cache {
     fn forget(&mut self, id: &StackId) {
         if let Some(entry) = self.by_formation.remove(id) {
             self.bytes -= entry.bytes;
@@ -79,8 +79,8 @@ impl Remembered {
 mod tests {
     use super::*;
 
-    fn template(text: &str) -> Arc<Readable> {
-        Arc::new(Readable { template: Arc::new(Json::from(text)), credentials: BTreeSet::new() })
+    fn template(text: &str) -> Arc<MaskedTemplate> {
+        Arc::new(MaskedTemplate { template: Arc::new(Json::from(text)), credentials: BTreeSet::new() })
     }
 
     #[test]

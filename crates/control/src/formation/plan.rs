@@ -1,10 +1,10 @@
 //! Planning: what a deploy would do, changing nothing.
 
 use super::deploy::Decisions;
-use super::prepare::Prepared;
+use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
-use super::saved::Keeping;
-use crate::access::authorise::Question;
+use super::saved::SavePlan;
+use crate::access::authorise::AccessRequest;
 use crate::{ChangeDetails, Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;
@@ -113,9 +113,9 @@ pub struct DeniedAction {
     pub action: String,
 }
 
-/// Everything that a deploy of a plan needs.
+/// A plan with everything needed to start it: its hash, secrets, rows and observations.
 #[derive(Debug)]
-pub(crate) struct Ready {
+pub(crate) struct PreparedPlan {
     pub(crate) plan: Arc<Plan>,
     pub(crate) hash: PlanHash,
     pub(crate) secrets: SecretSlots,
@@ -124,15 +124,15 @@ pub(crate) struct Ready {
     pub(crate) warnings: Vec<Diagnostic>,
 }
 
-/// Whether to keep a plan.
+/// Whether to save the plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Keep {
+enum Save {
     No,
     Yes,
 }
 
-/// What to make ready.
-pub(crate) struct Readying<'a> {
+/// Inputs for planning a formation.
+pub(crate) struct FormationPlanInput<'a> {
     pub(crate) principal: &'a Principal,
     pub(crate) project: &'a ProjectId,
     pub(crate) name: &'a str,
@@ -153,7 +153,7 @@ impl Control {
         p: &Principal,
         request: PlanFormation,
     ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Keep::No).await
+        self.plan_and(p, request, Save::No).await
     }
 
     /// Plans a deploy and keeps the plan, so that it can be shown and carried out by its hash.
@@ -165,14 +165,14 @@ impl Control {
         p: &Principal,
         request: PlanFormation,
     ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Keep::Yes).await
+        self.plan_and(p, request, Save::Yes).await
     }
 
     async fn plan_and(
         &self,
         p: &Principal,
         request: PlanFormation,
-        keep: Keep,
+        keep: Save,
     ) -> Result<PlannedFormation, ControlError> {
         let existing = match &request.formation_id {
             Some(id) => Some(self.formation_record(p, id).await?),
@@ -190,34 +190,34 @@ impl Control {
         Self::demand(p, &Self::planning(&project, existing.as_ref().map(|record| &record.id)))?;
         self.demand_project(&project).await?;
         let input = self.template_of(request.template, request.revision, existing.as_ref()).await?;
-        let mut prepared = self.prepare(&input).await?;
+        let mut checked = self.prepare(&input).await?;
         let supplied = supplied(request.parameters.as_ref(), existing.is_some());
-        let readying = Readying {
+        let plan_input = FormationPlanInput {
             principal: p,
             project: &project,
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
             supplied: &supplied,
-            strict: keep == Keep::Yes,
+            strict: keep == Save::Yes,
             observe: request.observe,
             on_failure: request.on_failure,
         };
-        let ready = self.make_ready(&mut prepared, &readying).await?;
-        let changes = self.reviewed_changes(p, &ready).await?;
+        let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
+        let changes = self.reviewed_changes(p, &prepared).await?;
         let nothing_decided = Decisions::new();
-        let unauthorized = self.demands(p, &project, &ready, &nothing_decided).await?.denied;
-        let Ready { plan, hash, secrets, mut warnings, .. } = ready;
+        let unauthorized = self.demands(p, &project, &prepared, &nothing_decided).await?.denied;
+        let PreparedPlan { plan, hash, secrets, mut warnings, .. } = prepared;
         warnings.extend(self.without_a_model(&project, &plan).await?);
         // A plan is made with parameters, or shows what would be asked for: that is validation's to say.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
-        if keep == Keep::Yes {
-            let kept = Keeping {
+        if keep == Save::Yes {
+            let kept = SavePlan {
                 hash,
                 secrets: &secrets,
                 plan: &plan,
                 existing: existing.as_ref(),
-                template: prepared.template.raw(),
-                resolved_parameters: resolved_parameters(&prepared.template, &supplied),
+                template: checked.template.raw(),
+                resolved_parameters: resolved_parameters(&checked.template, &supplied),
             };
             self.keep(kept).await?;
         }
@@ -225,9 +225,9 @@ impl Control {
     }
 
     /// Whether a deploy may be planned: of a formation, or of one that is yet to be made.
-    pub(crate) fn planning<'a>(project: &'a ProjectId, formation: Option<&StackId>) -> Question<'a> {
+    pub(crate) fn planning<'a>(project: &'a ProjectId, formation: Option<&StackId>) -> AccessRequest<'a> {
         let id = formation.map_or("*", StackId::as_str);
-        Question::new("formations:PlanFormation", project, Srn::new(project, super::SRN_TYPE, id))
+        AccessRequest::new("formations:PlanFormation", project, Srn::new(project, super::SRN_TYPE, id))
     }
 
     /// The request's template, or the stored one where it has none: that is what makes "change
@@ -246,29 +246,29 @@ impl Control {
     }
 
     /// Lowers, asks handlers, observes and plans.
-    pub(crate) async fn make_ready(
+    pub(crate) async fn prepare_formation(
         &self,
-        prepared: &mut Prepared,
-        readying: &Readying<'_>,
-    ) -> Result<Ready, ControlError> {
-        let stack = readying.existing.map_or_else(|| UNBORN.into(), |record| record.id.clone());
-        let key = StackKey::new(readying.project.clone(), readying.name);
-        let mut desired = self.lower(prepared, readying.supplied, stack.clone(), key, readying.strict)?;
+        checked: &mut CheckedTemplate,
+        plan_input: &FormationPlanInput<'_>,
+    ) -> Result<PreparedPlan, ControlError> {
+        let stack = plan_input.existing.map_or_else(|| UNBORN.into(), |record| record.id.clone());
+        let key = StackKey::new(plan_input.project.clone(), plan_input.name);
+        let mut desired = self.lower(checked, plan_input.supplied, stack.clone(), key, plan_input.strict)?;
         for stack in &mut desired.stacks {
-            stack.on_failure = readying.on_failure;
+            stack.on_failure = plan_input.on_failure;
         }
-        let found = self.ask_handlers(readying.principal, &desired).await?;
+        let found = self.ask_handlers(plan_input.principal, &desired).await?;
         if found.has_errors() {
             return Err(ControlError::invalid_template(&found));
         }
-        let rows = match readying.existing {
+        let rows = match plan_input.existing {
             Some(_) => self.reader.rows(&stack).await?,
             None => Vec::new(),
         };
-        self.mark_becoming(&mut desired, &rows);
-        let (moves, observed) = self.observe_formation(readying, &mut desired, &rows).await?;
-        let imports = self.imports(readying.principal, &desired, &rows).await?;
-        let kind = if readying.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
+        self.mark_target_replacements(&mut desired, &rows);
+        let (moves, observed) = self.observe_formation(plan_input, &mut desired, &rows).await?;
+        let imports = self.imports(plan_input.principal, &desired, &rows).await?;
+        let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
         let planning = plan(&PlanRequest {
             kind,
             desired: &desired,
@@ -280,30 +280,30 @@ impl Control {
             imports: &imports,
             catalog: &*self.catalog,
             key: &self.key,
-            incomplete: !readying.strict
-                && !missing_parameters(&prepared.template, readying.supplied).is_empty(),
+            incomplete: !plan_input.strict
+                && !missing_parameters(&checked.template, plan_input.supplied).is_empty(),
         });
         let Planning { plan, mut secrets, warnings } =
             planning.map_err(|found| ControlError::invalid_template(&found))?;
-        self.demand_portable_from(&prepared.template, &desired, &plan, &rows)?;
+        self.demand_portable_from(&checked.template, &desired, &plan, &rows)?;
         self.add_row_secrets(&plan, &rows, &mut secrets).await?;
-        prepared.warnings.extend(warnings.iter().cloned());
+        checked.warnings.extend(warnings.iter().cloned());
         let hash = plan.hash();
-        Ok(Ready {
+        Ok(PreparedPlan {
             plan: plan.into(),
             hash,
             secrets,
             rows,
             observed,
-            warnings: std::mem::take(&mut prepared.warnings),
+            warnings: std::mem::take(&mut checked.warnings),
         })
     }
 
     /// One change per resource, in the order of the plan.
-    pub(crate) fn changes(&self, ready: &Ready) -> Vec<PlanChange> {
-        let rows: HashMap<_, _> = ready.rows.iter().map(|row| (&row.id, row)).collect();
-        let mut changes: Vec<PlanChange> = Vec::with_capacity(ready.plan.steps.len());
-        let new_labels: HashMap<_, _> = (ready.plan.steps.iter())
+    pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
+        let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut changes: Vec<PlanChange> = Vec::with_capacity(prepared.plan.steps.len());
+        let new_labels: HashMap<_, _> = (prepared.plan.steps.iter())
             .filter(|step| matches!(step.row, RowRef::New(_)))
             .map(|step| (&step.row, &step.label))
             .collect();
@@ -312,21 +312,21 @@ impl Control {
             RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
         };
         // What is only done where another step can't be is part of that one's change.
-        for step in ready.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+        for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {
                 RowRef::Existing(id) => rows.get(id).copied(),
                 RowRef::New(_) => None,
             };
-            if let Some(adoption) = changes.last_mut().filter(|last| adopts(&ready.plan, step, last)) {
+            if let Some(adoption) = changes.last_mut().filter(|last| adopts(&prepared.plan, step, last)) {
                 adoption.follow(step);
-                adoption.details.follow(&ready.plan, step);
+                adoption.details.follow(&prepared.plan, step);
             } else if let Some(action) =
-                wire_action(&ready.plan, step).filter(|_| !only_moves(&ready.plan, step))
+                wire_action(&prepared.plan, step).filter(|_| !only_moves(&prepared.plan, step))
             {
-                let observed = row.and_then(|row| ready.observed.get(&row.id));
-                let details = ChangeDetails::of(&ready.plan, step, (row, observed), &label_of);
+                let observed = row.and_then(|row| prepared.observed.get(&row.id));
+                let details = ChangeDetails::of(&prepared.plan, step, (row, observed), &label_of);
                 // Settings that are recorded ahead of an update are shown once, with the update.
-                let is_same_row = |id: &StepId| ready.plan.step(*id).is_some_and(|it| it.row == step.row);
+                let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
                 if let Some(last) =
                     changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
                     && !details.settings.is_empty()
@@ -497,17 +497,17 @@ impl Control {
     /// one was kept.
     pub(crate) async fn demand_hash(
         &self,
-        ready: &Ready,
+        prepared: &PreparedPlan,
         approved: Option<PlanHash>,
     ) -> Result<(), ControlError> {
-        let Some(approved) = approved.filter(|approved| *approved != ready.hash) else { return Ok(()) };
-        let difference = self.first_difference(approved, &ready.plan).await;
+        let Some(approved) = approved.filter(|approved| *approved != prepared.hash) else { return Ok(()) };
+        let difference = self.first_difference(approved, &prepared.plan).await;
         let difference = difference
             .unwrap_or_else(|| "The template, its parameters, the ledger or reality changed.".to_owned());
         Err(ControlError::new(
             formwork_model::WireCode::PlanOutdated,
             format!("The plan is not the one that was approved. {difference} Plan again."),
         )
-        .with_meta(serde_json::json!({ "approved": approved, "planned": ready.hash })))
+        .with_meta(serde_json::json!({ "approved": approved, "planned": prepared.hash })))
     }
 }

@@ -8,9 +8,9 @@ use formwork_formation::{
 use formwork_model::{Desired, Diagnostic, Diagnostics, EdgeKind, Label, StackId, StackKey, WireCode};
 use formwork_planner::{GraphEdge, GraphNode};
 
-/// A template that may be deployed.
+/// A template that was parsed and passed its checks.
 #[derive(Debug)]
-pub(crate) struct Prepared {
+pub(crate) struct CheckedTemplate {
     pub(crate) template: Template,
     pub(crate) warnings: Vec<Diagnostic>,
 }
@@ -34,15 +34,15 @@ impl Control {
 
     /// Checks a template that was sent, which may take long.
     pub(crate) async fn check_sent(&self, input: &TemplateInput) -> (Option<Template>, Diagnostics) {
-        self.reading.run(|| self.check_template(input)).await
+        self.blocking.run(|| self.check_template(input)).await
     }
 
     /// The template, if nothing is wrong with it.
-    pub(crate) async fn prepare(&self, input: &TemplateInput) -> Result<Prepared, ControlError> {
+    pub(crate) async fn prepare(&self, input: &TemplateInput) -> Result<CheckedTemplate, ControlError> {
         let (template, found) = self.check_sent(input).await;
         match template {
             Some(template) if !found.has_errors() => {
-                Ok(Prepared { template, warnings: found.warnings().cloned().collect() })
+                Ok(CheckedTemplate { template, warnings: found.warnings().cloned().collect() })
             }
             _ => Err(ControlError::invalid_template(&found)),
         }
@@ -51,13 +51,13 @@ impl Control {
     /// The desired state. `strict`: every parameter that is used must have a value.
     pub(crate) fn lower(
         &self,
-        prepared: &mut Prepared,
+        checked: &mut CheckedTemplate,
         supplied: &Supplied,
         stack: StackId,
         key: StackKey,
         strict: bool,
     ) -> Result<Desired, ControlError> {
-        let template = &prepared.template;
+        let template = &checked.template;
         let invalid = invalid_parameters(template, supplied);
         if !invalid.is_empty() {
             return Err(ControlError::validation("Invalid parameters").with_diagnostics(invalid));
@@ -65,7 +65,7 @@ impl Control {
         if strict {
             demand_parameters(template, supplied)?;
         }
-        prepared.warnings.extend(unknown_parameters(template, supplied));
+        checked.warnings.extend(unknown_parameters(template, supplied));
         let request = LowerRequest { template, supplied, stack, key, catalog: &*self.catalog, strict };
         lower(&request).map_err(|found| ControlError::invalid_template(&found))
     }

@@ -1,5 +1,5 @@
-//! What a template leaves to the project: agents and chats that name neither a provider nor a route
-//! take the project's default model route, and a deploy without one fails.
+//! Values that a template inherits from its project. Agents and chats that name neither a provider nor a route
+//! use the project's default model route, and a deploy fails if there is none.
 
 use crate::{Control, ControlError};
 use formwork_model::{

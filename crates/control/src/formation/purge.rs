@@ -4,7 +4,7 @@
 //! here it is removed from where it is kept.
 
 use super::record::{FormationDoc, FormationRecord, TYPE};
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_iam::Srn;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
@@ -44,7 +44,8 @@ impl Control {
     /// # Errors
     /// `FORBIDDEN`, `SECRET_NOT_DECRYPTABLE`.
     pub async fn purge_secret_outputs(&self, p: &Principal, dry_run: bool) -> Result<Purge, ControlError> {
-        let question = Question::global("formations:PurgeSecretOutputs", Srn::any_global(super::SRN_TYPE));
+        let question =
+            AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(super::SRN_TYPE));
         if dry_run {
             Self::demand(p, &question)?;
             return Ok(Purge { dry_run, formations: self.exposing().await? });

@@ -2,7 +2,7 @@
 //! credentials may stand anywhere in it.
 
 use crate::ControlError;
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use formwork_iam::Srn;
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
@@ -71,12 +71,12 @@ pub(crate) struct FormationDoc {
     pub(crate) revision: u64,
     /// What the running operation will make of it.
     #[serde(default)]
-    pub(crate) pending: Option<Pending>,
+    pub(crate) pending: Option<PendingDeploy>,
 }
 
-/// What a running operation will make of a record.
+/// The values that a running operation writes to the record when it ends.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Pending {
+pub(crate) struct PendingDeploy {
     pub(crate) operation: OperationId,
     pub(crate) kind: OperationKind,
     #[serde(default)]
@@ -117,8 +117,8 @@ impl FormationRecord {
     }
 
     /// Whether an action may be done on it.
-    pub(crate) fn question<'a>(&'a self, action: &'a str) -> Question<'a> {
-        Question::new(action, &self.project, Srn::new(&self.project, super::SRN_TYPE, self.id.as_str()))
+    pub(crate) fn question<'a>(&'a self, action: &'a str) -> AccessRequest<'a> {
+        AccessRequest::new(action, &self.project, Srn::new(&self.project, super::SRN_TYPE, self.id.as_str()))
     }
 
     /// The last applied template.
@@ -133,7 +133,7 @@ impl FormationRecord {
 impl FormationDoc {
     /// The record of a formation whose first deploy begins. Its template is kept at once, so that a
     /// deploy that fails can be retried without sending it again.
-    pub(crate) fn creating(name: &str, metadata: Option<Json>, pending: Pending) -> Self {
+    pub(crate) fn creating(name: &str, metadata: Option<Json>, pending: PendingDeploy) -> Self {
         Self {
             name: name.to_owned(),
             status: FormationStatus::Creating,

@@ -1,8 +1,10 @@
 //! Plans that are kept: shown without their source, and carried out by their hash.
 
-use super::deploy::{Beginning, Decisions, Deploy};
-use super::plan::{Ready, UNBORN, rebind};
-use super::record::{FormationDoc, FormationRecord, FormationStatus, Pending, open_template, seal_template};
+use super::deploy::{Decisions, Deploy, StartOperation};
+use super::plan::{PreparedPlan, UNBORN, rebind};
+use super::record::{
+    FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
+};
 use crate::access::authorise::Permit;
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
@@ -41,8 +43,8 @@ struct Request {
     resolved_parameters: Option<Json>,
 }
 
-/// What keeping a plan takes.
-pub(crate) struct Keeping<'a> {
+/// Inputs for saving a plan.
+pub(crate) struct SavePlan<'a> {
     pub(super) hash: PlanHash,
     pub(crate) secrets: &'a SecretSlots,
     pub(crate) plan: &'a Arc<Plan>,
@@ -53,8 +55,8 @@ pub(crate) struct Keeping<'a> {
 
 impl Control {
     /// Keeps a plan.
-    pub(crate) async fn keep(&self, kept: Keeping<'_>) -> Result<(), ControlError> {
-        let Keeping { hash, secrets, plan, existing, template, resolved_parameters } = kept;
+    pub(crate) async fn keep(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
+        let SavePlan { hash, secrets, plan, existing, template, resolved_parameters } = kept;
         let owner = existing.map_or_else(|| StackId::from(UNBORN), |record| record.id.clone());
         let request = Request {
             formation: existing.map(|record| record.id.clone()),
@@ -126,16 +128,22 @@ impl Control {
             Some(id) => self.onto_existing(p, id, request, &operation).await?,
             None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
         };
-        let Onto { stack, rows, record, kind } = onto;
-        let ready =
-            Ready { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings: Vec::new() };
+        let Destination { stack, rows, record, kind } = onto;
+        let prepared = PreparedPlan {
+            plan: plan.into(),
+            hash,
+            secrets,
+            rows,
+            observed: BTreeMap::new(),
+            warnings: Vec::new(),
+        };
         let decisions = Decisions::new();
         let permitted =
-            self.permit_plan(p, permit, stack.as_str(), &saved.project, &ready, &decisions).await?;
+            self.permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions).await?;
         if let (OperationKind::Create, Some(name)) = (kind, name) {
             self.demand_free_name(&saved.project, name).await?;
         }
-        let beginning = Beginning {
+        let start = StartOperation {
             principal: p,
             project: &saved.project,
             stack,
@@ -145,7 +153,7 @@ impl Control {
             permitted,
             decisions: &decisions,
         };
-        self.begin(ready, beginning).await
+        self.begin(prepared, start).await
     }
 
     /// Demands what carrying a kept plan out takes, before anything is said of the request's body.
@@ -179,7 +187,7 @@ impl Control {
         stack: StackId,
         request: Request,
         operation: &OperationId,
-    ) -> Result<Onto, ControlError> {
+    ) -> Result<Destination, ControlError> {
         let existing = self.formation_record(p, &stack).await?;
         self.demand_idle(&existing).await?;
         if let Some(base) = request.base
@@ -198,7 +206,7 @@ impl Control {
             ..existing.doc.clone()
         };
         let record = doc.update(&stack, Some(existing.version));
-        Ok(Onto { rows: self.reader.rows(&stack).await?, stack, record, kind })
+        Ok(Destination { rows: self.reader.rows(&stack).await?, stack, record, kind })
     }
 
     fn onto_new(
@@ -208,7 +216,7 @@ impl Control {
         name: Option<&str>,
         operation: &OperationId,
         plan: &mut Plan,
-    ) -> Result<Onto, ControlError> {
+    ) -> Result<Destination, ControlError> {
         let name = name.ok_or_else(|| {
             ControlError::validation("Missing required field(s): name")
                 .with_meta(serde_json::json!({ "missingFields": ["name"] }))
@@ -221,7 +229,7 @@ impl Control {
         let kind = OperationKind::Create;
         let pending = pending(operation, kind, template, request.resolved_parameters);
         let record = FormationDoc::creating(name, None, pending).insert(&stack, &saved.project);
-        Ok(Onto { stack, rows: Vec::new(), record, kind })
+        Ok(Destination { stack, rows: Vec::new(), record, kind })
     }
 
     fn template_digest(&self, record: &FormationRecord) -> Result<Digest, ControlError> {
@@ -263,8 +271,8 @@ impl Control {
     }
 }
 
-/// The formation that a kept plan is carried out on.
-struct Onto {
+/// The formation that a saved plan is applied to.
+struct Destination {
     stack: StackId,
     rows: Vec<Row>,
     record: ObjectWrite,
@@ -280,6 +288,6 @@ fn pending(
     kind: OperationKind,
     template: Sealed,
     resolved_parameters: Option<Json>,
-) -> Pending {
-    Pending { operation: operation.clone(), kind, template: Some(template), resolved_parameters }
+) -> PendingDeploy {
+    PendingDeploy { operation: operation.clone(), kind, template: Some(template), resolved_parameters }
 }

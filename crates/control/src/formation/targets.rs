@@ -1,9 +1,9 @@
 //! Targets that a template declares otherwise than they are: what of it makes one another target.
 
-use super::plan::{ObservePolicy, Readying};
+use super::plan::{FormationPlanInput, ObservePolicy};
 use crate::deploy::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, last_key, leaving};
-use crate::forma::stack_question;
+use crate::forma::stack_request;
 use crate::{Control, ControlError, Principal};
 use formwork_engine::Share;
 use formwork_formation::Template;
@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 impl Control {
     /// Notes of each declared target which keys of its configuration make it another one: those that change, and of
     /// which its namespace's plugin doesn't say that they may (seed 1, "ConfigFieldHint").
-    pub(super) fn mark_becoming(&self, desired: &mut Desired, rows: &[Row]) {
+    pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {
         for target in
             desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).filter(|it| is_target(it))
         {
@@ -41,19 +41,19 @@ impl Control {
     /// As [`relocate`](Self::relocate); `RATE_LIMITED`.
     pub(super) async fn observe_formation(
         &self,
-        readying: &Readying<'_>,
+        plan_input: &FormationPlanInput<'_>,
         desired: &mut Desired,
         rows: &[Row],
     ) -> Result<(MoveFacts, BTreeMap<RowId, Observation>), ControlError> {
-        let (p, mut observed) = (readying.principal, BTreeMap::new());
-        let (Some(record), ObservePolicy::Live) = (readying.existing, readying.observe) else {
+        let (p, mut observed) = (plan_input.principal, BTreeMap::new());
+        let (Some(record), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((MoveFacts::default(), observed));
         };
         let may_connect = Self::may(p, &record.question("formations:UpdateFormation"));
         let mut relocations = Relocations { may_connect, ..Relocations::default() };
         self.relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed).await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
-        observed.extend(self.observe_with(p, readying.project, unseen, rows, Share::Whole).await?);
+        observed.extend(self.observe_with(p, plan_input.project, unseen, rows, Share::Whole).await?);
         Ok((relocations.facts, observed))
     }
 
@@ -69,7 +69,7 @@ impl Control {
     ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
         let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
-        if declared.is_empty() || !Self::may(p, &stack_question("stacks:ListStacks", &desired.project, "*")) {
+        if declared.is_empty() || !Self::may(p, &stack_request("stacks:ListStacks", &desired.project, "*")) {
             return Ok(Vec::new());
         }
         let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;

@@ -1,7 +1,7 @@
 //! Validation: everything that can be said without deploying, all at once.
 
 use super::plan::{UNBORN, UNNAMED};
-use super::prepare::Prepared;
+use super::prepare::CheckedTemplate;
 use super::project_defaults::taken_from_the_project;
 use crate::{Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
@@ -72,9 +72,9 @@ impl Control {
         supplied: &Supplied,
         found: &mut Diagnostics,
     ) -> Result<(), ControlError> {
-        let mut prepared = Prepared { template, warnings: Vec::new() };
+        let mut checked = CheckedTemplate { template, warnings: Vec::new() };
         let key = StackKey::new("".into(), UNNAMED);
-        let desired = match self.lower(&mut prepared, supplied, UNBORN.into(), key, false) {
+        let desired = match self.lower(&mut checked, supplied, UNBORN.into(), key, false) {
             Ok(desired) => desired,
             Err(error) => {
                 found.extend(error.diagnostics);

@@ -1,10 +1,10 @@
 //! Formations, as people read them: credentials masked.
 
 use super::Deploy;
-use super::masked::Readable;
+use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
 use super::record::{FormationRecord, FormationStatus, TYPE, live_link};
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::operations::OperationView;
 use crate::{Control, ControlError, Principal, TemplateInput};
 use formwork_iam::Srn;
@@ -131,7 +131,7 @@ impl Control {
         let may_get = |object: &StoredObject| {
             object.project.as_ref().is_some_and(|project| {
                 let srn = Srn::new(project, super::SRN_TYPE, &object.id);
-                Self::may(p, &Question::new("formations:GetFormation", project, srn))
+                Self::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
             })
         };
         let page = if p.is_unlimited() {
@@ -187,14 +187,14 @@ impl Control {
         })
     }
 
-    fn readable_of(&self, record: &FormationRecord) -> Result<Arc<Readable>, ControlError> {
+    fn readable_of(&self, record: &FormationRecord) -> Result<Arc<MaskedTemplate>, ControlError> {
         if let Some(readable) = self.masked_templates.get(&record.id, record.version) {
             return Ok(readable);
         }
         let (template, found) = self.readable(record.template(&self.key)?);
         let outputs = record.doc.outputs.as_ref();
         let credentials = outputs.map(|outputs| credential_outputs(&found, outputs)).unwrap_or_default();
-        let readable = Arc::new(Readable { template: Arc::new(template), credentials });
+        let readable = Arc::new(MaskedTemplate { template: Arc::new(template), credentials });
         let bytes = record.doc.template.as_ref().map_or(0, |sealed| sealed.as_str().len());
         self.masked_templates.put(&record.id, record.version, &readable, bytes);
         Ok(readable)

@@ -1,4 +1,4 @@
-//! The drift of a stack or a formation, with what its history says of it; and that of all of a project.
+//! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
 use crate::query::Query;
 use crate::{Control, ControlError, Principal, ResourceDrift, StackDrift};

@@ -1,6 +1,6 @@
-//! What waits for what in a forma.
+//! The dependency graph of a forma.
 
-use crate::forma::plan::{Making, PLAN, referred, stack_labels, stack_question};
+use crate::forma::plan::{FormaPlanInput, PLAN, referred, stack_labels, stack_request};
 use crate::{Control, ControlError, Principal};
 use formwork_forma::{DesireRequest, Forma, desired};
 use formwork_model::{
@@ -88,7 +88,7 @@ impl Control {
     ) -> Result<FormaGraph, ControlError> {
         let project = Self::project_of(p, project)?;
         for label in stack_labels(forma) {
-            Self::demand(p, &stack_question(PLAN, &project, &label))?;
+            Self::demand(p, &stack_request(PLAN, &project, &label))?;
         }
         self.demand_project(&project).await?;
         let desired = desired(
@@ -102,8 +102,8 @@ impl Control {
         );
         let rows = self.rows_around(&desired).await?;
         let known = referred(&desired);
-        let making = Making { rows, known, ..Making::new(desired) };
-        Ok(graph(&self.forma_plan(&making)?.plan))
+        let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
+        Ok(graph(&self.forma_plan(&input)?.plan))
     }
 
     /// The rows of what is referred to and not declared.

@@ -1,9 +1,9 @@
-//! What formae have made, as people read it and ask for it.
+//! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
 
-use crate::background::discovery::{FoundDoc, found_id};
+use crate::background::discovery::{UnmanagedDoc, found_id};
 use crate::background::health::TargetHealth;
 use crate::deploy::scopes::{ScopeSource, Scopes};
-use crate::forma::plan::stack_question;
+use crate::forma::plan::stack_request;
 use crate::forma::stacks::StackRecord;
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, TARGETS, truth};
 use crate::{Control, ControlError, Principal};
@@ -60,7 +60,7 @@ impl InventoryResource {
         }
     }
 
-    fn found(project: &ProjectId, doc: FoundDoc) -> Self {
+    fn found(project: &ProjectId, doc: UnmanagedDoc) -> Self {
         Self {
             id: found_id(project, &doc.target, &doc.type_name, &doc.native_id),
             stack: UNMANAGED.to_owned(),
@@ -122,13 +122,13 @@ pub struct InventoryPolicy {
     pub stacks: Vec<String>,
 }
 
-/// A resource's row, as it is asked for.
-pub(crate) struct Listed<'a> {
+/// A row and the label of its stack, as a query sees them.
+pub(crate) struct SearchableRow<'a> {
     pub(crate) stack: &'a str,
     pub(crate) row: &'a Row,
 }
 
-impl Searchable for Listed<'_> {
+impl Searchable for SearchableRow<'_> {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         let object = self.row.current.as_ref();
         let value = match field {
@@ -229,7 +229,7 @@ impl Control {
         field: &str,
     ) -> Result<Vec<StackRecord>, ControlError> {
         let mut stacks = self.stack_records(project, query, field).await?;
-        let may = |label: &str| Self::may(p, &stack_question("stacks:ListStacks", project, label));
+        let may = |label: &str| Self::may(p, &stack_request("stacks:ListStacks", project, label));
         stacks.retain(|stack| may(&stack.doc.label));
         Ok(stacks)
     }
@@ -251,11 +251,13 @@ impl Control {
         for record in self.visible_stacks(p, &project, &query, "stack").await? {
             let stack = &record.doc.label;
             let mut rows = self.reader.rows(&record.id).await?;
-            rows.retain(|row| row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack, row }));
+            rows.retain(|row| {
+                row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack, row })
+            });
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
             resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
         }
-        if Self::may(p, &stack_question("stacks:ListStacks", &project, "*")) {
+        if Self::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
             let found = self.unmanaged(&project, &query).await?;
             resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
         }
@@ -283,7 +285,7 @@ impl Control {
         &self,
         project: &ProjectId,
         query: &Query,
-    ) -> Result<Vec<FoundDoc>, ControlError> {
+    ) -> Result<Vec<UnmanagedDoc>, ControlError> {
         let mut unmanaged = Vec::new();
         if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
             return Ok(unmanaged);
@@ -308,7 +310,7 @@ impl Control {
     ) -> Result<Vec<InventoryTarget>, ControlError> {
         let project = Self::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
-        Self::demand(p, &stack_question("stacks:ListStacks", &project, "*"))?;
+        Self::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
         let mut targets = Vec::new();
         for row in self.reader.rows(&target_stack(&project)).await? {
             let Some(object) = &row.current else { continue };
@@ -343,7 +345,7 @@ impl Control {
         let stacks = self.visible_stacks(p, &project, &Query::default(), "stack").await?;
         // One that no stack has is shown to who may list them all.
         let mut named = self.named_policies(&project).await?;
-        if !Self::may(p, &stack_question("stacks:ListStacks", &project, "*")) {
+        if !Self::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
             let has = |label: &str| {
                 stacks
                     .iter()

@@ -1,6 +1,6 @@
-//! How much a project has (`forma-behaviour.md` §6.7).
+//! Counts of the stacks, resources and targets of a project.
 
-use crate::forma::plan::stack_question;
+use crate::forma::plan::stack_request;
 use crate::query::Query;
 use crate::{Control, ControlError, InventoryQuery, Principal};
 use formwork_model::{ProjectId, TypeName};
@@ -28,7 +28,7 @@ impl Control {
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub async fn stats(&self, p: &Principal, project_id: Option<ProjectId>) -> Result<Stats, ControlError> {
         let project = Self::project_of(p, project_id.as_ref())?;
-        Self::demand(p, &stack_question("stacks:ListStacks", &project, "*"))?;
+        Self::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
         let (mut stats, all) = (Stats::default(), Query::default());
         for target in self.forma_targets(p, &InventoryQuery { project_id, query: None }).await? {
             *stats.targets.entry(target.health.state.name()).or_default() += 1;

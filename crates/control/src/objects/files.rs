@@ -1,7 +1,7 @@
-//! The bytes of files, and the price list of a project: what their routes do beyond CRUD.
+//! The routes of files and price lists that go beyond CRUD.
 
 use super::resources::{caller, named_project, within};
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::{Control, ControlError, JsonMap, Principal};
 use formwork_iam::{Context, Srn};
 use formwork_model::{Json, ProjectId, TypeName};
@@ -18,16 +18,16 @@ impl Control {
         let named = named_project(&mut body)?;
         let body = Json::Object(body);
         let project = self.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
-        let question = Question { context: Context::of_properties(&body), ..Self::uploading(&project) };
+        let question = AccessRequest { context: Context::of_properties(&body), ..Self::uploading(&project) };
         let permit = self.permit(p, &question, "").await?;
         self.demand_project(&project).await?;
-        let platform = self.making(permit, "", Json::Null, &project);
+        let platform = self.input(permit, "", Json::Null, &project);
         Ok(platform.rest_upload(&caller(p), &project, body).await?)
     }
 
     /// Whether files may be uploaded to a project.
-    pub(crate) fn uploading(project: &ProjectId) -> Question<'_> {
-        Question::new("files:UploadFile", project, Srn::any(project, FILE))
+    pub(crate) fn uploading(project: &ProjectId) -> AccessRequest<'_> {
+        AccessRequest::new("files:UploadFile", project, Srn::any(project, FILE))
     }
 
     /// The bytes of a file.
@@ -59,12 +59,12 @@ impl Control {
         let permit = self.permit(p, &Self::pricing(project), project.as_str()).await?;
         self.demand_project(project).await?;
         let detail = serde_json::json!({ "prices": prices.len() });
-        let platform = self.making(permit, project.as_str(), detail, project);
+        let platform = self.input(permit, project.as_str(), detail, project);
         Ok(platform.rest_set_prices(&caller(p), project, prices).await?)
     }
 
     /// Whether the prices of a project may be set.
-    pub(crate) fn pricing(project: &ProjectId) -> Question<'_> {
-        Question::new("projects:ManageProjectPrices", project, Srn::any(project, "*"))
+    pub(crate) fn pricing(project: &ProjectId) -> AccessRequest<'_> {
+        AccessRequest::new("projects:ManageProjectPrices", project, Srn::any(project, "*"))
     }
 }

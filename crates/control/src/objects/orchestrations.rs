@@ -1,7 +1,7 @@
-//! Checking the graph of an orchestration without making one.
+//! Validates the graph of an orchestration without creating it.
 
 use super::resources::named_project;
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::{Control, ControlError, JsonMap, Principal, Validation};
 use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId};
@@ -27,6 +27,6 @@ impl Control {
     pub(crate) fn demand_validating(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
         let project = Self::project_of(p, project)?;
         let srn = Srn::any(&project, "orchestration");
-        Self::demand(p, &Question::new("orchestrations:ValidateOrchestration", &project, srn))
+        Self::demand(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
     }
 }

@@ -1,4 +1,4 @@
-//! Owner marks: which formation has a resource, so that its own routes can say so.
+//! Finds the formation that manages an object.
 
 use crate::{Control, ControlError};
 use formwork_model::{Label, NativeId, Row, StackId, TypeName};

@@ -1,6 +1,6 @@
 //! Projects: the boundary of names, references and authorisation.
 
-use crate::access::authorise::Question;
+use crate::access::authorise::AccessRequest;
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_iam::Srn;
@@ -79,7 +79,7 @@ impl Control {
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
     pub async fn create_project(&self, p: &Principal, name: &str) -> Result<Project, ControlError> {
-        let question = Question::global("projects:CreateProject", Srn::any_global(TYPE));
+        let question = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
         let permit = self.permit(p, &question, "").await?;
         check_name(name)?;
         let object = named(name);
@@ -178,7 +178,7 @@ impl Control {
     }
 
     /// Whether a project may be changed.
-    pub(crate) fn updating(id: &ProjectId) -> Question<'_> {
+    pub(crate) fn updating(id: &ProjectId) -> AccessRequest<'_> {
         looking("projects:UpdateProject", id)
     }
 
@@ -198,7 +198,7 @@ impl Control {
     pub(crate) async fn audit_read(
         &self,
         p: &Principal,
-        question: &Question<'_>,
+        question: &AccessRequest<'_>,
         subject: &str,
     ) -> Result<(), ControlError> {
         let Some(project) = question.project else { return Ok(()) };
@@ -226,7 +226,7 @@ impl Control {
         srn_type: &str,
     ) -> Result<(), ControlError> {
         for project in &self.reads_audited(projects).await? {
-            let question = Question::new(action, project, Srn::any(project, srn_type));
+            let question = AccessRequest::new(action, project, Srn::any(project, srn_type));
             self.store.audit(self.judged(p, &question, "")).await?;
         }
         Ok(())
@@ -326,8 +326,8 @@ fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> R
     })
 }
 
-fn looking<'a>(action: &'a str, id: &'a ProjectId) -> Question<'a> {
-    Question::new(action, id, Srn::new(id, TYPE, id.as_str()))
+fn looking<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
+    AccessRequest::new(action, id, Srn::new(id, TYPE, id.as_str()))
 }
 
 fn missing(id: &ProjectId) -> ControlError {

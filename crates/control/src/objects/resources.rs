@@ -1,13 +1,13 @@
-//! CRUD of the platform's types: the same functions that a deploy runs, through the same rules.
+//! CRUD for the types of the platform, through the same functions and rules as a deploy.
 
 use crate::access::actions::{Access, Target, Verb};
 use crate::access::authorise::{Permit, forbidden};
-use crate::access::write_check::{About, Decided};
+use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{Control, ControlError, JsonMap, Principal};
 use formwork_model::{Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_platform::{
-    ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
-    RestParent, RestRoute, shown_properties,
+    ActionMethod, Caller, CallerKind, Made, MaySee, Platform, PlatformError, RestAction, RestList,
+    RestParent, RestRoute, SearchableRow, shown_properties,
 };
 use formwork_store_core::{AuditRecord, Page, StoredObject};
 use rand::RngExt as _;
@@ -41,7 +41,7 @@ impl Control {
             self.demand_project(project).await?;
         }
         let record = permit.record("", Json::Null);
-        let decided = Decided { record, made_in: project.clone(), about: None };
+        let decided = WriteCheck { record, made_in: project.clone(), about: None };
         let platform = self.platform.accompanied(Arc::new(decided));
         let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
         if made.existed {
@@ -174,7 +174,7 @@ impl Control {
         p: &Principal,
         type_name: &TypeName,
         id: &str,
-        (action, listed): (&RestAction, &Listed),
+        (action, listed): (&RestAction, &SearchableRow),
         slice: (usize, usize),
     ) -> Result<Page<Json>, ControlError> {
         let access = self.access(type_name)?;
@@ -374,25 +374,32 @@ impl Control {
 
     /// The platform for one call whose transaction writes down that something may be made, and checks
     /// that its project is still there.
-    pub(crate) fn making(
-        &self,
-        permit: Permit,
-        subject: &str,
-        detail: Json,
-        project: &ProjectId,
-    ) -> Platform {
+    pub(crate) fn input(&self, permit: Permit, subject: &str, detail: Json, project: &ProjectId) -> Platform {
         let record = permit.record(subject, detail);
-        self.platform.accompanied(Arc::new(Decided { record, made_in: Some(project.clone()), about: None }))
+        self.platform.accompanied(Arc::new(WriteCheck {
+            record,
+            made_in: Some(project.clone()),
+            about: None,
+        }))
     }
 
     /// The platform for one call whose transaction writes the decision on an object down, and holds
     /// it against the object as it is then.
-    fn deciding(&self, permit: Permit, detail: Json, p: &Principal, object: &StoredObject) -> Deciding {
+    fn deciding(
+        &self,
+        permit: Permit,
+        detail: Json,
+        p: &Principal,
+        object: &StoredObject,
+    ) -> AuditedPlatform {
         let record = permit.record(&object.id, detail);
-        let about =
-            About { principal: p.clone(), object: object.clone(), catalog: Arc::clone(&self.catalog) };
-        let decided = Decided { record: record.clone(), made_in: None, about: Some(about) };
-        Deciding { platform: self.platform.accompanied(Arc::new(decided)), record }
+        let about = CheckedObject {
+            principal: p.clone(),
+            object: object.clone(),
+            catalog: Arc::clone(&self.catalog),
+        };
+        let decided = WriteCheck { record: record.clone(), made_in: None, about: Some(about) };
+        AuditedPlatform { platform: self.platform.accompanied(Arc::new(decided)), record }
     }
 
     /// What came of a call. A decision that turned in its transaction is in the audit as a refusal.
@@ -412,8 +419,8 @@ impl Control {
     }
 }
 
-/// The platform for one call, and what the audit has of it.
-struct Deciding {
+/// The platform for one call, with the audit record of that call.
+struct AuditedPlatform {
     platform: Platform,
     record: AuditRecord,
 }

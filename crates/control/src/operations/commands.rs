@@ -1,5 +1,5 @@
-//! Commands: operations as the forma side shows them, finds them and stops them (`forma-behaviour.md` §2.8, §8.4).
-//! Those on formations are among them, since there is one table of operations.
+//! Commands: operations under the names that the forma side uses. Operations on formations are included, since
+//! all operations share one table.
 
 use crate::background::stack_policies::source;
 use crate::operations::{follows, stacks_of};
@@ -24,9 +24,9 @@ pub struct CommandQuery {
     pub query: Option<String>,
 }
 
-/// Which commands are to stop.
+/// Selects the commands to cancel.
 #[derive(Clone, Debug)]
-pub enum Canceling {
+pub enum CancelSelector {
     /// This one, in whichever project.
     One(OperationId),
     /// Those that are found; the principal's last one if no query is given.
@@ -253,12 +253,12 @@ impl Control {
     pub async fn cancel_commands(
         &self,
         p: &Principal,
-        which: &Canceling,
+        which: &CancelSelector,
         force: bool,
     ) -> Result<Vec<OperationId>, ControlError> {
         let running = match which {
-            Canceling::One(id) => self.running_one(p, id).await?,
-            Canceling::Found(asked) => self.running_of(p, asked).await?,
+            CancelSelector::One(id) => self.running_one(p, id).await?,
+            CancelSelector::Found(asked) => self.running_of(p, asked).await?,
         };
         let mut canceled = Vec::new();
         for record in running {

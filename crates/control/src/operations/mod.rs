@@ -1,13 +1,13 @@
-//! Operations, as people follow them.
+//! Reading, following and canceling operations.
 
 mod commands;
 
 pub use commands::{
-    Canceling, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 
-use crate::access::authorise::Question;
-use crate::forma::{self, stack_question};
+use crate::access::authorise::AccessRequest;
+use crate::forma::{self, stack_request};
 use crate::{Control, ControlError, Principal};
 use formwork_engine::{CancelOutcome, Waiting};
 use formwork_forma::is_forma_stack;
@@ -128,7 +128,7 @@ impl Control {
     pub async fn cancel(&self, p: &Principal, id: &OperationId, force: bool) -> Result<(), ControlError> {
         let record = self.operation_record(p, id).await?;
         let mut permits = Vec::new();
-        for question in about(&record, Asked::Start) {
+        for question in about(&record, Intent::Start) {
             permits.push(self.permit(p, &question, id.as_str()).await?);
         }
         if record.status.is_final() {
@@ -154,12 +154,13 @@ impl Control {
 /// Who started an operation may follow it, and so may whoever could have, or may read what it is on.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
     let may = |asked| about(record, asked).iter().all(|question| Control::may(p, question));
-    Control::sees(p, &record.project) && (p.actor == record.actor || may(Asked::Follow) || may(Asked::Start))
+    Control::sees(p, &record.project)
+        && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
-/// What is asked of an operation.
+/// What a caller wants to do with an operation.
 #[derive(Clone, Copy, Debug)]
-enum Asked {
+enum Intent {
     Follow,
     Start,
 }
@@ -179,24 +180,24 @@ pub(crate) fn starting(kind: OperationKind) -> &'static str {
 }
 
 /// The questions about what an operation is on: its formation, or each of its stacks. All must be answered by yes.
-fn about(record: &OperationRecord, asked: Asked) -> Vec<Question<'_>> {
+fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
         let action = match (asked, record.kind) {
-            (Asked::Follow, _) => "stacks:ListStacks",
-            (Asked::Start, OperationKind::Delete) => forma::DESTROY,
-            (Asked::Start, OperationKind::Create | OperationKind::Update) => forma::APPLY,
+            (Intent::Follow, _) => "stacks:ListStacks",
+            (Intent::Start, OperationKind::Delete) => forma::DESTROY,
+            (Intent::Start, OperationKind::Create | OperationKind::Update) => forma::APPLY,
         };
-        let of = |label: &str| stack_question(action, &record.project, label);
+        let of = |label: &str| stack_request(action, &record.project, label);
         let named: Vec<_> = stacks_of(record).map(of).collect();
         return if named.is_empty() { vec![of("*")] } else { named };
     }
     let action = match asked {
-        Asked::Follow => "formations:ListFormationEvents",
-        Asked::Start => starting(record.kind),
+        Intent::Follow => "formations:ListFormationEvents",
+        Intent::Start => starting(record.kind),
     };
     let formation = record.stacks.first().map_or("*", StackId::as_str);
     let srn = Srn::new(&record.project, crate::formation::SRN_TYPE, formation);
-    vec![Question::new(action, &record.project, srn)]
+    vec![AccessRequest::new(action, &record.project, srn)]
 }
 
 /// The stacks of an operation, by name. Where targets live is none that anybody named.

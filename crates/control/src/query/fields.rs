@@ -50,7 +50,7 @@ pub(crate) const RESOURCES: Vocabulary = Vocabulary {
 };
 
 /// Resources that are to be destroyed.
-pub(crate) const DOOMED: Vocabulary = Vocabulary {
+pub(crate) const DESTROYABLE: Vocabulary = Vocabulary {
     about: "resources to destroy",
     fields: &[
         text("stack"),

@@ -19,7 +19,7 @@ mod pattern;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use fields::{COMMANDS, DOOMED, POLICIES, RESOURCES, STACKS, TARGETS};
+pub(crate) use fields::{COMMANDS, DESTROYABLE, POLICIES, RESOURCES, STACKS, TARGETS};
 
 use crate::ControlError;
 use fields::Vocabulary;

@@ -16,16 +16,16 @@ const MOST_OPEN: usize = 16;
 /// The name under which places name a query.
 const FILE: &str = "query";
 
-/// Why a text is no query.
+/// An error in the text of a query.
 #[derive(Debug)]
-pub(super) struct Mistake {
+pub(super) struct SyntaxError {
     pub(super) at: Range<usize>,
     message: String,
     hint: Option<String>,
     note: Option<String>,
 }
 
-impl Mistake {
+impl SyntaxError {
     fn new(at: Range<usize>, message: impl Into<String>) -> Self {
         Self { at, message: message.into(), hint: None, note: None }
     }
@@ -55,10 +55,10 @@ fn position(text: &str, at: usize) -> (u32, u32) {
     (number(before.matches('\n').count()), number(line.chars().count()))
 }
 
-pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query, Mistake> {
+pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query, SyntaxError> {
     if text.len() > LONGEST {
         let message = format!("A query has at most {LONGEST} bytes; this one has {}", text.len());
-        return Err(Mistake::new(0..0, message));
+        return Err(SyntaxError::new(0..0, message));
     }
     let mut parser = Parser { text, at: 0, vocabulary };
     let mut terms = Vec::new();
@@ -69,7 +69,10 @@ pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query
             return Ok(Query { terms });
         }
         if terms.len() == MOST_TERMS {
-            return Err(Mistake::new(start..text.len(), format!("A query has at most {MOST_TERMS} terms")));
+            return Err(SyntaxError::new(
+                start..text.len(),
+                format!("A query has at most {MOST_TERMS} terms"),
+            ));
         }
         terms.push(parser.term()?);
     }
@@ -98,7 +101,7 @@ impl Parser<'_> {
         }
     }
 
-    fn term(&mut self) -> Result<Term, Mistake> {
+    fn term(&mut self) -> Result<Term, SyntaxError> {
         let sign = match self.peek() {
             Some('-') => Sign::Excluded,
             _ => Sign::Wanted,
@@ -123,22 +126,22 @@ impl Parser<'_> {
     }
 
     /// A word without a field.
-    fn no_field(&self, word: &str, at: Range<usize>) -> Mistake {
-        let mistake = Mistake::new(at, format!("`{word}` names no field: a term is `field:value`"));
+    fn no_field(&self, word: &str, at: Range<usize>) -> SyntaxError {
+        let mistake = SyntaxError::new(at, format!("`{word}` names no field: a term is `field:value`"));
         let mistake = match word {
             "AND" | "and" => mistake.hint("all fields must pass anyway: leave it out"),
             "OR" | "or" => mistake.hint("terms of the same field are alternatives: `stack:a stack:b`"),
             "NOT" | "not" => mistake.hint("a `-` before a term excludes: `-stack:a`"),
             _ => mistake,
         };
-        Mistake { note: Some(self.known()), ..mistake }
+        SyntaxError { note: Some(self.known()), ..mistake }
     }
 
-    fn field(&self, name: &str, at: Range<usize>) -> Result<&'static Field, Mistake> {
+    fn field(&self, name: &str, at: Range<usize>) -> Result<&'static Field, SyntaxError> {
         if let Some(field) = self.vocabulary.fields.iter().find(|field| field.name == name) {
             return match field.values {
                 Values::Fixed(why) => {
-                    Err(Mistake::new(at, format!("`{name}` can't be asked for here: {why}")))
+                    Err(SyntaxError::new(at, format!("`{name}` can't be asked for here: {why}")))
                 }
                 _ => Ok(field),
             };
@@ -146,7 +149,7 @@ impl Parser<'_> {
         let message = format!("there is no field `{name}` of {}", self.vocabulary.about);
         let names = self.vocabulary.fields.iter().map(|field| field.name);
         let hint = Suggest::default().hint(name, names);
-        Err(Mistake { hint, note: Some(self.known()), ..Mistake::new(at, message) })
+        Err(SyntaxError { hint, note: Some(self.known()), ..SyntaxError::new(at, message) })
     }
 
     fn known(&self) -> String {
@@ -155,7 +158,7 @@ impl Parser<'_> {
     }
 
     /// A value between quotes: nothing in it stands for anything else.
-    fn quoted(&mut self) -> Result<Pattern, Mistake> {
+    fn quoted(&mut self) -> Result<Pattern, SyntaxError> {
         let start = self.at;
         self.next();
         let mut value = String::new();
@@ -174,18 +177,18 @@ impl Parser<'_> {
             Some(letter) if !letter.is_whitespace() => {
                 let message = format!("`{letter}` stands right behind a quoted value");
                 let at = self.at..self.at + letter.len_utf8();
-                Err(Mistake::new(at, message).hint(r#"a quote within quotes is `\"`"#))
+                Err(SyntaxError::new(at, message).hint(r#"a quote within quotes is `\"`"#))
             }
             _ => Ok(Pattern { parts: vec![value] }),
         }
     }
 
-    fn unclosed(&self, start: usize) -> Mistake {
-        Mistake::new(start..self.text.len(), "this quote is not closed")
+    fn unclosed(&self, start: usize) -> SyntaxError {
+        SyntaxError::new(start..self.text.len(), "this quote is not closed")
     }
 
     /// A value that ends with the next white space.
-    fn bare(&mut self, field: &str) -> Result<Pattern, Mistake> {
+    fn bare(&mut self, field: &str) -> Result<Pattern, SyntaxError> {
         let start = self.at;
         let mut parts = vec![String::new()];
         while let Some(letter) = self.peek().filter(|letter| !letter.is_whitespace()) {
@@ -197,15 +200,15 @@ impl Parser<'_> {
                     continue;
                 }
                 '\\' => self.next().ok_or_else(|| {
-                    Mistake::new(here..self.text.len(), r"nothing follows this `\`")
+                    SyntaxError::new(here..self.text.len(), r"nothing follows this `\`")
                         .hint(r"itself it is `\\`")
                 })?,
                 '?' => {
-                    return Err(Mistake::new(here..self.at, "`?` stands for no letter here")
+                    return Err(SyntaxError::new(here..self.at, "`?` stands for no letter here")
                         .hint(r"`*` stands for any text; a question mark itself is `\?`"));
                 }
                 '"' => {
-                    return Err(Mistake::new(here..self.at, "a quote within a value")
+                    return Err(SyntaxError::new(here..self.at, "a quote within a value")
                         .hint(r#"quote all of the value, or write `\"`"#));
                 }
                 letter => letter,
@@ -217,30 +220,30 @@ impl Parser<'_> {
         let pattern = Pattern { parts };
         let at = start..self.at;
         if at.is_empty() {
-            return Err(Mistake::new(at, format!("`{field}:` has no value"))
+            return Err(SyntaxError::new(at, format!("`{field}:` has no value"))
                 .hint(format!("an empty one is `{field}:\"\"`")));
         }
         if pattern.is_anything() {
-            return Err(Mistake::new(at, "a `*` alone passes everything").hint("leave the term out"));
+            return Err(SyntaxError::new(at, "a `*` alone passes everything").hint("leave the term out"));
         }
         if pattern.open() > MOST_OPEN {
-            return Err(Mistake::new(at, format!("a value has at most {MOST_OPEN} `*`")));
+            return Err(SyntaxError::new(at, format!("a value has at most {MOST_OPEN} `*`")));
         }
         Ok(pattern)
     }
 }
 
 /// Whether a field can have a value.
-fn check(field: &Field, pattern: &Pattern, at: Range<usize>) -> Result<(), Mistake> {
+fn check(field: &Field, pattern: &Pattern, at: Range<usize>) -> Result<(), SyntaxError> {
     let Values::OneOf(values) = field.values else { return Ok(()) };
     if values.iter().any(|value| pattern.matches(value)) {
         return Ok(());
     }
     let name = field.name;
     let mistake = match pattern.exactly() {
-        Some(value) => Mistake::new(at, format!("`{name}` is never `{value}`")),
-        None => Mistake::new(at, format!("`{name}` is never like that")),
+        Some(value) => SyntaxError::new(at, format!("`{name}` is never `{value}`")),
+        None => SyntaxError::new(at, format!("`{name}` is never like that")),
     };
     let hint = pattern.exactly().and_then(|value| Suggest::default().hint(value, values.iter().copied()));
-    Err(Mistake { hint, note: Some(format!("values: {}", values.join(", "))), ..mistake })
+    Err(SyntaxError { hint, note: Some(format!("values: {}", values.join(", "))), ..mistake })
 }

@@ -72,7 +72,7 @@ fn terms_name_fields_and_all_fields_must_pass() {
 /// `forma-behaviour.md` §12.1, defect 6: the `::` of a type needs no escaping, in no kind of query.
 #[test]
 fn defect_6_colons_of_a_type_are_part_of_its_name() {
-    for vocabulary in [&RESOURCES, &DOOMED] {
+    for vocabulary in [&RESOURCES, &DESTROYABLE] {
         for text in ["type:AWS::S3::Bucket", r"type:AWS\:\:S3\:\:Bucket", r#"type:"AWS::S3::Bucket""#] {
             let query = Query::parse(text, vocabulary).expect(text);
             assert!(query.passes(&bucket()), "{text}");
@@ -147,7 +147,7 @@ fn mistakes_have_their_place_and_say_what_helps() {
     }
     assert_eq!(mistake("managed:ture", &RESOURCES).2, "did you mean `true`?");
     assert_eq!(
-        mistake("managed:true", &DOOMED).0,
+        mistake("managed:true", &DESTROYABLE).0,
         "`managed` can't be asked for here: only what is managed is ever destroyed"
     );
 }

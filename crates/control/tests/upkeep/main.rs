@@ -6,8 +6,8 @@ mod plans;
 mod world;
 
 use formwork_control::{
-    Cadence, Clock, DestroyForma, DiscoveryTimers, Doomed, HealthState, InventoryQuery, PolicyTimers,
-    SyncTimers,
+    Cadence, Clock, DestroyForma, DestroySelector, DiscoveryTimers, HealthState, InventoryQuery,
+    PolicyTimers, SyncTimers,
 };
 use formwork_model::{Json, OperationErrorCode, Timestamp, WireCode};
 use formwork_store::{MemOptions, MemStore};
@@ -48,7 +48,7 @@ impl World {
         self.control.discover_found(&self.admin, None, None).await.unwrap();
     }
 
-    async fn destroy(&self, what: Doomed) {
+    async fn destroy(&self, what: DestroySelector) {
         let request = DestroyForma {
             project_id: None,
             what,
@@ -147,7 +147,7 @@ async fn a_new_target_is_looked_into_soon_and_what_was_found_goes_with_it() {
     }
     assert_eq!(looks, [1, 11, 21]);
     assert_eq!(world.listed("managed:false").await, ["web=x"]);
-    world.destroy(Doomed::Declared(world.request(forma("a", 0)).forma)).await;
+    world.destroy(DestroySelector::Declared(world.request(forma("a", 0)).forma)).await;
     assert!(world.listed("managed:false").await.is_empty());
 }
 
@@ -189,7 +189,7 @@ async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_
     world.cloud().calls = 0;
     let expired = world.control.check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(expired.outcome.unwrap_err().code, WireCode::TargetReaped);
-    world.destroy(Doomed::Found("target:here".to_owned())).await;
+    world.destroy(DestroySelector::Found("target:here".to_owned())).await;
     assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 0);
     assert_eq!(world.cloud().calls, 0);
 }
@@ -212,6 +212,6 @@ async fn a_project_is_not_deleted_from_under_its_stacks() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
     let refused = world.control.delete_project(&world.admin, &world.project).await.unwrap_err();
     assert_eq!(refused.code, WireCode::ProjectHasDependents);
-    world.destroy(Doomed::Stack("a".to_owned())).await;
+    world.destroy(DestroySelector::Stack("a".to_owned())).await;
     world.control.delete_project(&world.admin, &world.project).await.unwrap();
 }

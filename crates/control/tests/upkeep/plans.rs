@@ -1,7 +1,7 @@
 //! What a plan shows beside its steps: plugins' reviews and changed settings.
 
 use crate::world::{Cloud, World, forma};
-use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, Doomed, PlannedForma};
+use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma};
 use formwork_model::{Json, WireCode};
 use serde_json::json;
 
@@ -37,7 +37,7 @@ async fn a_plugin_warns_of_updates_and_deletes_and_is_not_asked_about_the_rest()
     );
     assert_eq!(warnings(&plan(&world, forma("app", 1)).await), [r#"Delete app1: "declared" to null"#]);
 
-    let what = Doomed::Stack("app".to_owned());
+    let what = DestroySelector::Stack("app".to_owned());
     let destroy = DestroyForma {
         project_id: None,
         what,
@@ -135,7 +135,7 @@ async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
     world.apply(alone.clone()).await.unwrap();
     assert!(!plan(&world, alone.clone()).await.changes_anything());
 
-    let what = Doomed::Declared(world.request(alone).forma);
+    let what = DestroySelector::Declared(world.request(alone).forma);
     let destroy = DestroyForma {
         project_id: None,
         what,

@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::{get, post};
 use formwork_api as wire;
-use formwork_control::{Canceling, CommandQuery};
+use formwork_control::{CancelSelector, CommandQuery};
 use formwork_model::ProjectId;
 
 const PROJECT: Parameter = Parameter {
@@ -96,9 +96,9 @@ async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Requ
     let reading = Reading::open(app.options.body).or_empty();
     let body: wire::CancelCommands = reading.read(&app, &principal, request).await?;
     let which = match (body.command_id, body.query) {
-        (Some(id), None) => Canceling::One(id.into()),
+        (Some(id), None) => CancelSelector::One(id.into()),
         (None, query) => {
-            Canceling::Found(CommandQuery { project_id: body.project_id.map(ProjectId::from), query })
+            CancelSelector::Found(CommandQuery { project_id: body.project_id.map(ProjectId::from), query })
         }
         (Some(_), Some(_)) => {
             return Err(ApiFailure::validation("To cancel takes one of `command_id` and `query`"));

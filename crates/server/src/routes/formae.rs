@@ -217,7 +217,7 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
     let found = detached(async move {
         control.discover_found(&principal, project.as_ref(), body.target.as_deref()).await
     });
-    let control::FoundAll { found, left_out } = found.await?;
+    let control::DiscoveryReport { found, left_out } = found.await?;
     let view = |found: control::FoundResource| wire::FoundResource {
         label: found.label,
         type_name: found.type_name.to_string(),
@@ -326,8 +326,8 @@ async fn destroy(
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let what = match (body.forma, body.query, body.plan) {
-        (Some(json), None, None) => control::Doomed::Declared(forma(json, body.places, &project)?),
-        (None, Some(query), None) => control::Doomed::Found(query),
+        (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
+        (None, Some(query), None) => control::DestroySelector::Found(query),
         _ => return Err(ApiFailure::validation("To destroy takes one of `forma` and `query`")),
     };
     let destroy = control::DestroyForma {

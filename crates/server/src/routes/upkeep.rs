@@ -98,14 +98,14 @@ fn view(seen: control::Synchronized) -> wire::Synchronized {
     }
 }
 
-fn unseen(unseen: control::Unseen) -> wire::Unseen {
+fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
     let (what, name) = match unseen.place {
-        control::Place::Stack(name) => ("stack", name),
-        control::Place::Namespace(name) => ("namespace", name),
-        control::Place::Type(name) => ("type", name),
+        control::SkipScope::Stack(name) => ("stack", name),
+        control::SkipScope::Namespace(name) => ("namespace", name),
+        control::SkipScope::Type(name) => ("type", name),
         // What lives nowhere in particular is named by whose it is.
-        control::Place::Target(name, namespace) if name.is_empty() => ("namespace", namespace),
-        control::Place::Target(name, _) => ("target", name),
+        control::SkipScope::Target(name, namespace) if name.is_empty() => ("namespace", namespace),
+        control::SkipScope::Target(name, _) => ("target", name),
     };
     wire::Unseen { what: what.to_owned(), name, resources: unseen.resources as u64, reason: unseen.reason }
 }
@@ -137,7 +137,7 @@ async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let reaping = detached(async move { control.reap(&principal, project.as_ref()).await }).await?;
-    let view = |it: control::Reaping| wire::TargetsReaped {
+    let view = |it: control::ReapReport| wire::TargetsReaped {
         targets: it.targets,
         command_id: Some(it.operation.to_string()),
     };

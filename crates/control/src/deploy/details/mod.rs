@@ -1,5 +1,4 @@
-//! What a plan shows of each change beyond its action: the properties and settings that differ, the target, and the
-//! warnings of its plugin. Both front ends use it.
+//! The details of a change: the properties and settings that differ, the target, and plugin warnings.
 
 mod properties;
 

@@ -4,7 +4,7 @@ use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma};
 use crate::formation::{FORMATION, FormationRecord, live_link};
-use crate::inventory::lists::Listed;
+use crate::inventory::lists::SearchableRow;
 use crate::query::Query;
 use crate::{Control, ControlError, Principal};
 use formwork_forma::extract::write::{Loss, Report};
@@ -60,7 +60,8 @@ impl Control {
         let mut found = Vec::new();
         for object in self.reader.objects(&live).await?.items {
             let record = FormationRecord::from_object(object)?;
-            let passes = |row: &Row| row.is_live() && query.passes(&Listed { stack: &record.doc.name, row });
+            let passes =
+                |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
             if Self::may(p, &record.question("formations:GetFormation"))
                 && self.reader.rows(&record.id).await?.iter().any(passes)
             {

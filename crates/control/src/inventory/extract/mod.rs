@@ -4,12 +4,12 @@ mod formation;
 mod output;
 mod template;
 
-use super::lists::Listed;
-use crate::background::discovery::FoundDoc;
+use super::lists::SearchableRow;
+use crate::background::discovery::UnmanagedDoc;
 use crate::deploy::scopes::{ScopeSource, Scopes};
 use crate::forma::api_versions::of_row;
 use crate::forma::from_rows::{Rows, by_id};
-use crate::forma::plan::stack_question;
+use crate::forma::plan::stack_request;
 use crate::query::{Query, RESOURCES, Searchable, truth};
 use crate::{Control, ControlError, Principal};
 use formwork_forma::Annotations;
@@ -110,7 +110,7 @@ impl Control {
         request.demand_valid()?;
         let mut material = Material::default();
         self.add_managed(p, &project, &query, &mut material).await?;
-        let sees_all = Self::may(p, &stack_question("stacks:ListStacks", &project, "*"));
+        let sees_all = Self::may(p, &stack_request("stacks:ListStacks", &project, "*"));
         if sees_all {
             self.add_found(&project, &query, &mut material).await?;
         }
@@ -143,7 +143,8 @@ impl Control {
             let rows = self.reader.rows(&stack.id).await?;
             let mut known = by_id(&rows);
             for row in &rows {
-                if row.is_live() && !reaped.hides(row) && query.passes(&Listed { stack: &label, row }) {
+                if row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack: &label, row })
+                {
                     let properties = self.properties_of(project, row, &mut known).await?;
                     material.resources.extend(managed(&label, row, properties));
                 }
@@ -222,7 +223,7 @@ impl Control {
     }
 }
 
-impl Searchable for FoundDoc {
+impl Searchable for UnmanagedDoc {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         let value = match field {
             "stack" => UNMANAGED,
