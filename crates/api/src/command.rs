@@ -1,4 +1,4 @@
-//! Commands on the wire: operations as the forma side names them (`forma-behaviour.md` §2.8).
+//! Commands on the wire. A command is the forma workflow's name for an operation.
 
 use crate::{ErrorDetail, Time};
 use serde::{Deserialize, Serialize};

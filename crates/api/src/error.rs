@@ -12,7 +12,7 @@ pub struct ErrorBody {
 }
 
 /// What went wrong: the same bag in an error answer, on a failed formation and on its operation.
-// Seed 4, "FormationOperation".
+// The code, message and details of an error.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct ErrorDetail {
     /// The code; `formwork explain` knows each.

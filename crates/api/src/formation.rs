@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// A formation.
-// Seed 4, "Formation".
+// A formation: a template and the resources that were deployed from it.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct Formation {
     /// Public id (`form_…`).
@@ -48,7 +48,7 @@ pub struct Formation {
 }
 
 /// How far a formation is.
-// Seed 4, "The formation stack itself has these statuses".
+// The status of a formation as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum FormationStatus {
@@ -84,7 +84,7 @@ impl FormationStatus {
 }
 
 /// A resource of a formation.
-// Seed 4, "FormationResource".
+// A resource of a formation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FormationResource {
     /// Public id (`form_res_…`).
@@ -105,7 +105,7 @@ pub struct FormationResource {
 }
 
 /// How far a resource is.
-// Seed 4, "Resource Lifecycle".
+// The lifecycle status of one resource.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum ResourceStatus {

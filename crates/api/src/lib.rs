@@ -1,7 +1,6 @@
 //! What travels between a client and the server: wire types, the error body, and a typed client.
 //!
-//! Names and order of fields are those of seed 4's data model and of `formations-behaviour.md` §1.3
-//! and §11; what is ours beyond them is optional and comes last.
+//! Clients depend on the names and the order of fields, so new fields are optional and come last.
 //!
 //! **Architecture invariant:** this crate does not know `control`: the server turns its views into
 //! these types. A client therefore compiles without the engine.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// One deploy or teardown.
-// Seed 4, "FormationOperation".
+// One deploy or destroy of a formation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct FormationOperation {
     /// Public id (`form_op_…`).

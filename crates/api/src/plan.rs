@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 /// The answer to a plan.
-// Seed 4, "Plan Diff".
+// The changes that a deploy would make.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct PlanResult {
     /// One change per resource, and one for each object that an earlier operation replaced and left.

@@ -10,8 +10,8 @@ pub(crate) enum Exit {
     Done,
     /// Input, deploy or plugin failed.
     Failed,
-    /// What was to be validated is invalid. For the seed's own name of the binary that is an answer
-    /// like any other (seed 4, "A Failed Deploy Still Answers 2xx": the outcome is the payload).
+    /// Validation found errors. If the binary is run as `soat`, this exits with 0, and the result is only in the
+    /// output.
     Invalid,
     /// Wrong usage.
     Usage,
@@ -32,7 +32,7 @@ pub(crate) enum Exit {
 }
 
 impl Exit {
-    /// The number, which for the seed's own name of the binary is 1 for every failure.
+    /// The exit code. If the binary is run as `soat`, every failure is 1.
     pub(crate) fn number(self, soat: bool) -> u8 {
         match self {
             Self::Done => 0,

@@ -1,4 +1,4 @@
-//! `--parameter` and `--env-file` (seed 4, "Providing Parameter Values via the CLI").
+//! Reads parameter values from `--parameter` and `--env-file`.
 
 use crate::env_file::EnvFile;
 use formwork_api::json::{self, JsonError, JsonProblem};

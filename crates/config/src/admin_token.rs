@@ -1,4 +1,4 @@
-//! The bearer token that a fresh data directory gets (architecture §7, "Authenticated always").
+//! The bearer token that is generated for a new data directory, so that even local requests are authenticated.
 
 use crate::{ConfigError, DataDir};
 use formwork_secret::{Secret, random_bytes};
@@ -8,7 +8,7 @@ use std::io::{self, Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 
-/// What every token begins with (`formations-behaviour.md` §1.4).
+/// The prefix of every token.
 const PREFIX: &str = "sk_";
 /// Hexadecimal digits after the prefix.
 const DIGITS: usize = 64;

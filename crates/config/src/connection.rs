@@ -1,4 +1,4 @@
-//! Which server a command talks to, and with which token (`formations-behaviour.md` §1.5).
+//! Chooses the server and the token that a command uses.
 
 use crate::{ConfigError, Environment, Profiles, name};
 use formwork_secret::Secret;
@@ -33,8 +33,7 @@ impl Connection {
     /// of the environment where there is one; else the URL of the environment alone, without a
     /// token. `FORMWORK_…` variables win over their `SOAT_…` twins, each on its own.
     ///
-    /// Where nothing at all is configured, the reference refuses; here the command talks to the
-    /// agent of its own data directory (architecture §7, "Embedded by default").
+    /// If nothing is configured, the command uses the agent of its own data directory.
     ///
     /// # Errors
     /// [`ConfigError::ProfileNotFound`] when a profile was asked for by name and is nowhere,

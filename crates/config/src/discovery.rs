@@ -1,4 +1,4 @@
-//! What the operator says of a plugin's discovery, as the plugins' file spells it (`forma-behaviour.md` §3.7).
+//! The operator's discovery settings for a plugin, as written in `plugins.json`.
 
 use formwork_plugin::{FilterCondition, LabelConfig, MatchFilter};
 use serde::Deserialize;

@@ -149,8 +149,7 @@ pub enum ConfigError {
         /// The key that was probably meant.
         nearest: Option<&'static str>,
     },
-    /// The profile that was asked for is in no file. The text is the one scripts know
-    /// (`formations-behaviour.md` §1.5).
+    /// The requested profile is not in any file. Scripts match this message, so it must not change.
     #[error("Profile \"{name}\" not found. Run: soat configure --profile {name}")]
     ProfileNotFound {
         /// Its name.

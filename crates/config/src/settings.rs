@@ -108,8 +108,7 @@ impl Settings {
         })
     }
 
-    /// Where `agent start --listen` listens when no address is given
-    /// (`formations-behaviour.md` §1.1, "default port 5047").
+    /// The default address of `agent start --listen`.
     pub const DEFAULT_LISTEN: SocketAddr = SocketAddr::new(IpAddr::V4(std::net::Ipv4Addr::LOCALHOST), 5047);
 
     /// Reads an address to listen on: `127.0.0.1:5047`, `[::1]:5047`, `localhost:5047`, or a port

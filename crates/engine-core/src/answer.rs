@@ -275,8 +275,8 @@ impl Operation {
         }
     }
 
-    /// The effect happened: the row has this object now. If it is another object than before, the
-    /// one before is deposed (seed 4, "Replacement").
+    /// Records that the call took effect and that the row now has this object. If it had a different object, that one
+    /// is deposed, to be deleted later.
     pub(crate) fn settle_present(
         &mut self,
         now: Timestamp,

@@ -204,8 +204,8 @@ pub struct ReadCall {
     pub deadline: Timestamp,
 }
 
-/// What a list is told of the object that others are part of (seed 1, "listParam"): without it a list of the type
-/// may leave them out.
+/// The values that identify the parent object in a list call (the schema's `listParam`). Without them, the list may
+/// omit the parent's children.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ListParameters {
     /// All of it, by parameter; nothing for a type without a parent.

@@ -1,4 +1,5 @@
-//! What an answer means: one total function, one test per cell (architecture §3, "Answers").
+//! Classifies a provider's answer. This is one total function, with a test for each case. The retry table is in
+//! `docs/concepts/guarantees.md`.
 
 use crate::Answer;
 use formwork_model::{

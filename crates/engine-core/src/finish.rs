@@ -43,7 +43,7 @@ impl Operation {
         }
     }
 
-    /// The failure of one step, as the operation's (seed 4, "A Failed Deploy Still Answers 2xx").
+    /// The operation's failure when one step failed.
     fn failed_at(&self, step: StepId) -> Failure {
         let mut failure = self.last_failure(Key::forward(step));
         let mut meta = match failure.meta.take() {
@@ -63,7 +63,7 @@ impl Operation {
         failure.meta(Json::Object(meta))
     }
 
-    /// `formations-behaviour.md` §3.9.
+    /// The failure of a destroy that could not delete every resource.
     fn not_torn_down(&self) -> Failure {
         let failures = &self.facts.failures;
         let formation = self.plan.stacks.first().map_or("", |stack| stack.id.as_str());
@@ -77,9 +77,8 @@ impl Operation {
         bag.meta(json!({ "failures": self.list(failures, false) }))
     }
 
-    /// What an operation that succeeded could not remove (`formations-behaviour.md` §3.6): nothing that
-    /// is declared is missing, but it must not go unseen. That it still succeeded holds of a teardown too
-    /// (seed 4, "Replacement"), and it is the last operation that names the object.
+    /// The objects that a successful operation could not delete. No declared resource is missing, so the operation
+    /// succeeds, but they must be reported. This also holds for a destroy, which is the last operation to name them.
     fn leaks(&self) -> Option<Failure> {
         let is_cleanup = |step: &&StepId| {
             self.step(**step).is_some_and(|step| matches!(step.action, Action::Cleanup { .. }))

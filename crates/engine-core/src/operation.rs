@@ -529,8 +529,8 @@ fn step_of(entry: &Entry) -> Option<StepId> {
     }
 }
 
-/// A failed cleanup never fails an operation (seed 4, "Replacement"); nor does a failed removal in
-/// a deploy that would otherwise roll back: what is declared stands.
+/// A failed cleanup never fails an operation. Nor does a failed delete in a deploy that would otherwise roll back,
+/// since all declared resources exist.
 fn is_leak(plan: &Plan, layout: &Layout, step: StepId) -> bool {
     use formwork_model::Action;
     match plan.step(step).map(|step| &step.action) {

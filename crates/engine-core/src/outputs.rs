@@ -17,8 +17,8 @@ enum NoLeaf {}
 
 impl formwork_model::Leaf for NoLeaf {}
 
-/// Resolves a stack's outputs and metadata. Only outputs that resolve to a text are given (seed 4,
-/// "Outputs"); what can't be resolved is left out, and secrets read `***`.
+/// Resolves a stack's outputs and metadata. Only outputs that resolve to a string are returned. Values that cannot be
+/// resolved are omitted, and secrets appear as `***`.
 pub fn resolve_outputs<'r>(
     stack: &PlannedStack,
     row: &dyn Fn(&RowRef) -> Option<&'r Row>,

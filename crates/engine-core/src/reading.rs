@@ -84,7 +84,8 @@ impl Operation {
         }
     }
 
-    /// Deleting what is gone is done (seed 4: "Deletion is idempotent"); anything else has drifted.
+    /// Handles an object that no longer exists. Deletes are idempotent, so a delete succeeds; any other step has
+    /// drifted.
     fn is_gone(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
         if step.action == Action::Create {
             return self.arrange(now, plan, step, prepared);

@@ -171,9 +171,8 @@ impl Operation {
         held.or_else(|| self.may_refer(step).then_some(step))
     }
 
-    /// Whether what a step made stands and refers to others: an updated object keeps its new state
-    /// (seed 4, "Rollback on a Failed Deploy"), and one whose create has no known outcome may be
-    /// there, to be settled by the next deploy.
+    /// Whether the step's object survives the rollback and may refer to others. An updated object keeps its new state,
+    /// and one whose create has an unknown outcome may exist until the next deploy resolves it.
     fn may_refer(&self, step: StepId) -> bool {
         let updates = self.step(step).is_some_and(|step| step.action == Action::Update);
         updates && self.made_by(step).is_some() || self.is_unknown(step)

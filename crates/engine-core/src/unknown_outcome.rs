@@ -68,15 +68,15 @@ impl Operation {
         let by_code = self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode);
         let earlier = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
         match intent.kind {
-            // A type that is never called again by itself is called again where a person runs a
-            // failed deploy again: that is what its token is for (seed 4, "The handler protocol").
+            // A type that is never retried automatically is called again when the user repeats the failed deploy. Its
+            // idempotency token makes that safe.
             IntentKind::Create | IntentKind::Update => {
                 let once = earlier && self.facts.track(key).is_none_or(|track| track.calls == 0);
                 intent.lookup == Lookup::Token
                     && (by_code || once)
                     && (!earlier || self.refill(key.step, &intent.sent).is_some())
             }
-            // Deletes are idempotent by contract (seed 3, "Delete").
+            // The plugin contract requires deletes to be idempotent.
             IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo => by_code,
         }
     }

@@ -126,8 +126,7 @@ impl Unanswered {
         }
     }
 
-    /// Whether it is what a provider that can't be reached looks like (`forma-behaviour.md` §6.5). A refusal, or a
-    /// plugin that is broken, says nothing of that.
+    /// Whether this suggests that the provider is unreachable. A rejection or a broken plugin is no evidence of that.
     pub(crate) fn is_unreachable(&self) -> bool {
         matches!(
             self,

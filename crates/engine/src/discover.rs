@@ -60,8 +60,8 @@ pub struct Discoveries {
     pub reachability: Reachability,
 }
 
-/// What calls say of their target (`forma-behaviour.md` §6.5). Of several the greatest counts: one answer outweighs any
-/// number of silences.
+/// What calls show about their target. The greatest of several values counts: one answer outweighs any number of
+/// failures to connect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reachability {
     /// Nothing: no call was made, or it failed for another reason.

@@ -303,9 +303,9 @@ mod tests {
         );
     }
 
-    /// Defect 25 of the reference: null loses its operation's `value`, and operations have no order.
+    /// An operation keeps a `value` of null, and the order of operations is deterministic.
     #[test]
-    fn defect_25_null_is_a_value_and_operations_have_an_order() {
+    fn null_is_a_value_and_operations_have_an_order() {
         let prior = json!({"b": 1, "a": [null], "c": {"z": 1, "y": 1}});
         let desired = json!({"c": {"y": 2, "z": null}, "a": [null], "b": null, "n": null});
         assert_eq!(

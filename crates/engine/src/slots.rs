@@ -1,7 +1,7 @@
 //! The plaintexts of an operation, and which rows keep which of them.
 //!
-//! A slot of an operation is sealed under `operation:<id>:<slot>` and wiped when the operation
-//! ends; a row that will need a plaintext again keeps it under `row:<row>:<slot>` (architecture §6).
+//! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
+//! need the plaintext again stores it under `row:<row>:<slot>`.
 
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, Row, RowId, Sealed, Secret, SecretSlots, SlotId, Stored,

@@ -39,8 +39,8 @@ fn comes_back(package: &'static str) {
     }
 }
 
-/// Defects 8 and 9 of `forma-behaviour.md` §12.1: groups, reaping and nested configurations come back, references with
-/// what may be seen of them, and values with what is said of them.
+/// Extraction preserves groups, reaping settings, nested configurations, the visibility of references and the options
+/// of values.
 #[test]
 fn the_forma_of_a_cloud_comes_back() {
     comes_back("cloud");
@@ -137,7 +137,7 @@ fn no_secret_is_in_the_text() {
     }
 }
 
-/// Defect 8 of `forma-behaviour.md` §12.1: what is not to be extracted isn't.
+/// This includes a resource whose type is not extractable.
 #[test]
 fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
     let mut world = World::empty("cloud");
@@ -296,7 +296,6 @@ fn stacks_and_targets_that_are_not_given_are_named_as_existing() {
     assert_eq!((lowered.known_stacks.len(), lowered.known_targets.len()), (1, 1));
 }
 
-/// Defect 7 of `forma-behaviour.md` §12.1.
 #[test]
 fn policies_come_back() {
     let mut world = World::empty("cloud");

@@ -30,11 +30,10 @@ fn two_calls_give_two_values_and_one_local_gives_one() {
     assert_eq!(evaluate(&text, "locals"), "true");
 }
 
-/// Defect 32 of `forma-behaviour.md` §12.1: equal calls gave one password for all, `required` of a nullable property was
-/// lost, a nested object without an annotation could not be put out, and a value was none of `String|SecretValue`. (What each resource
-/// costs in a forma of many is measured by `cargo xtask bench pkl`.)
+/// Equal calls give different passwords, a nullable property can be `required`, a nested object needs no annotation,
+/// and `formae.value` satisfies `String|SecretValue`.
 #[test]
-fn defect_32_what_a_schema_says_is_what_there_is() {
+fn what_a_schema_says_is_what_there_is() {
     let module = "import \"formae:/formae.pkl\"\nimport \"formae:/ext/random.pkl\"\n\
         class Nested extends formae.SubResource {\n  size: Int\n}\n\
         @formae.ResourceHint { type = \"A::B::C\"; identifier = \"name\" }\n\

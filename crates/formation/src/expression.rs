@@ -1,5 +1,4 @@
-//! What an expression looks like: an object with exactly one key and a text (seed 4, "Parameter
-//! Expressions", "Ref Expressions", "Sub Expressions").
+//! The syntax of `param`, `ref` and `sub` expressions: an object with exactly one key, whose value is a string.
 
 use formwork_model::Json;
 

@@ -4,9 +4,8 @@
 //! bytes ── parse ──► Document ── check ──► Template ── lower ──► Desired
 //! ```
 //!
-//! The rules are those of seed 4 ("Formations"), with the table of `formations-behaviour.md` §2.5
-//! for the messages. Every step reports all that is wrong at once, each with its JSON path and its
-//! place in the text.
+//! The language is described in `docs/reference/templates.md`. Every step reports all errors together, each with its
+//! JSON path and source location.
 //!
 //! **Architecture invariant:** nothing here applies anything, calls out or does I/O. Dependency
 //! cycles are the planner's to report; [`Template::graph`] is what it needs for that.

@@ -30,8 +30,8 @@ pub struct LowerRequest<'a> {
     pub key: StackKey,
     /// The types that exist.
     pub catalog: &'a dyn Catalog,
-    /// Whether a required parameter without a value is an error. A plan passes `false`: there it
-    /// becomes [`ExprLeaf::KeepPrevious`] (`formations-behaviour.md` §1.2.2).
+    /// Whether a required parameter without a value is an error. A plan passes `false`, and the parameter then becomes
+    /// [`ExprLeaf::KeepPrevious`].
     pub strict: bool,
 }
 

@@ -1,5 +1,4 @@
-//! A formation's own metadata, which is never resolved (seed 4, "The template metadata block is
-//! the only metadata substitution site").
+//! A formation's static metadata. Unlike the template's `metadata` block, it is never substituted.
 
 use crate::expression::expression_kind;
 use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, Segment};

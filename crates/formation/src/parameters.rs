@@ -1,5 +1,5 @@
-//! Parameter values: which are required, which are refused, what each comes to, and what is
-//! recorded (seed 4, "Providing Parameter Values" and "Reusing Previously Stored Values").
+//! Parameter values: which are required or rejected, what each resolves to, and which are recorded. See "Parameters" in
+//! `docs/reference/templates.md`.
 
 use crate::template::parameter_path;
 use crate::walk::Value;
@@ -118,8 +118,7 @@ fn violations(
     found
 }
 
-/// The supplied names that the template does not declare, as warnings: they are ignored, as the
-/// seed has it, but most likely misspelt.
+/// Warnings for supplied names that the template does not declare. They are ignored, but are probably misspelt.
 pub fn unknown_parameters(template: &Template, supplied: &Supplied) -> Vec<Diagnostic> {
     let mut suggest = Suggest::default();
     let unknown = supplied.values.keys().filter(|name| !template.parameters.contains_key(name.as_str()));

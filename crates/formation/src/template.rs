@@ -7,8 +7,7 @@ use formwork_model::{Catalog, DeletionPolicy, Expr, Json, Label, Path, SourceMap
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// A template whose shape has been checked; its document is kept verbatim (seed 4, "Key Naming and
-/// Case": "The template is stored and returned verbatim").
+/// A template whose structure has been checked. Its document is stored and returned verbatim.
 #[derive(Clone, Debug)]
 pub struct Template {
     pub(crate) document: Document,
@@ -20,7 +19,7 @@ pub struct Template {
 /// for, each with the place that says so.
 pub type GraphNode = (Label, Path, Vec<(Label, Path)>);
 
-/// A declared parameter (seed 4, "Parameter Declaration Fields").
+/// A declared parameter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Parameter {
     /// The value where none is supplied.
@@ -75,9 +74,8 @@ impl Template {
         self.resources.iter().map(|(label, declaration)| (label, &declaration.type_name))
     }
 
-    /// The dependency graph, in the order of declaration (seed 4, "Topological Ordering"): explicit
-    /// `depends_on`, refs, logical ids in subs, and targets. All edges lead to resources that exist; those
-    /// that lead to themselves or around in a circle are the planner's to report.
+    /// The dependency graph, in order of declaration: explicit `depends_on`, refs, logical ids in subs, and targets.
+    /// Every edge leads to an existing resource. The planner reports self-references and cycles.
     pub fn graph(&self) -> Vec<GraphNode> {
         let resources = resources_path();
         self.resources
@@ -90,9 +88,9 @@ impl Template {
             .collect()
     }
 
-    /// The template as it may be read by those who may read the formation: each top-level property
-    /// that its type marks write-only is `{"no_echo": true}` (seed 4, "Secrets in Templates"), and so
-    /// is a literal that stands where its type says credentials stand. Expressions stay readable.
+    /// The template as shown to readers of the formation. Each top-level write-only property becomes
+    /// `{"no_echo": true}`, and so does a literal at a path that the type marks as a credential. Expressions stay
+    /// readable.
     pub fn credentials_masked(&self, catalog: &dyn Catalog) -> Json {
         let mut masked = self.document.value.clone();
         for (label, declaration) in &self.resources {

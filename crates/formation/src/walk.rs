@@ -57,8 +57,7 @@ pub(crate) trait Names {
     fn parameter(&mut self, name: &str, spot: &Spot<'_>) -> Value;
     /// The resource that a `ref` names.
     fn resource(&mut self, name: &str, spot: &Spot<'_>) -> Option<Label>;
-    /// What a name in a `sub` stands for: a parameter before a resource (seed 4, "Sub
-    /// Expressions").
+    /// Resolves a name in a `sub`. A parameter takes precedence over a resource.
     fn meaning(&mut self, name: &str, spot: &Spot<'_>) -> Meaning;
     /// What a `ref_attr` refers to; `None` where none may be.
     fn attribute(&mut self, text: &str, spot: &Spot<'_>) -> Option<Ref>;
@@ -205,7 +204,7 @@ impl<'n, N: Names> Walk<'n, N> {
     }
 }
 
-/// A reference to a named output of a resource (seed 4, "`ref_attr`").
+/// A reference to a named output of a resource, as `ref_attr` writes it.
 pub(crate) fn output_ref(label: Label, attribute: &str, visibility: Visibility) -> Ref {
     Ref {
         to: RefTarget::Resource { stack: None, type_name: None, label },

@@ -1,4 +1,4 @@
-//! What templates come to: the seed's own, expressions in every place, parameters in every state.
+//! Lowering of templates: the examples, expressions in every position, and parameters in every state.
 
 mod common;
 
@@ -80,7 +80,7 @@ fn a_formation_reconciles_what_it_declares_and_rolls_back() {
 }
 
 #[test]
-fn the_parameters_of_the_seed_are_filled_in() {
+fn the_parameters_of_the_example_are_filled_in() {
     let values = supplied([
         ("AppUrl", "https://staging.example.com"),
         ("ApiKey", "sk-secret"),
@@ -116,7 +116,7 @@ fn a_secret_of_the_same_template_is_embedded_and_waited_for() {
 }
 
 #[test]
-fn every_template_of_the_seed_lowers() {
+fn every_example_template_lowers() {
     for text in [
         include_str!("seed/overview.json"),
         include_str!("seed/parameters.json"),

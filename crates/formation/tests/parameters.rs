@@ -1,5 +1,4 @@
-//! The rules of `formations-behaviour.md` §2.2: which parameters are required, what counts as a
-//! value, what is recorded.
+//! Which parameters are required, what counts as a value, and what is recorded.
 
 mod common;
 

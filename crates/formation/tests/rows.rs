@@ -1,5 +1,4 @@
-//! One test per row of the table in `formations-behaviour.md` §2.5: path and message, exactly.
-//! The last row, the cycle, is the planner's.
+//! One test for each static check of a template, with the exact path and message. Cycles are tested in the planner.
 
 mod common;
 
@@ -116,7 +115,7 @@ rows! {
     metadata_sub_names_nothing: "{resources: {}, metadata: {a: {sub: '${B}'}}}"
         => [("metadata", "'B' is neither a parameter nor a resource logical id")];
 
-    // Beyond the table: what the reference ignores in silence.
+    // These are reported rather than silently ignored.
     top_level_key_is_unknown: "{resources: {}, output: {}}" => [(
         "output",
         "Unknown template key 'output'. Allowed: parameters, resources, outputs, metadata"

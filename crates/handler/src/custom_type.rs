@@ -16,8 +16,7 @@ pub(crate) const LONGEST_LOOK: Duration = Duration::from_secs(5);
 /// says more, comes first.
 const MARGIN_MILLIS: u64 = 1_000;
 
-/// An operation that a handler may implement beyond create, update and delete (seed 4, "What each
-/// optional capability buys").
+/// An optional operation that a handler may implement besides create, update and delete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Capability {
     /// Checks beyond the schema, at plan time.
@@ -117,8 +116,7 @@ fn capabilities(declared: &[Capability], timeout: Duration) -> TypeCapabilities 
         read,
         list: false,
         retry: RetryRule::Never,
-        // The idempotency key: a deploy that is run again sends an unknown create again (seed 4, "The
-        // handler protocol").
+        // Requests have an idempotency key, so a repeated deploy can resend a create whose outcome is unknown.
         lookup: LookupRule::Token,
         replacement: Replacement::Discovered,
         write_only: WriteOnlyRule::AlwaysSend,

@@ -1,5 +1,4 @@
-//! A handler's failures: in words (`formations-behaviour.md` §4.3), and what they mean for the
-//! object.
+//! A handler's failures: their messages, and what they imply about the object.
 
 use crate::protocol::RequestType;
 use crate::transport::{Cause, LARGEST_ANSWER, NoReply};

@@ -1,5 +1,5 @@
-//! Custom resource types (seed 4, "Custom Resource Types"): the registration file, and each
-//! registered type as a plugin whose calls are signed HTTP requests to its handler.
+//! Custom resource types: reads the registration file, and serves each registered type as a plugin whose calls are
+//! signed HTTP requests to its handler. See `docs/how-to/custom-types.md`.
 //!
 //! ```text
 //! file ──CustomTypes::load──► types ─┬─► Catalog   what templates may declare

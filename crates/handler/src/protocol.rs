@@ -1,4 +1,4 @@
-//! What is sent to a handler and what it may answer (seed 4, "The handler protocol").
+//! The requests and responses of the handler protocol. See `docs/how-to/custom-types.md`.
 
 use crate::failure::{Effect, Reason};
 use crate::transport::Reply;
@@ -172,8 +172,7 @@ pub(crate) fn found(mut answer: Answer, asked: &NativeId) -> Result<Found, Reaso
     }
 }
 
-/// The outputs that can be addressed: those that are texts (seed 4, "What each optional
-/// capability buys").
+/// The outputs that templates can refer to: those whose values are strings.
 fn outputs(answer: &mut Answer) -> Answer {
     match answer.remove("outputs") {
         Some(Json::Object(mut outputs)) => {

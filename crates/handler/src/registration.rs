@@ -1,6 +1,5 @@
-//! The registration file (seed 4, "Configuration"): read once at boot, and refused as a whole if
-//! anything in it is wrong, since half a registration would publish a type whose every deploy
-//! fails.
+//! The registration file. It is read once at start-up and rejected as a whole if it has any error, because a partial
+//! registration would publish a type whose deploys all fail.
 
 use crate::CustomTypes;
 use crate::custom_type::{Capability, CustomType, Handler};
@@ -18,7 +17,7 @@ const ENTRY_KEYS: [&str; 6] =
     ["name", "description", "handler", "capabilities", "write_only_properties", "schema"];
 const HANDLER_KEYS: [&str; 3] = ["url", "secret_env", "timeout_seconds"];
 
-/// How long a handler may take where its registration does not say (`formations-behaviour.md` §4.1).
+/// A handler's timeout if its registration sets none.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(30);
 /// A lease is held for as long as a call may take, so this has a bound.
 const LONGEST_TIMEOUT_SECONDS: f64 = 86_400.0;

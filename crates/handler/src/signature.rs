@@ -1,4 +1,4 @@
-//! How requests are signed (seed 4, "The handler protocol"): the scheme that webhooks use too.
+//! Request signing, with the same scheme as webhooks.
 
 use formwork_secret::{Secret, hex};
 use hmac::{Hmac, KeyInit as _, Mac as _};

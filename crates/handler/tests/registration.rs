@@ -22,7 +22,7 @@ fn read(text: &str) -> Result<CustomTypes, RegistrationError> {
     CustomTypes::parse(Path::new("types.json"), text, &surroundings)
 }
 
-/// The registration that seed 4 shows.
+/// The example registration.
 fn entry() -> Value {
     let file: Value = serde_json::from_str(include_str!("seed/resource-types.json")).expect("JSON");
     file["resource_types"][0].clone()
@@ -53,7 +53,7 @@ fn rules(types: &CustomTypes) -> Arc<dyn TypeRules> {
 }
 
 #[test]
-fn the_registration_of_the_seed_is_a_type_with_the_abilities_it_declares() {
+fn the_example_registration_is_a_type_with_the_abilities_it_declares() {
     let types = read(&file(&[entry()])).expect("valid");
     assert_eq!(types.names(), [TypeName::from("channel")]);
     let rules = rules(&types);

@@ -1,5 +1,4 @@
-//! Decisions (`formations-behaviour.md` §6.3 and §6.4): a deny wins, and what nothing allows is
-//! denied.
+//! Access decisions: an explicit deny wins, and anything that no statement allows is denied.
 
 use crate::fit::Fit;
 use crate::{Context, Effect, PolicyDocument, Srn};

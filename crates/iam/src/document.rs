@@ -1,4 +1,4 @@
-//! Policy documents (`formations-behaviour.md` §6.4), as they are evaluated.
+//! Policy documents, in the form in which they are evaluated.
 
 use crate::context::{Found, asks_for_tag};
 use crate::fit::{Fit, all, any};

@@ -51,7 +51,7 @@ impl PolicyDocument {
     /// allow more than its author meant. So is a null, which says neither "none" nor "all".
     ///
     /// # Errors
-    /// All violations (`formations-types.md`, "policy").
+    /// Every violation in the document.
     pub fn parse(document: &Json) -> Result<Self, InvalidPolicy> {
         let mut reader = Reader::default();
         let statements = reader.document(document);

@@ -1,4 +1,4 @@
-//! The actions that a policy may name (`formations-behaviour.md` §6.5), as data.
+//! The table of actions that a policy may name.
 
 /// Each permission module with its operations.
 const CATALOGUE: &[(&str, &str)] = &[

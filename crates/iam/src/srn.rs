@@ -1,4 +1,4 @@
-//! Names of resources (`formations-behaviour.md` §6.4): `srn:<project>:<type>:<id>`.
+//! Resource names, of the form `srn:<project>:<type>:<id>`.
 
 use crate::fit::{Fit, all};
 use crate::glob;

@@ -35,7 +35,7 @@ macro_rules! codes {
 }
 
 codes! {
-    /// Error codes on the wire, spelled as the seeds and `formations-behaviour.md` §6.9 spell them.
+    /// Error codes of the API. Clients match their exact spelling.
     WireCode {
         /// The request or template does not have the required shape.
         ValidationFailed = "VALIDATION_FAILED",
@@ -290,7 +290,7 @@ codes! {
 }
 
 codes! {
-    /// What a provider says went wrong (seed 3, "OperationErrorCode").
+    /// The code of a failure that a provider reports.
     OperationErrorCode {
         /// The resource does not exist.
         NotFound = "NOT_FOUND",

@@ -110,7 +110,7 @@ impl PlanOverrides {
     }
 }
 
-/// What of a replacement comes first (`seed-1-readings.md` 25).
+/// Whether a replacement first deletes the old object or first creates the new one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum ReplaceOrder {
@@ -131,7 +131,7 @@ pub struct Dependency {
     pub path: Path,
 }
 
-/// What an edge means for order (seed 1, "edge kinds").
+/// How a dependency affects the order of steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum EdgeKind {
@@ -161,7 +161,7 @@ pub enum Mode {
 pub enum Ownership {
     /// A field that is no longer declared is removed, unless the provider defaults it.
     Full,
-    /// Only declared properties are ever compared (seed 4, "Plan Diff").
+    /// Only declared properties are compared.
     #[default]
     DeclaredOnly,
     /// Like `DeclaredOnly`, and collections only grow.
@@ -187,7 +187,7 @@ pub enum Matching {
 pub enum OnFailure {
     /// Its dependents fail with the reason, everything else goes on.
     Continue,
-    /// Dispatch stops and what was created is undone (seed 4, "Rollback on a Failed Deploy").
+    /// No further steps start, and the objects that were created are deleted.
     #[default]
     RollBack,
 }

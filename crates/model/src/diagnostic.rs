@@ -20,7 +20,7 @@ pub struct Diagnostic {
     pub severity: Severity,
     /// What kind.
     pub code: DiagnosticCode,
-    /// One sentence, with names in backquotes or quotes as the seed writes them.
+    /// One sentence, with names in backticks or quotes.
     pub message: String,
     /// Where in the value (`resources.Bot.properties.nmae`).
     pub path: Path,

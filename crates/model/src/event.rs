@@ -50,8 +50,7 @@ pub struct EventSubject {
     pub step: StepId,
 }
 
-/// What was done. The names are those of `formations-behaviour.md` §1.3, "FormationEvent", with
-/// ours after them.
+/// The action that an event records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EventAction {

@@ -5,9 +5,8 @@ use sha2::{Digest as _, Sha256};
 /// A JSON value. Integers keep 64-bit exactness; object keys keep their order.
 pub type Json = serde_json::Value;
 
-/// Whether two values are the same: structural, key order aside, `1` equal to `1.0`, array order
-/// significant, `null` distinct from absent (seed 4, "Plan Diff": a declared property is compared
-/// structurally).
+/// Whether two values are structurally equal. Key order is ignored, `1` equals `1.0`, array order matters, and `null`
+/// differs from an absent key.
 pub fn same(left: &Json, right: &Json) -> bool {
     match (left, right) {
         (Json::Number(a), Json::Number(b)) => same_number(a, b),

@@ -4,7 +4,7 @@ use crate::{ActorId, Json, OperationId, PlanHash, ProjectId, StackId, Timestamp,
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What an operation is for (seed 4, "FormationOperation").
+/// The kind of an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum OperationKind {
@@ -37,7 +37,7 @@ impl OperationStatus {
     }
 }
 
-/// Why something failed, in the shape in which it is shown (seed 4, "error").
+/// The reason for a failure, in the form in which it is shown.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Failure {
     /// The wire code. A text, since handlers and providers bring their own.

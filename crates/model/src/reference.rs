@@ -67,7 +67,7 @@ pub enum Visibility {
 }
 
 impl Ref {
-    /// A reference to the native id of a resource of the same stack (seed 4, "Ref Expressions").
+    /// A reference to the native id of a resource in the same stack, as a template's `ref` writes it.
     pub fn native_id(label: impl Into<Label>) -> Self {
         Self {
             to: RefTarget::Resource { stack: None, type_name: None, label: label.into() },

@@ -45,7 +45,7 @@ pub struct Row {
     pub failure: Option<Failure>,
 }
 
-/// How far a resource got (seed 4, "Resource Lifecycle").
+/// The lifecycle status of a resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RowStatus {

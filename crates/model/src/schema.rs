@@ -96,10 +96,10 @@ impl Kind {
     }
 }
 
-/// How the planner treats a property; the names are those of seed 1, "FieldHint".
+/// How the planner treats a property. The names match `FieldHint` in `@formae`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags and their names are seed 1's")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags mirror the hints of `@formae`")]
 pub struct FieldHint {
     /// Must be declared.
     pub required: bool,
@@ -124,7 +124,7 @@ pub struct FieldHint {
     pub edge_kind: EdgeKind,
 }
 
-/// How a collection compares (seed 1, "updateMethod").
+/// How a collection is compared.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UpdateMethod {
@@ -144,8 +144,8 @@ pub enum UpdateMethod {
 #[serde(transparent)]
 pub struct IndexBy(pub Path);
 
-/// The hints of the keys of an object, or of each object in an array: an index is no step. Keys that have
-/// none are plain, and their arrays are unordered (seed 1, "updateMethod").
+/// The hints of an object's keys, or of the keys of each object in an array (paths have no indices). A key without a
+/// hint is plain, and its arrays are unordered.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct NestedHints {
@@ -219,8 +219,8 @@ impl Schema {
         self.properties.get(name)
     }
 
-    /// What references at a place mean for order: what the property says, or the first key on the way that says
-    /// anything (seed 1, "edgeKind"; it holds for all that is within).
+    /// The edge kind of references at a path: the property's, or else that of the first key along the path that sets
+    /// one. It applies to everything below that key.
     pub fn edge_kind(&self, path: &Path) -> EdgeKind {
         let mut names = path.segments().iter().filter_map(|segment| match segment {
             Segment::Key(name) => Some(&**name),

@@ -17,8 +17,7 @@ pub trait TypeRules: Send + Sync {
     /// How the engine may treat the type.
     fn capabilities(&self) -> &TypeCapabilities;
 
-    /// What the type is called in messages (`formations-behaviour.md` §2.6): the type name, but
-    /// for a few.
+    /// The type's name in messages. For most types this is the type name.
     fn title(&self) -> &str {
         self.schema().type_name.as_str()
     }
@@ -33,13 +32,13 @@ pub trait TypeRules: Send + Sync {
         None
     }
 
-    /// The type whose objects its own are part of, and by which properties (seed 1, "parentRefs"). Which child is
-    /// whose decides what a runtime dependency waits for.
+    /// The parent type, and the properties that link a child to its parent. The links decide which children a runtime
+    /// dependency waits for.
     fn parent(&self) -> Option<&Parent> {
         self.discovery().and_then(|discovery| discovery.parent.as_ref())
     }
 
-    /// Whether a resource may be created anew at another target, its data left behind (seed 1, "portable").
+    /// Whether a resource may be recreated on another target, without its data.
     fn portable(&self) -> bool {
         false
     }
@@ -87,7 +86,7 @@ impl CheckContext<'_> {
     }
 }
 
-/// How resources of a type are found at a provider (seed 1, "ResourceHint").
+/// How resources of a type are discovered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Discovery {
     /// The type whose objects theirs are part of, with what its list must be told of each.
@@ -143,8 +142,7 @@ pub trait Catalog: Send + Sync {
     /// All type names, in the order in which messages list them.
     fn names(&self) -> Vec<TypeName>;
 
-    /// Whether a target of a namespace stays the one that it is when a key of its configuration changes. It becomes
-    /// another one where nobody says that it may (seed 1, "ConfigFieldHint").
+    /// Whether a key of a target's configuration can change without replacing the target. By default it cannot.
     fn config_may_change(&self, _namespace: &str, _key: &str) -> bool {
         false
     }
@@ -239,9 +237,9 @@ impl TypeCapabilities {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RetryRule {
-    /// As the error code allows (seed 3, "OperationErrorCode").
+    /// If the error code allows it. See "Retries" in `docs/concepts/guarantees.md`.
     ByCode,
-    /// Never (seed 4, "The engine never retries").
+    /// Never automatically.
     Never,
 }
 
@@ -265,7 +263,7 @@ pub enum LookupRule {
 pub enum Replacement {
     /// The planner knows: a create-only property changed.
     Declared,
-    /// The provider says so: an update answers with another native id (seed 4, "Replacement").
+    /// The provider decides: an update returns a different native id.
     Discovered,
 }
 
@@ -275,7 +273,7 @@ pub enum Replacement {
 pub enum WriteOnlyRule {
     /// Compares by keyed digest: unchanged is no change.
     Digest,
-    /// Always sends it, and says so (seed 4, "A write-only property always looks changed").
+    /// Sends it with every deploy, so plans always show it as changed.
     AlwaysSend,
 }
 
@@ -315,8 +313,7 @@ pub enum Concurrency {
     Parallel,
 }
 
-/// The actions that authorise a type (seed 4, "A Formation Only Does What the Caller Could Do
-/// Directly").
+/// The actions that a type requires, whether it is written through its route or by a formation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IamActions {
     /// The resource type as SRNs spell it.

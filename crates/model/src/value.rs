@@ -28,8 +28,7 @@ pub enum ExprLeaf {
     Template(Vec<Part>),
     /// A value that must not be shown or stored.
     Secret(Secret<Json>),
-    /// "Whatever was there": reuses the previous value at this path, or is dropped where there is
-    /// none (seed 4, "Reusing Previously Stored Values").
+    /// Reuses the previous value at this path. If there is none, the key is dropped.
     KeepPrevious,
     /// Evaluated at the first apply, kept afterwards (`setOnce`).
     Once(Box<Expr>),
@@ -173,8 +172,7 @@ impl Stored {
         }
     }
 
-    /// The value as it may be shown: references resolved, secrets as `{"no_echo": true}` (seed 4,
-    /// "Secrets in Templates").
+    /// The value as it may be shown: references resolved, and secrets as `{"no_echo": true}`.
     pub fn masked(&self) -> Json {
         match self {
             Self::Plain(value) => value.clone(),
@@ -234,8 +232,7 @@ impl Planned {
     }
 }
 
-/// What a masked secret reads as, an object on purpose: sending it back fails a string check
-/// (seed 4, "Secrets in Templates").
+/// The mask of a secret. It is deliberately an object, so that sending it back fails a string check.
 pub fn mask() -> Json {
     serde_json::json!({ "no_echo": true })
 }

@@ -118,9 +118,8 @@ pub struct PlanOutput {
 
 /// Makes the plan: deterministic, complete, and the same whoever asks.
 ///
-/// A plan can be made for every state of the ledger. A property that cannot be changed, of a type
-/// that refuses that, is a warning here and fails when the plan runs, since the provider has the
-/// last word (seed 4, "A Failed Deploy Still Answers 2xx").
+/// A plan can be made for every state of the ledger. If a type rejects changes to an immutable property, such a change
+/// is only a warning here and fails when the plan runs, because the provider decides.
 ///
 /// # Errors
 /// What stands in the way, warnings among it: references to nothing or in a circle, types that do

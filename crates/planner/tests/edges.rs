@@ -1,4 +1,4 @@
-//! What kinds of references mean for the order of a plan (seed 1, "EdgeKind"; INV-6).
+//! How each edge kind affects the order of a plan (INV-6).
 
 mod common;
 
@@ -136,10 +136,9 @@ fn a_runtime_dependency_goes_before_what_it_uses_and_its_parts() {
     assert_order(&found, "delete mine", "delete doc");
 }
 
-/// Defect 12 of the reference: an update that drops a reference is not ordered before the deletion of what it
-/// referred to.
+/// An update that drops a reference runs before the referenced resource is deleted.
 #[test]
-fn defect_12_an_update_that_lets_go_comes_before_the_deletion() {
+fn an_update_that_lets_go_comes_before_the_deletion() {
     let found = plan(json!({"about": "", "kind": "update", "ownership": "full",
         "resources": [{"label": "user", "type": "user", "properties": {"name": "u"}}],
         "rows": [
@@ -151,9 +150,8 @@ fn defect_12_an_update_that_lets_go_comes_before_the_deletion() {
     assert_order(&found, "update user", "delete doc");
 }
 
-/// Defect 12 of the reference: only direct dependents of a replaced resource follow it.
 #[test]
-fn defect_12_dependents_of_a_replaced_resource_follow_transitively() {
+fn dependents_of_a_replaced_resource_follow_transitively() {
     let found = plan(json!({"about": "", "kind": "update", "ownership": "full",
         "resources": [
             {"label": "a", "properties": {"fixed": 2, "must": 1}},

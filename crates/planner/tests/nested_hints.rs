@@ -1,5 +1,4 @@
-//! The change rule below the top of a value: the hints of nested keys (seed 1, "FieldHint" and
-//! "Collection semantics").
+//! The change rule for nested values, using the hints of nested keys.
 
 mod common;
 
@@ -83,9 +82,8 @@ fn nested_collections_compare_as_their_hints_say() {
     check_table(table.iter().flatten());
 }
 
-/// Defect 15 of the reference: hints of keys within arrays are not matched there.
 #[test]
-fn defect_15_hints_within_arrays_are_honoured() {
+fn hints_within_arrays_are_honoured() {
     let inner = |values: Json| json!([{"id": 1, "list": values, "tags": values}]);
     check_table(&[
         deep(
@@ -250,9 +248,8 @@ fn what_is_never_read_back_is_not_looked_for() {
     check_table(table.iter().flatten());
 }
 
-/// Defect 14 of the reference: what is declared no longer stays at the provider.
 #[test]
-fn defect_14_what_is_declared_no_longer_is_removed_at_any_depth() {
+fn what_is_declared_no_longer_is_removed_at_any_depth() {
     let table = [
         vec![deep("a property", json!({}), json!({"name": "a"}), "update name-")],
         everywhere("a key", &json!({"a": 1}), &json!({"a": 1, "b": 1}), updated),
@@ -264,9 +261,8 @@ fn defect_14_what_is_declared_no_longer_is_removed_at_any_depth() {
     check_table(table.iter().flatten());
 }
 
-/// Defect 25 of the reference: two nulls differ within containers.
 #[test]
-fn defect_25_two_nulls_are_the_same_within_containers() {
+fn two_nulls_are_the_same_within_containers() {
     let nulls = json!({"a": null, "tags": [null, {"b": null}], "list": [null]});
     check_table(&everywhere("nulls", &nulls, &nulls, no_op));
     let value = json!({"a": null, "tags": [{"b": null}]});

@@ -1,6 +1,5 @@
-//! The schema's share of the static check: unknown and missing properties, JSON types, allowed
-//! values (`formations-behaviour.md` §2.5, same words). Elements of lists and members of objects
-//! are the business of each type.
+//! The static checks that follow from a type's schema: unknown and missing properties, JSON types and allowed values.
+//! The messages match those for templates. Each type checks its own list elements and object members.
 
 use crate::{Findings, Node, TypeEntry, versions::LABEL};
 use formwork_model::{DiagnosticCode, Json, Kind, Path, PropertySchema, TypeRules, name_problem, same};

@@ -22,7 +22,7 @@ const TIMEOUT_MILLIS: u64 = 30_000;
 /// What is fixed of a type.
 pub(crate) struct Definition {
     pub(crate) name: &'static str,
-    /// What validation messages call it (`formations-behaviour.md` §2.6).
+    /// The type's name in validation messages.
     pub(crate) title: &'static str,
     /// What other messages call it.
     pub(crate) noun: &'static str,

@@ -1,5 +1,5 @@
-//! Deleting an object: who blocks it, what goes with it and what lets go of it
-//! (`formations-types.md`, "Deletion matrix"). Each type declares its dependents as data.
+//! Deleting an object: which dependents block the delete, are deleted with it, or lose their reference to it. Each type
+//! declares its dependents as data.
 
 use crate::{
     PlatformCatalog, Refusal, TypeEntry,

@@ -157,8 +157,7 @@ fn check_given(entry: &TypeEntry, given: &Given, completeness: Completeness) -> 
     findings.refuse().map_err(|refusal| without_secrets(refusal, properties, &secrets))
 }
 
-/// A mask that comes back is a mistake: stored as a value it would destroy the secret (seed 4,
-/// "Secrets in Templates").
+/// Rejects a mask that is sent back as a value. Storing it would overwrite the secret.
 fn refuse_masks(stored: &Document, given: &Given) -> Result<(), Refusal> {
     let masked = |path: &&Path| path.get(given.properties.expose()) == Some(&mask());
     let Some(path) = stored.sealed.iter().find(masked) else { return Ok(()) };

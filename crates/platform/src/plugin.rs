@@ -92,8 +92,7 @@ impl ResourcePlugin for Platform {
         let Some(entry) = Self::declarable(&request.resource_type) else {
             return Ok(unknown_type(operation, &request.resource_type));
         };
-        // The desired properties are those declared; the rest stays as it is (seed 4, "Plan Diff"),
-        // but for what a forma takes away.
+        // Only declared properties are set. The others are unchanged, unless a forma removes them.
         let removed = removed(request.patch_document.expose());
         let given = Given {
             properties: request.desired_properties,

@@ -1,5 +1,5 @@
-//! Policy documents (`formations-behaviour.md` §6.4), for policies and for an agent's boundary
-//! alike: read by the one reader that decisions are made by, `formwork-iam`'s.
+//! Policy documents, for policies and for an agent's boundary. Both are parsed by `formwork-iam`, which also makes the
+//! access decisions.
 
 use crate::{Findings, Node};
 use formwork_iam::{Look, ViolationKind, check_document};

@@ -1,5 +1,5 @@
-//! The settings of a project (`formations-behaviour.md` §6.2). Projects themselves are `control`'s;
-//! what they may be set to, and what the platform's types do by it, is said here.
+//! A project's settings: their valid values, and their effect on the platform's types. Projects themselves are managed
+//! in `control`.
 
 use crate::{
     Findings, Node, RefKind, Reference, Refusal, references,

@@ -1,5 +1,4 @@
-//! Ids that a property holds: found, and resolved within the object's own project only (seed 4,
-//! "Ids a Template Names Are Resolved Within Its Own Project").
+//! Finds the ids in an object's properties, and resolves them only within the object's own project.
 
 use crate::{PlatformCatalog, Refusal};
 use formwork_model::{Json, ProjectId, WireCode};

@@ -1,6 +1,5 @@
-//! Signing secrets: generated, sealed at rest, shown to whoever makes or rotates one, and read back
-//! by a route with a permission of its own (seed 4, "Secrets in Templates"). They are no output of a
-//! formation.
+//! Signing secrets. They are generated, encrypted at rest, returned to the caller who creates or rotates one, and
+//! otherwise readable only through a route with its own permission. They cannot be outputs of a formation.
 
 use crate::{Act, Refusal, document::Document, rewrite::rewrite, scene::Scene, view::representation};
 use formwork_model::{Json, WireCode};

@@ -71,7 +71,7 @@ pub(crate) fn representation(entry: &TypeEntry, object: &StoredObject) -> Result
     Ok(Json::Object(members))
 }
 
-/// A moment as ISO 8601 with milliseconds, UTC (`formations-behaviour.md` §1.1).
+/// Formats a time as ISO 8601 in UTC, with milliseconds.
 pub(crate) fn iso(moment: Timestamp) -> String {
     let moment = jiff::Timestamp::from_millisecond(moment.0).unwrap_or(jiff::Timestamp::MAX);
     moment.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()

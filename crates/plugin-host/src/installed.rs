@@ -144,9 +144,9 @@ mod tests {
         find(&directories).into_iter().map(shown).collect()
     }
 
-    /// Defect 26 of `forma-behaviour.md` §12.1.
+    /// Versions are compared as numbers: 0.10 is higher than 0.9.
     #[test]
-    fn defect_26_the_highest_version_is_taken_as_versions_compare() {
+    fn the_highest_version_is_taken_as_versions_compare() {
         let directory = directory(&["a/v0.9.0", "a/v0.10.0", "a/v0.10.0-rc.1", "a/0.11.0", "a/vnext"]);
         assert_eq!(found(&[&directory]), ["a 0.10.0"]);
     }

@@ -67,10 +67,9 @@ fn the_plugins_of_this_repository_have_no_mistakes() {
     }
 }
 
-/// Defect 27 of `forma-behaviour.md` §12.1: `defaultReap` was read and then not used. Here a key that nothing uses is a
-/// mistake at its place.
+/// A manifest key that has no effect is reported with its source location.
 #[test]
-fn defect_27_a_key_of_a_manifest_that_nothing_uses_is_a_mistake() {
+fn a_key_of_a_manifest_that_nothing_uses_is_a_mistake() {
     let manifest = format!("{MANIFEST}defaultReap = \"never\"\n");
     let told = told(&[("formae-plugin.pkl", &manifest), ("schema/pkl/a.pkl", &schema(THING))]);
     assert!(told.contains("formae-plugin.pkl:8:1") && told.contains("defaultReap"), "{told}");

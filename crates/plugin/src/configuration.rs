@@ -1,10 +1,10 @@
-//! What a plugin says of itself (seed 3, "Configuration methods").
+//! A plugin's description of itself.
 
 use formwork_model::{TypeCapabilities, TypeName};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Ours: a type that a plugin serves.
+/// A resource type that a plugin serves.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct PluginType {
     /// Its name.

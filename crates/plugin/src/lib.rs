@@ -1,4 +1,4 @@
-//! The author's side of a resource plugin: the trait, its requests and its results (seed 3).
+//! The SDK for resource plugins: the trait, its requests and its results.
 //!
 //! The engine treats a plugin in this process, a plugin process and a signed HTTP handler alike:
 //! each is a [`ResourcePlugin`].
@@ -43,15 +43,14 @@ pub use serve::{About, ServeError, SettingsError, run, serve, serve_as, settings
 use async_trait::async_trait;
 use formwork_model::{Json, Secret, TypeName};
 
-/// What can provision resources. The names, fields and contracts are those of seed 3; what is
-/// marked "ours" is an optional addition.
+/// A provider of resources. Methods with a default implementation are optional.
 #[async_trait]
 pub trait ResourcePlugin: Send + Sync + 'static {
     /// The prefix of the plugin's types, which share one rate limit.
     fn namespace(&self) -> &str;
 
-    /// Ours: the types that it serves, and how the engine may treat each. What a plugin process
-    /// announces; whoever registers a plugin of this process knows it without asking.
+    /// The types that the plugin serves, and how the engine may treat each. A plugin process announces these; an
+    /// in-process plugin is registered with its types instead.
     fn types(&self) -> Vec<PluginType> {
         Vec::new()
     }
@@ -61,7 +60,7 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         RateLimitConfig::default()
     }
 
-    /// Ours: the bounds on retries, polls and recovery of a type's calls. Asked only when one of them is needed.
+    /// The limits on retries, polls and recovery for a type's calls. Called only when a limit is needed.
     async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
         let _ = resource_type;
         CallLimits::default()
@@ -72,8 +71,8 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Vec::new()
     }
 
-    /// Ours: a secret of a target, which calls will hold from now on. Whoever keeps a log of what the plugin says
-    /// leaves it out; those in the properties of a call are known by its `secret_paths`.
+    /// Reports a target's secret that later calls will contain, so that it can be removed from the plugin's log.
+    /// Secrets in a call's properties are identified by its `secret_paths`.
     fn conceal(&self, _secret: &Secret<Json>) {}
 
     /// How found resources get their labels.
@@ -167,9 +166,9 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(ListResult::default())
     }
 
-    /// Ours: why deleting these objects would be refused, asked before a teardown begins, if the
-    /// capabilities of one of their types say `delete_blockers`. What blocks one of them counts only
-    /// if it is not one of them itself. Types of other plugins are passed over.
+    /// The reasons why deleting these objects would be rejected. Called before a destroy starts, if one of their types
+    /// has the `delete_blockers` capability. A blocker that is itself among the objects does not count. Types of other
+    /// plugins are skipped.
     ///
     /// # Errors
     /// [`PluginError`] for the unexpected only.
@@ -182,8 +181,8 @@ pub trait ResourcePlugin: Send + Sync + 'static {
         Ok(Vec::new())
     }
 
-    /// Ours: what is wrong with declared properties that the type's rules cannot say, asked before a
-    /// plan is made. Only called for types whose capabilities say `validate`.
+    /// Finds problems in declared properties that the type's rules cannot express. Called before planning, and only for
+    /// types with the `validate` capability.
     ///
     /// # Errors
     /// [`PluginError`] if the question could not be answered.

@@ -1,5 +1,4 @@
-//! Requests (seed 3, "CRUD methods"). Properties may hold secrets in the clear, so they can't be
-//! printed.
+//! The requests that a plugin receives. Properties may contain plaintext secrets, so they cannot be printed.
 
 use formwork_model::{Json, Label, NativeId, Path, Secret, TypeName};
 use std::collections::BTreeMap;
@@ -13,7 +12,7 @@ pub struct CreateRequest {
     pub properties: Secret<Json>,
     /// Credentials and endpoint.
     pub target_config: Secret<Json>,
-    /// Ours: where in the properties secrets stand, so that a plugin that stores them can seal them.
+    /// The paths of the secrets in the properties, so that a plugin that stores them can encrypt them.
     pub secret_paths: Vec<Path>,
 }
 
@@ -47,10 +46,10 @@ pub struct UpdateRequest {
     pub patch_document: Secret<Json>,
     /// Credentials and endpoint.
     pub target_config: Secret<Json>,
-    /// Ours: where in the desired properties secrets stand.
+    /// The paths of the secrets in the desired properties.
     pub secret_paths: Vec<Path>,
-    /// Ours: where the plugin keeps its own copy, which is not in the desired properties. Only
-    /// sent to types that keep secrets.
+    /// The paths whose values are omitted from the desired properties because the plugin has its own copy. Sent only to
+    /// types that store secrets.
     pub kept_paths: Vec<Path>,
 }
 
@@ -72,7 +71,7 @@ pub struct StatusRequest {
     pub resource_type: TypeName,
     /// What the unfinished call answered.
     pub request_id: String,
-    /// Ours: the object that the call is about, if it is known.
+    /// The object that the call concerns, if it is known.
     pub native_id: Option<NativeId>,
     /// Credentials and endpoint.
     pub target_config: Secret<Json>,
@@ -89,12 +88,12 @@ pub struct ListRequest {
     pub page_token: Option<String>,
     /// How many to answer, about; 0 is the plugin's usual size.
     pub page_size: u32,
-    /// Ours: what the parent's properties say of its children (seed 1, "listParam"), by parameter;
-    /// empty for a type without a parent.
+    /// The parent's property values that select its children (the schema's `listParam`), by parameter name. Empty for a
+    /// type without a parent.
     pub list_parameters: BTreeMap<String, Json>,
 }
 
-/// Ours: asks whether declared properties would be accepted, as far as they are known.
+/// A request to validate the declared properties that are already known.
 #[derive(Clone, Debug)]
 pub struct ValidateRequest {
     /// The type.

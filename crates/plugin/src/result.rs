@@ -1,4 +1,4 @@
-//! Results (seed 3, "ProgressResult").
+//! The results that a plugin returns.
 
 use formwork_model::{Digest, Json, NativeId, OperationErrorCode, Path, TypeName};
 use serde::{Deserialize, Serialize};
@@ -27,14 +27,14 @@ pub struct ProgressResult {
     /// What went wrong, in words.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_message: Option<String>,
-    /// Ours: the wire code to show a person instead of the protocol's (`AGENT_NOT_FOUND`).
+    /// An API error code to show instead of the protocol's, such as `AGENT_NOT_FOUND`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_code: Option<String>,
-    /// Ours: facts to show with the failure.
+    /// Details to show with the failure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure_meta: Option<Json>,
-    /// Ours: digests of the secrets that were left out of the properties, so that they can be
-    /// compared. Only from in-process types, which know the instance key.
+    /// Digests of the secrets that were omitted from the properties, so that they can be compared. Only in-process
+    /// types can set this, because it needs the instance key.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secret_digests: Vec<(Path, Digest)>,
 }
@@ -137,10 +137,10 @@ pub struct ReadResult {
     /// `NOT_FOUND` if it is gone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_code: Option<OperationErrorCode>,
-    /// Ours: what went wrong, in words.
+    /// The error message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_message: Option<String>,
-    /// Ours: digests of the secrets that were left out.
+    /// Digests of the secrets that were omitted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub secret_digests: Vec<(Path, Digest)>,
 }
@@ -189,14 +189,14 @@ pub struct ListResult {
     /// Where the next page begins.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub next_page_token: Option<String>,
-    /// Ours: what went wrong, if the type can't be listed now. The page counts for nothing then.
+    /// Set if the type cannot be listed now. The page is then ignored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error_code: Option<OperationErrorCode>,
-    /// Ours: what went wrong, in words.
+    /// The error message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub status_message: Option<String>,
-    /// Ours: what a read with `redact_sensitive` would answer, for the objects of this page whose properties the
-    /// provider lists in full. Discovery and sync then need no read for them.
+    /// The properties that a read with `redact_sensitive` would return, for each object of this page that the provider
+    /// lists in full. Discovery and sync then need not read those objects.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub resource_properties: BTreeMap<NativeId, Json>,
 }
@@ -219,7 +219,7 @@ impl ListResult {
     }
 }
 
-/// Ours: why a delete would be refused.
+/// A reason why a delete would be rejected.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct DeleteBlocker {
     /// The type.
@@ -230,7 +230,7 @@ pub struct DeleteBlocker {
     pub reason: String,
 }
 
-/// Ours: something that is wrong with declared properties.
+/// A problem in declared properties.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PropertyProblem {
     /// Where, from the properties.

@@ -13,8 +13,8 @@ pub(crate) const KEY_LENGTH: usize = 32;
 
 /// The key of one Formwork installation: it makes the digests, tokens and sealed blobs.
 ///
-/// It comes from a file or an environment variable and is never in the database (architecture §6).
-/// Clones share one copy, wiped when the last of them is dropped.
+/// It comes from a file or an environment variable, and is never stored in the database. Clones share one copy, which
+/// is wiped when the last is dropped.
 #[derive(Clone)]
 pub struct InstanceKey(Arc<Keys>);
 

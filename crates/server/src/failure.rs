@@ -33,14 +33,14 @@ impl ApiFailure {
         Self::new(WireCode::ValidationFailed, message)
     }
 
-    /// Fields that a route does not take (`formations-behaviour.md` §1.1).
+    /// The error for fields that a route does not accept.
     pub(crate) fn unknown_fields(fields: &[&str]) -> Self {
         Self::validation(format!("Unknown field(s): {}", fields.join(", ")))
             .meta(json!({ "unknownFields": fields }))
     }
 
-    /// Fields that a route does not take or lacks, if there are any (`formations-behaviour.md` §1.1). The
-    /// message speaks of what is unknown first: a field that is missing may be one that is misspelt.
+    /// The error for unknown or missing fields, if there are any. The message names unknown fields first, because a
+    /// missing field may just be misspelt.
     pub(crate) fn of_fields(unknown: &[&str], missing: &[&str]) -> Option<Self> {
         match (unknown, missing) {
             ([], []) => None,

@@ -12,7 +12,7 @@ pub struct ServerOptions {
     pub formation_body: usize,
     /// The most bytes of a forma, its places and its sources included.
     pub forma_body: usize,
-    /// The most bytes of any other body (`formations-behaviour.md` §1.1).
+    /// The maximum size of any other body, in bytes.
     pub body: usize,
     /// How long a body may take to arrive.
     pub body_timeout: Duration,

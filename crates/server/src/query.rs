@@ -66,8 +66,7 @@ impl Query {
         self.0.get(name).map(|text| text.parse().map_err(malformed)).transpose()
     }
 
-    /// Which part of a list: 50 where it does not say, at most 100 (`formations-behaviour.md`
-    /// §1.1).
+    /// The requested page of a list: 50 items by default, at most 100.
     pub(crate) fn slice(&self) -> Result<Slice, ApiFailure> {
         let (default, max) = (Page::<()>::DEFAULT_LIMIT, Page::<()>::MAX_LIMIT);
         let limit = self.number("limit")?.unwrap_or(default);

@@ -38,8 +38,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Why the server cannot listen.
 #[derive(Debug, thiserror::Error)]
 pub enum ListenError {
-    /// Others on the network could come in, and there is nobody yet who could let them
-    /// (architecture §7).
+    /// The address is reachable from the network, but no user exists yet to control access.
     #[error(
         "refusing to listen on `{address}`: it can be reached from other machines, and there are no users"
     )]

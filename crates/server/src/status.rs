@@ -1,4 +1,4 @@
-//! The one table of HTTP statuses (`formations-behaviour.md` §6.9).
+//! The HTTP status of each error code.
 
 use axum::http::StatusCode;
 use formwork_model::WireCode;

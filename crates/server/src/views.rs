@@ -315,8 +315,7 @@ fn planned_step(step: &Step) -> wire::PlannedStep {
     }
 }
 
-/// An event as a formation's history lists it: what was done or failed to be done to a resource
-/// (`formations-behaviour.md` §1.3, "FormationEvent").
+/// An event as a formation's history lists it: an action on a resource, and whether it succeeded.
 fn formation_event(event: &Event) -> Option<wire::FormationEvent> {
     let subject = event.subject.as_ref()?;
     // An object that a rollback had to leave is left, and the history says why.

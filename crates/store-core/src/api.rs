@@ -54,10 +54,9 @@ pub trait Store: Send + Sync + 'static {
         ttl_millis: u64,
     ) -> Result<TakenOver, StoreError>;
 
-    /// Runs one closure over the objects of in-process types in one transaction (architecture
-    /// §4): checks the fence, answers with the stored outcome if `token` has one, otherwise runs
-    /// the job and stores its outcome under the token. A job that fails leaves no trace, its token
-    /// included.
+    /// Runs a job over the objects of in-process types, in one transaction. It checks the fence, and returns the stored
+    /// outcome if `token` has one. Otherwise it runs the job and stores the outcome under the token. A failed job
+    /// stores nothing, not even its token.
     ///
     /// # Errors
     /// [`DomainFailure`]: the job's own error, a stale fence, or a fault of the store.

@@ -63,7 +63,7 @@ async fn measure(name: &str, store: Arc<dyn Store>, singles: usize) {
     finish(&*store, &guard).await;
 }
 
-/// Opening and reading does not get slower with history (performance.md).
+/// Measures whether opening and reading get slower as history grows.
 async fn history(path: &std::path::Path) {
     for finished in [0, 250, 750] {
         let store = SqliteStore::open(path, &SqliteOptions::default()).unwrap();

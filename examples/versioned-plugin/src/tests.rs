@@ -1,4 +1,4 @@
-//! The run time's part of seed 2's contract and checklist.
+//! Tests that the plugin handles each API version at run time.
 
 use crate::{Api, QUEUE, QueuesPlugin, SUPPORTED};
 use formwork_plugin_conformance::conformance::{Case, run};

@@ -1,4 +1,4 @@
-//! The operations of the API, one method each, named as `formations-behaviour.md` §1.2 names them.
+//! The API's operations, one method each, named after their operation ids.
 
 use super::{Client, ClientError, HttpMethod, encode};
 use crate::{
@@ -42,8 +42,8 @@ impl Client {
         self.call(Post, "/formations/graph").body(body).decoded().await
     }
 
-    /// Creates a formation and waits for its deploy. A deploy that failed is no error: see the
-    /// formation's status (seed 4, "A Failed Deploy Still Answers 2xx").
+    /// Creates a formation and waits for its deploy. A failed deploy is not an error of the request: check the
+    /// formation's status.
     pub async fn create_formation(&self, body: &CreateFormation) -> Result<Formation, ClientError> {
         self.call(Post, "/formations").body(body).patient().decoded().await
     }

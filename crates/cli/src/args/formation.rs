@@ -1,4 +1,4 @@
-//! Arguments of the formation commands (`formations-behaviour.md` §1.5).
+//! Arguments of the formation commands.
 
 use super::{Page, secret};
 use clap::{Args, ValueEnum};

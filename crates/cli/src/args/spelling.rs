@@ -1,5 +1,4 @@
-//! Flags may be written in kebab, snake or camel case (`formations-behaviour.md` §1.5); clap gets
-//! them in kebab case.
+//! Converts flags in snake or camel case to kebab case before clap parses them, so that all three are accepted.
 
 use std::ffi::OsString;
 

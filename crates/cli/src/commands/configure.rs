@@ -1,4 +1,4 @@
-//! `configure`: a profile of the file that commands connect with (`formations-behaviour.md` §1.5).
+//! `configure`: writes a connection profile to the configuration file.
 
 use super::CommandError;
 use crate::args::{Configure, Global};

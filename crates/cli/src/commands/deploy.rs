@@ -66,9 +66,8 @@ pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Resu
     deployed(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, "").await
 }
 
-/// Follows a deploy and answers with the formation. A failed one is an answer too, on stdout, and
-/// then a reason on stderr and exit 1 (seed 4, "A Failed Deploy Still Answers 2xx"). `given` ends the
-/// command that tries again.
+/// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
+/// reason goes to stderr and the exit code is 1. `given` is the end of the suggested retry command.
 async fn deployed(
     session: &Session,
     command: &str,

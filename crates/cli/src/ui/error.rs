@@ -16,8 +16,8 @@ use owo_colors::OwoColorize as _;
 use serde_json::Value;
 use std::error::Error;
 
-/// Prints an error and its causes on stderr. An answer of the server is printed as the reference
-/// does, as JSON (`formations-behaviour.md` §1.5), after its places in the template.
+/// Prints an error and its causes on stderr. An error response from the server is printed as JSON, for scripts, after
+/// its source locations in the template.
 pub(crate) fn print(error: &CommandError) {
     match error {
         CommandError::Api { error, source_text } => print_answer(error, source_text.as_ref()),

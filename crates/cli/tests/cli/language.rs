@@ -1,4 +1,4 @@
-//! What the template language has beyond the reference: constraints on parameters, protection,
+//! What the template language offers for safety: constraints on parameters, protection,
 //! keeping what a failed deploy made, and its JSON Schema.
 
 use crate::common::{Home, pairs, text};

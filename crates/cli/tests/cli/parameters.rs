@@ -1,4 +1,4 @@
-//! Parameters: every way to give them (seed 4, "Providing Parameter Values via the CLI").
+//! Every way to pass parameter values on the command line.
 
 use crate::common::{Home, text};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! The examples of seed 4, as they stand there, with the binary called as the seed calls it.
+//! The example templates in `crates/formation/tests/examples`, deployed with the binary run as `soat`.
 
 use crate::common::{Home, pairs, text};
 use formwork_example_handler::{Options, Service, router};
@@ -190,7 +190,7 @@ fn a_failed_deploy_prints_its_payload_and_exits_with_1() {
     assert_eq!(home.json(&["get-formation", id])["error"], Value::Null, "the next deploy clears it");
 }
 
-/// A home whose binary knows the type `channel`, as the seed's configuration file registers it.
+/// A home with the custom type `channel`, registered by the example registration file.
 fn home_with_channels() -> (Home, Runtime) {
     let runtime = Runtime::new().expect("a runtime");
     let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
@@ -224,7 +224,7 @@ fn a_custom_type_and_an_agent_that_inherits_its_model_deploy_as_one() {
     let planned = home.run(&[&plan[..], &in_project].concat()).ok();
     let lacking = "and the project has no default model route to inherit";
     assert!(planned.stderr.contains(lacking), "{}", planned.shown());
-    // What the seed takes for granted of a project in which agents need not name a model.
+    // The example's agent names no model, so the project needs a default.
     let provider = ["create-ai-provider", "--name", "p", "--provider", "openai", "--default-model", "gpt-4o"];
     let provider = home.json(&[&provider[..], &in_project].concat());
     let targets = json!([{ "ai_provider_id": provider["id"], "model": "gpt-4o" }]).to_string();

@@ -1,4 +1,4 @@
-//! The commands of seed 4 in a shell, as they stand there.
+//! Typical shell scripts around the formation commands, run in a real shell.
 
 use crate::common::{Home, Ran, finish, pairs, text};
 use serde_json::{Value, json};

@@ -1,5 +1,4 @@
-//! Replacement (seed 4, "Replacement"): the old object goes last, and one that does not go is told
-//! of until it does.
+//! Replacement: the old object is deleted last, and one that cannot be deleted is reported until it is gone.
 
 use crate::common::text;
 use crate::golden;

@@ -1,4 +1,4 @@
-//! Rollback (seed 4, "Rollback on a Failed Deploy") of objects behind a handler.
+//! Rollback of a failed deploy whose objects belong to a handler.
 
 use crate::common::text;
 use crate::world::{World, one};

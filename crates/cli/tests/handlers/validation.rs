@@ -106,8 +106,8 @@ fn handlers_are_asked_only_for_whoever_may_have_formations_checked() {
     assert_eq!(world.asked(), ["validate"]);
 }
 
-/// "A custom resource type has no SOAT action to check, so it stays gated on the request's
-/// formations:* action alone" (seed 4); what stands beside it takes its own.
+/// A custom type has no action of its own, so only the request's `formations:*` action is checked for it. Other
+/// resources in the template still require their own actions.
 #[test]
 fn a_custom_type_takes_the_permission_for_formations_alone() {
     let world = World::new();

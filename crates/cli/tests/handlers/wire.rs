@@ -1,5 +1,5 @@
-//! The handler's messages and the registration file of seed 4, byte for byte: against a server that
-//! has nothing of ours but the check of the signature.
+//! The handler protocol's messages and the registration file, byte for byte, against a server that shares no code with
+//! Formwork except the signature check.
 
 use crate::common::{Home, text};
 use axum::Router;
@@ -18,7 +18,7 @@ use tokio::runtime::Runtime;
 
 const SECRET: &str = "s3cret";
 
-/// The file that the seed shows.
+/// The example registration file.
 const CONFIGURATION: &str = include_str!("../../../handler/tests/seed/resource-types.json");
 
 const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
@@ -81,7 +81,7 @@ impl Wire {
         let text = CONFIGURATION.replace("https://platform.internal", &here);
         let mut configuration: Value = serde_json::from_str(&text).expect("JSON");
         change(&mut configuration);
-        // As it stands in the seed, if nothing was changed.
+        // Use the file's exact text if nothing was changed.
         let unchanged = configuration == serde_json::from_str::<Value>(&text).expect("JSON");
         let text = if unchanged { text } else { configuration.to_string() };
         self.home.write("resource-types.json", text);

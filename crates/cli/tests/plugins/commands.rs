@@ -52,9 +52,8 @@ fn inventories_are_asked_by_queries() {
     assert_eq!(found(&home, "targets", "-label:here"), Vec::<String>::new());
 }
 
-/// `forma-behaviour.md` §12.1, defect 6.
 #[test]
-fn defect_6_queries_take_colons_unescaped_and_refuse_what_they_do_not_know() {
+fn queries_take_colons_unescaped_and_refuse_what_they_do_not_know() {
     let (home, cloud) = two_stacks();
     let of_type = "type:FAKE::Storage::Bucket";
     assert_eq!(found(&home, "resources", of_type), ["copy", "my bucket", "one"]);
@@ -228,9 +227,9 @@ fn commands_on_formations_are_among_them() {
     assert_eq!(listed["Commands"][1]["Stacks"], json!(["notes"]));
 }
 
-/// §12.1, defects 19 and 21: a stopped command is over, holds nobody up, and `cancel` goes to where the others go.
+/// A canceled command is finished and blocks no other, and `cancel` connects to the same server as the other commands.
 #[test]
-fn defects_19_and_21_what_was_canceled_is_over_and_holds_nobody_up() {
+fn what_was_canceled_is_over_and_holds_nobody_up() {
     let (home, cloud) = project();
     let agent = home.agent();
     let second = "  new storage.Bucket { label = \"two\"; name = formae.embed(\"after-\\(new storage.BucketResolvable { label = \"one\" }.name)\") }\n";
@@ -283,9 +282,8 @@ fn the_next_command_is_the_one_that_failed() {
     assert!(!given.contains("size=7"), "{given}");
 }
 
-/// §12.1, defect 22: a property's flag says what its doc comment says.
 #[test]
-fn defect_22_the_flag_of_a_property_has_its_doc_comment() {
+fn the_flag_of_a_property_has_its_doc_comment() {
     let (home, _cloud) = project();
     home.write("main.pkl", forma(""));
     for command in ["apply", "destroy", "eval"] {
@@ -294,10 +292,9 @@ fn defect_22_the_flag_of_a_property_has_its_doc_comment() {
     }
 }
 
-/// §12.1, defect 21: what stands before the forma does not hide its properties, and one that is named like a flag is
-/// given by `-p`.
+/// Flags before the file name do not hide the forma's properties. A property named like a flag is passed with `-p`.
 #[test]
-fn defect_21_properties_are_found_whatever_stands_before_the_file() {
+fn properties_are_found_whatever_stands_before_the_file() {
     let (home, _cloud) = project();
     home.write("other.pkl", "x = 1\n");
     home.write(
@@ -317,9 +314,9 @@ fn defect_21_properties_are_found_whatever_stands_before_the_file() {
     assert!(ran.stderr.contains("to create"), "{}", ran.stderr);
 }
 
-/// §12.1, defect 13: commands on types that nobody serves end, and say so.
+/// A command on a type that no plugin serves fails at once, instead of waiting for a plugin.
 #[test]
-fn defect_13_a_type_that_nobody_serves_is_refused_at_once() {
+fn a_type_that_nobody_serves_is_refused_at_once() {
     let (home, cloud) = project();
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     apply(&home, &[]).ok();
@@ -334,9 +331,9 @@ fn defect_13_a_type_that_nobody_serves_is_refused_at_once() {
     assert!(cloud.snapshot().objects.is_empty());
 }
 
-/// §12.1, defect 31: a stack that can't be read is an error, not left out.
+/// An unreadable stack is an error; it is not skipped.
 #[test]
-fn defect_31_a_stack_that_can_not_be_read_is_not_left_out() {
+fn a_stack_that_can_not_be_read_is_not_left_out() {
     let (home, cloud) = two_stacks();
     let ledger = rusqlite::Connection::open(home.data().join("formwork.db")).expect("a database");
     let damaged = ledger.execute("UPDATE rows SET body = '{half' WHERE label = 'copy'", []);

@@ -262,7 +262,8 @@ fn mistakes_are_shown_at_their_places_and_nothing_is_done() {
     assert!(cloud.snapshot().log.is_empty());
 }
 
-/// Defects 3, 4 and 5 of `forma-behaviour.md` §12.1.
+/// Applying a stack's description and policies converges: an omitted description is kept, and a patch detaches no
+/// policy.
 #[test]
 fn what_is_said_of_stacks_and_targets_is_kept_and_converges() {
     let (home, _cloud) = project();
@@ -325,7 +326,7 @@ fn what_is_said_of_stacks_and_targets_is_kept_and_converges() {
     assert_eq!(inventory(&home, "policies"), json!([]));
 }
 
-/// Seed 2: a target speaks one version of its provider's API, and what is declared there must be in it.
+/// A target uses one version of its provider's API, and its resources must exist in that version.
 #[test]
 fn what_a_targets_version_has_not_is_refused_at_its_line() {
     let (home, cloud) = project();
@@ -366,7 +367,7 @@ fn what_a_targets_version_has_not_is_refused_at_its_line() {
     assert_eq!(names(&cloud), ["one"]);
 }
 
-/// Defect 10 of `forma-behaviour.md` §12.1: what its provider does not answer in full is kept all the same.
+/// An object is recorded even if the provider's answer lacks a required property. Otherwise it would be orphaned.
 #[test]
 fn what_a_provider_does_not_answer_in_full_is_kept() {
     let (home, cloud) = project();
@@ -378,7 +379,6 @@ fn what_a_provider_does_not_answer_in_full_is_kept() {
     assert!(cloud.snapshot().objects.is_empty());
 }
 
-/// Defect 11 of `forma-behaviour.md` §12.1.
 #[test]
 fn what_waits_for_something_that_fails_says_for_what() {
     let (home, cloud) = project();
@@ -393,7 +393,6 @@ fn what_waits_for_something_that_fails_says_for_what() {
     assert!(told, "{}", failed.stderr);
 }
 
-/// Defect 24 of `forma-behaviour.md` §12.1.
 #[test]
 fn one_label_may_be_in_several_stacks_of_a_forma() {
     let (home, cloud) = project();
@@ -416,7 +415,7 @@ fn one_label_may_be_in_several_stacks_of_a_forma() {
     assert_eq!(names(&cloud), ["of-other", "one", "other"]);
 }
 
-/// Defect 20 of `forma-behaviour.md` §12.1: no letter of a label stands for others.
+/// No character of a label acts as a wildcard.
 #[test]
 fn labels_are_taken_as_they_are() {
     let (home, cloud) = project();

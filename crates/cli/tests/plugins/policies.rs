@@ -89,7 +89,7 @@ fn drift_of_a_stack_is_shown_and_changes_nothing() {
     assert!(other.stderr.contains("Stack 'other' not found"), "{}", other.stderr);
 }
 
-/// Defect 18 of `forma-behaviour.md` §12.1.
+/// Auto-reconcile restores the latest declaration, even if applying it changed no resource.
 #[test]
 fn a_stack_goes_back_to_what_was_declared_last() {
     let world = World::new();

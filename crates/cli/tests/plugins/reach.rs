@@ -180,7 +180,7 @@ pub(crate) fn linked(label: &str, zone: &str) -> String {
     format!("  new cloud.Linked {{ label = \"{label}\"; name = \"{label}\"; zone = {zone} }}\n")
 }
 
-/// Defect 28 of `forma-behaviour.md` §12.1.
+/// The portability check covers the target's resources in every stack.
 #[test]
 fn a_target_becomes_another_one_if_all_that_lives_there_is_portable() {
     let world = World::new();
@@ -243,7 +243,7 @@ fn what_is_not_declared_any_more_does_not_keep_a_target() {
     assert_eq!((world.names("a").join(" "), world.names("b")), ("one two".to_owned(), vec![]));
 }
 
-/// Defects 12 and 29 of `forma-behaviour.md` §12.1.
+/// Replacement cascades transitively, but into other stacks only if the user asks for it.
 #[test]
 fn what_depends_on_what_is_replaced_follows_beyond_the_named_stacks_only_if_asked_for() {
     let world = World::new();
@@ -312,7 +312,7 @@ fn what_is_made_of_a_secret_text_does_not_follow_by_itself() {
     assert_eq!(world.names("a"), ["one", "two"]);
 }
 
-/// Defect 30 of `forma-behaviour.md` §12.1.
+/// Importing a discovered resource matches its target as well as its label.
 #[test]
 fn what_was_found_is_adopted_by_declaring_it_where_it_is() {
     let world = World::new();
@@ -498,10 +498,9 @@ fn passwords(kept: &Value) -> Vec<String> {
     }
 }
 
-/// Defect 2 of `forma-behaviour.md` §12.1: after a crash every command went on as if it were an apply, and changes of
-/// targets were forgotten. Here a destroy that was cut off goes on destroying.
+/// An operation that is resumed after a crash keeps its kind: an interrupted destroy continues to destroy.
 #[test]
-fn defect_2_what_was_cut_off_goes_on_as_what_it_was() {
+fn what_was_cut_off_goes_on_as_what_it_was() {
     let world = World::new();
     let all = resource("one", "value = \"x\"") + &resource("two", &format!("value = {}", one()));
     world.write("main.pkl", "net", &world.target("a", "first"), &all);

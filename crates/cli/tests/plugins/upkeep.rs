@@ -139,9 +139,8 @@ fn what_a_formation_has_at_its_own_target_is_seen() {
     assert_eq!([&seen["changed"], &seen["failed"]], [1, 0], "{seen:#}");
 }
 
-/// Defect 1 of `forma-behaviour.md` §12.1.
 #[test]
-fn defect_1_what_is_portable_is_so_after_a_sync() {
+fn what_is_portable_is_so_after_a_sync() {
     let world = World::new();
     for cloud in ["a", "b"] {
         world.write("net.pkl", "net", &world.target(cloud, "token-1"), &resource("one", ""));

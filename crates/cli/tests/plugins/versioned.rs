@@ -1,4 +1,4 @@
-//! `examples/versioned-plugin`: seed 2 from end to end.
+//! End-to-end tests of API schema versions, using `examples/versioned-plugin`.
 
 use crate::common::{Home, Ran};
 use crate::processes::repository;

@@ -1,4 +1,5 @@
-//! Descriptors as the package's extractor puts them out; the keys are those of seed 1.
+//! Type descriptors, as the `@formae` package's extractor writes them. See `docs/reference/formae-modules.md` for the
+//! keys.
 
 use indexmap::IndexMap;
 use serde::{Deserialize, Serialize};
@@ -32,7 +33,7 @@ pub struct ResourceDescriptor {
     pub descriptions: IndexMap<String, String>,
 }
 
-/// What is known of a resource type (seed 1, "Schema").
+/// The schema of a resource type.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct Schema {
@@ -64,10 +65,10 @@ pub struct ParentMapping {
     pub child_property: String,
 }
 
-/// The hint of a key (seed 1, "FieldHint").
+/// The hint of one property.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-#[expect(clippy::struct_excessive_bools, reason = "the flags and their names are seed 1's")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags mirror the hints of `@formae`")]
 pub struct FieldHint {
     /// Another value needs another resource.
     pub create_only: bool,
@@ -125,7 +126,7 @@ pub struct ConfigField {
     pub kinds: Vec<String>,
 }
 
-/// What is known of a configuration (seed 1, "ConfigSchema").
+/// The schema of a target's configuration.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct ConfigSchema {
@@ -133,7 +134,7 @@ pub struct ConfigSchema {
     pub hints: IndexMap<String, ConfigHint>,
 }
 
-/// The hint of a configuration's key (seed 1, "ConfigFieldHint").
+/// The hint of one configuration key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ConfigHint {

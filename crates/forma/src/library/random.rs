@@ -64,10 +64,10 @@ mod tests {
         }
     }
 
-    /// Defect 23 of `forma-behaviour.md` §12.1: the remainder of a number is no fair choice. What would favour the first
-    /// letters of the alphabet is drawn again.
+    /// Taking a byte modulo the alphabet's size would favour the first letters, so bytes that cause the bias are
+    /// discarded.
     #[test]
-    fn defect_23_no_letter_is_favoured() {
+    fn no_letter_is_favoured() {
         let uri = "libext:///random/password?length=8&special=false";
         let letters = u64::try_from(LETTERS_AND_DIGITS.len()).unwrap();
         let unfair = u64::MAX;

@@ -171,8 +171,8 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// The rules of renaming (`forma-behaviour.md` §4.9): a label is given up by one resource, for another label, by
-    /// one that does not have it any more.
+    /// Checks renames: an alias is claimed by only one resource, differs from its label, and is no longer used as a
+    /// label.
     fn check_aliases(&mut self, forma: &Forma) {
         let key = |label: &str, it: &crate::forma::Resource| {
             (it.stack.clone(), it.type_name.clone(), Arc::<str>::from(label))

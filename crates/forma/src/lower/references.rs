@@ -1,6 +1,6 @@
 //! References: to whom they are, and how they stand within texts.
 //!
-//! The wire's envelopes and frames (seed 1, "Resolvables and embedded values") are read here and nowhere else.
+//! This is the only module that reads the wire format of resolvables and embedded values.
 
 use crate::platform;
 use base64::Engine as _;
@@ -76,7 +76,8 @@ impl Envelope {
         let part = match (platform::has(type_name), property) {
             (false, _) => RefPath::Property(path(property)),
             (true, platform::ID) => RefPath::NativeId,
-            // Seed 4 lets properties refer to ids alone, which keeps credentials of the platform from other providers.
+            // Only a platform object's id can be referred to. This keeps the platform's credentials from other
+            // providers.
             (true, _) => {
                 return Err(format!("Only the id of the `{type_name}` can be referred to: write `.res.id`"));
             }

@@ -97,7 +97,7 @@ impl Walk<'_, '_, '_> {
         Lowered::null(at.span)
     }
 
-    /// A text; one with a reference in it had to be embedded (reading 15).
+    /// Lowers a string. A reference inside it is an error unless it was embedded.
     fn text(&mut self, text: &str, at: At) -> Lowered {
         if references::has_frame(text) {
             let message = "A reference stands within a text: use `formae.embed(…)`, for which the property must accept a `formae.Embedded`";
@@ -181,7 +181,7 @@ impl Walk<'_, '_, '_> {
                 },
             };
             let lowered = self.member(member, at)?;
-            // A property without a value is not declared (reading 23).
+            // A null property counts as not declared.
             if keeps_null || !lowered.is_null() {
                 members.push((key, lowered));
             }

@@ -54,7 +54,7 @@ pub struct ChangedField {
 /// A hint that is otherwise.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ChangedHint {
-    /// The hint (seed 1, "FieldHint").
+    /// The name of the `FieldHint` field.
     pub hint: String,
     /// What it is in the earlier version.
     pub before: Value,

@@ -13,7 +13,7 @@ pub enum SchemaLocation {
     /// From the plugins that are installed, each narrowed to one version.
     #[default]
     Local,
-    /// From where they are published. Nothing is narrowed (seed 2, "Local-only versioning today").
+    /// From their published location. These are not narrowed to a version: only local packages are.
     Remote,
 }
 

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-/// The versions of an API that a package has a tree of modules for (seed 2, "Schema manifest discovery").
+/// The API versions for which a package has a tree of modules.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SchemaManifest {
     /// The names of the directories, lowest version first.

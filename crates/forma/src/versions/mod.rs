@@ -1,4 +1,4 @@
-//! Schema packages with a tree of modules for each version of an API (seed 2).
+//! Schema packages with one tree of modules for each version of an API.
 //!
 //! Which versions there are ([`SchemaManifest`]), which one a namespace's targets speak ([`resolve`]), which modules that
 //! leaves an extract ([`Dispatch`], [`Narrowing`]), what a forma says that its targets' versions lack ([`check`]), what a

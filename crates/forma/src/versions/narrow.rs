@@ -26,8 +26,7 @@ impl Narrowing {
 
     /// The patterns that find the modules, relative to the package.
     ///
-    /// Seed 2 ("Pkl-side glob narrowing") has the first and the last; a version's tree needs one more, since `**` does
-    /// not match in the directory where it begins.
+    /// A version's tree needs two patterns, because `**` does not match files in the directory where it starts.
     pub fn globs(&self) -> Vec<String> {
         let root = "*.pkl".to_owned();
         match &self.version {

@@ -1,4 +1,4 @@
-//! What of a package's layout makes trouble to those who use it (seed 2, "Pitfalls").
+//! Finds mistakes in a package's layout that cause trouble for its users.
 
 use super::is_version;
 use std::collections::BTreeSet;

@@ -66,8 +66,8 @@ impl VersionError {
 /// The keys under which a configuration says its version, whatever its class is.
 pub const VERSION_KEYS: [&str; 2] = ["ApiVersion", "apiVersion"];
 
-/// The version of each namespace: what its targets say, or else the package's default (seed 2, "Version resolution per
-/// Forma"). A namespace without one has a package that isn't versioned, and takes all of its modules.
+/// The version of each namespace: the one that its targets set, or else the package's default. A namespace without one
+/// has an unversioned package, and uses all of its modules.
 ///
 /// `manifests` has the packages that are versioned, by namespace. Only namespaces that a target has are resolved.
 ///

@@ -1,5 +1,5 @@
-//! Seed 2, section by section. The table of aliases is in `extract::write::aliases`; what takes a plugin is in the
-//! command line's `tests/plugins/versioned.rs`.
+//! Tests of schema versions. Import aliases are tested in `extract::write::aliases`, and cases that need a plugin in
+//! the CLI's `versioned.rs`.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

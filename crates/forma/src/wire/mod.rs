@@ -1,4 +1,4 @@
-//! A forma in JSON, as it is put out (`forma-behaviour.md` §2.1): the same forma, its places apart.
+//! The JSON form of a forma. It has the same content, without source locations.
 
 mod places;
 mod write;
@@ -61,10 +61,10 @@ struct Document {
     schemas: HashMap<String, Schema>,
     #[serde(default)]
     resources: Vec<DeclaredResource>,
-    /// Ours: the labels of stacks that must exist already.
+    /// The labels of stacks that must already exist.
     #[serde(default)]
     known_stacks: Vec<Arc<str>>,
-    /// Ours: the labels of targets that must exist already.
+    /// The labels of targets that must already exist.
     #[serde(default)]
     known_targets: Vec<Arc<str>>,
     #[serde(default)]
@@ -100,7 +100,7 @@ struct DeclaredTarget {
     #[serde(default)]
     config: Json,
     config_schema: Option<crate::extract::ConfigSchema>,
-    /// Ours: the keys that lead to the configuration's secret-typed values.
+    /// The key paths of the configuration's secret-typed values.
     #[serde(default)]
     secret_keys: Vec<Vec<String>>,
     #[serde(default = "yes")]

@@ -1,5 +1,4 @@
-//! The static checks of a template: the table of `formations-behaviour.md` §2.5, all errors at
-//! once, each with its path and its place.
+//! The static checks of a template. All errors are reported together, each with its path and source location.
 
 mod constraints;
 mod names;
@@ -27,7 +26,7 @@ use serde_json::Map;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The keys of a template (seed 4, "Formation Template").
+/// The top-level keys of a template.
 const TEMPLATE_KEYS: [&str; 4] = ["parameters", "resources", "outputs", "metadata"];
 
 /// The most characters of a name that the author of a template chooses.
@@ -135,8 +134,7 @@ impl Checker<'_> {
         sections
     }
 
-    /// Checks a name that the author chose: of a parameter, a resource or an output. Any case and
-    /// any script will do (seed 4, "Key Naming and Case").
+    /// Checks the name of a parameter, resource or output. Any case and any script is allowed.
     fn chosen_name(&mut self, what: &str, name: &Name<'_>, member: Item<'_>, path: &Path) {
         let text = name.as_str();
         let message = if text.trim().is_empty() {

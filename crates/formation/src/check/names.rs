@@ -20,7 +20,7 @@ pub(super) struct CheckNames<'n, 's> {
     types: &'n mut Types<'s>,
     /// Whether a `ref_attr` may stand here: in the properties of what a plugin makes.
     pub(super) takes_attributes: bool,
-    /// The path that messages give, whatever the depth (`formations-behaviour.md` §2.5).
+    /// The path shown in messages, regardless of how deep the expression is.
     site: Path,
     /// Resources that were referred to, and where.
     pub(super) edges: Vec<(Label, Path)>,
@@ -164,8 +164,8 @@ impl Names for CheckNames<'_, '_> {
         self.report.push(spot.text_span(), warning.hint("write `${Name}`; for the text itself, write `$${`"));
     }
 
-    /// An attribute of what a plugin makes, in the properties of what a plugin makes. Beyond these, seed 4 has it in
-    /// outputs alone.
+    /// A reference to an attribute. In properties this is allowed only between resources that plugins provide;
+    /// otherwise attributes can be used only in outputs.
     fn attribute(&mut self, text: &str, spot: &Spot<'_>) -> Option<Ref> {
         if !self.takes_attributes {
             self.misplaced(spot);

@@ -1,4 +1,4 @@
-//! The `outputs` and `metadata` sections (seed 4, "Formation Template", "Metadata Substitution").
+//! Checks the `outputs` and `metadata` sections.
 
 use super::{Checker, Labels};
 use crate::expression::Form;
@@ -84,8 +84,7 @@ impl Checker<'_> {
             return Some(Diagnostic::error(DiagnosticCode::ExposedCredential, path, message));
         }
         let outputs = &capabilities.outputs;
-        // A handler's type names no outputs beforehand: its answers do (seed 4, "What each optional
-        // capability buys").
+        // A custom type does not declare its outputs: its handler's answers define them.
         let answers_decide = outputs.is_empty()
             && capabilities.credential_outputs.is_empty()
             && capabilities.replacement == Replacement::Discovered;

@@ -1,4 +1,4 @@
-//! The `parameters` section (seed 4, "Parameter Declaration Fields").
+//! Checks the `parameters` section.
 
 use super::Checker;
 use super::constraints::Section;

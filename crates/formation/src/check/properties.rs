@@ -66,8 +66,7 @@ impl TypeInfo {
         if is_credential || is_opaque { Visibility::Opaque } else { Visibility::Clear }
     }
 
-    /// The title where it begins a sentence (`formations-behaviour.md` §2.6): a title of several
-    /// words begins with a capital, a type name stays as it is written.
+    /// The title at the start of a sentence. A title of several words is capitalised; a type name is unchanged.
     pub(crate) fn sentence_title(&self) -> String {
         let title = self.rules.title();
         let mut letters = title.chars();

@@ -1,4 +1,4 @@
-//! The `resources` section (seed 4, "Resource Declaration").
+//! Checks the `resources` section.
 
 use super::{Checker, Labels, check_properties};
 use crate::check::properties::{Declared, TypeInfo};
@@ -12,7 +12,7 @@ use formwork_model::{
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// What may become of an object that is no longer declared; the last is beyond seed 4.
+/// The values of `deletion_policy`, which applies when an object is no longer declared.
 pub(crate) const DELETION_POLICIES: [&str; 3] = ["delete", "retain", "protect"];
 const RESOURCE_KEYS: [&str; 7] =
     ["type", "target", "properties", "depends_on", "deletion_policy", "metadata", "import"];

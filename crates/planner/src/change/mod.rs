@@ -76,11 +76,10 @@ pub enum Verdict {
 ///
 /// Without an object everything declared is new, which reads as an update from nothing.
 ///
-/// Values compare structurally (seed 4, "Plan Diff"), collections as the schema says, secrets by
-/// digest. Only declared properties count, except under [`Ownership::Full`], which also removes
-/// what was sent and is declared no longer; under [`Ownership::Additive`] objects and arrays keep
-/// what they have. An object of uncertain state is never a no-op without an observation, a tainted
-/// one is replaced.
+/// Values are compared structurally, collections as the schema specifies, and secrets by digest. Only declared
+/// properties count, except that [`Ownership::Full`] also removes those that were sent and are no longer declared.
+/// Under [`Ownership::Additive`], objects and arrays keep their existing members. An object in an uncertain state is
+/// never a no-op without an observation, and a tainted one is replaced.
 pub fn diff(comparison: &Comparison<'_>) -> Verdict {
     let Some(object) = comparison.object else {
         return rule::all_new(comparison.desired, comparison.schema);

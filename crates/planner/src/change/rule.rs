@@ -56,8 +56,7 @@ pub(crate) fn is_private(hint: &FieldHint) -> bool {
     hint.write_only || hint.opaque
 }
 
-/// Whether a property is sent with every deploy (seed 4, "A write-only property always looks
-/// changed").
+/// Whether a property is sent with every deploy, because it is write-only and cannot be compared.
 pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) -> bool {
     hint.write_only && capabilities.write_only == WriteOnlyRule::AlwaysSend
 }

@@ -42,9 +42,8 @@ pub struct Order {
     pub order: Vec<usize>,
 }
 
-/// Orders resources by Kahn's algorithm, with a first-in-first-out queue seeded in the order of
-/// declaration (seed 4, "Topological Ordering"): independent resources keep the order in which they
-/// were written.
+/// Orders resources by Kahn's algorithm. The queue is first-in-first-out and starts in order of declaration, so
+/// independent resources keep the order in which they were written.
 ///
 /// # Errors
 /// One `unknown-reference` per edge to nothing, one `self-reference` per edge to oneself, and one

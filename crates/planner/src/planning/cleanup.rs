@@ -6,8 +6,7 @@ use formwork_model::{Action, Condition, DeletionPolicy, NativeId, OperationKind,
 
 /// The wave of deletions: after all creations and updates of the stack.
 pub(crate) const DELETES: u32 = 1;
-/// The wave of cleanups: after all deletions (seed 4, "Replacement"), but for those of what a deposed
-/// object names.
+/// The wave of cleanups. It follows all deletes, except those of objects that a deposed object refers to.
 pub(crate) const CLEANUPS: u32 = 2;
 
 impl Draft<'_, '_> {

@@ -160,8 +160,7 @@ impl<'a> Draft<'_, 'a> {
         self.settle(case, step, Identity::Changes, false);
     }
 
-    /// Rollback undoes creations only; what was updated or replaced keeps its new state (seed 4,
-    /// "Rollback on a Failed Deploy").
+    /// Rollback undoes only creates. An updated or replaced resource keeps its new state.
     fn undo_of_create(&self, case: &Case<'_, '_>) -> Undo {
         match (self.world.stack(case.node.stack).on_failure, case.resource().deletion_policy) {
             (OnFailure::Continue, _) => Undo::Nothing,
@@ -414,8 +413,8 @@ impl<'a> Draft<'_, 'a> {
             .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
     }
 
-    /// Says beforehand what the provider will refuse (seed 4, "A Failed Deploy Still Answers 2xx":
-    /// the deploy runs and fails, so this is no error of the plan).
+    /// Warns of a change that the provider will reject. It is not an error of the plan: the deploy runs, and then
+    /// fails.
     fn warn_immutable(&mut self, case: &Case<'_, '_>, object: &Object, message: &str, patch: &[PatchOp]) {
         for operation in patch.iter().filter(|operation| operation.immutable) {
             let current = operation.before.as_ref().map(Stored::masked);

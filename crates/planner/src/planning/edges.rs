@@ -1,4 +1,4 @@
-//! What kinds of references mean for order, beyond that what is referred to comes first (seed 1, "EdgeKind").
+//! The ordering rules of each edge kind, in addition to the rule that a referenced resource comes first.
 
 use super::links::for_each_ref;
 use super::request_index::{Found, RequestIndex};

@@ -11,9 +11,8 @@ use formwork_model::{
 };
 
 impl<'a> Draft<'_, 'a> {
-    /// Refuses a new object that would lack what it is declared to keep (architecture §6: a step
-    /// that may need a plaintext nobody holds is refused when it is planned). Other fields that were
-    /// never stored are dropped (seed 4, "Reusing Previously Stored Values").
+    /// Rejects a new object that needs a previous secret whose plaintext is not stored. This fails at plan time rather
+    /// than during the apply. Other fields that were never stored are dropped.
     pub(crate) fn refuse_lacking(&mut self, case: &Case<'_, 'a>, previous: Option<&'a Stored>) {
         if self.world.request.incomplete {
             return;
@@ -28,8 +27,8 @@ impl<'a> Draft<'_, 'a> {
 }
 
 impl Draft<'_, '_> {
-    /// Refuses a new object whose declaration lacks what its type needs (seed 1, "required and requiredOnCreate").
-    /// A declaration that owns only what it says was checked as a whole by whoever read it.
+    /// Rejects a new object whose declaration lacks a `required` or `requiredOnCreate` property. If a declaration owns
+    /// only its declared properties, its front end has already checked it.
     pub(crate) fn refuse_incomplete(&mut self, case: &Case<'_, '_>) {
         let resource = case.resource();
         let owns_all = self.world.stack(case.node.stack).ownership != Ownership::DeclaredOnly;

@@ -58,9 +58,8 @@ impl<'a> Draft<'_, 'a> {
         self.replace(case, change, patch, Condition::Always, Some(text));
     }
 
-    /// Replaces the object under a condition. Its undo is nothing: the row had an object before and
-    /// has one after, so a rollback leaves it as it leaves an update (seed 4, "Rollback on a Failed
-    /// Deploy").
+    /// Replaces the object under a condition. There is no undo: the row has an object before and after, so a rollback
+    /// leaves it alone, as it does an update.
     pub(crate) fn replace(
         &mut self,
         case: &Case<'_, 'a>,
@@ -274,9 +273,8 @@ impl<'a> Draft<'_, 'a> {
         self.push(step, case.node.row)
     }
 
-    /// The deletion of the object that a step deposes, once everything else is done (seed 4,
-    /// "Replacement"). It depends on the step having replaced it: a replacement may turn out to be
-    /// needless at run time.
+    /// Deletes the object that a step deposes, after everything else is done. The delete is conditional on the step
+    /// having replaced it, because a replacement can turn out to be unnecessary at run time.
     pub(crate) fn cleanup_after(
         &mut self,
         case: &Case<'_, 'a>,

@@ -365,7 +365,7 @@ impl<'a> Resolver<'_, 'a> {
     }
 }
 
-/// A previous value, taken again (seed 4, "Reusing Previously Stored Values").
+/// A previous value that is reused.
 fn kept(value: &Stored) -> Planned {
     match value {
         Stored::Plain(value) | Stored::Leaf(StoredLeaf::Resolved { sent: value, .. }) => {

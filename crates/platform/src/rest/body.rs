@@ -1,4 +1,4 @@
-//! Strict bodies: unknown and missing fields are refused by name (`formations-behaviour.md` §1.1).
+//! Strict request bodies: unknown and missing fields are rejected by name.
 
 use crate::{Completeness, Findings, Node, Refusal, TypeEntry, check_bag, redaction::without_secrets};
 use formwork_model::{Json, ProjectId, WireCode};

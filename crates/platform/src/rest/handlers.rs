@@ -106,7 +106,8 @@ impl Platform {
             Ok(json!(Made { shown: representation(&job_entry, &made.object)?, existed: false }))
         });
         let answer = self.rest_run(&entry, token, job).await?;
-        // Ours, or the stored outcome of a call that this token, and so this function, made.
+        // This is either this call's result, or the stored result of an earlier call of this function with the same
+        // token.
         let mut made = Made::deserialize(answer)
             .map_err(|error| PlatformError::from(DomainError::Fault(Box::new(error))))?;
         for (name, secret) in told.get().into_iter().flatten() {

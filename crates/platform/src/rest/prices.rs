@@ -1,4 +1,4 @@
-//! The price list of a project as a whole (`formations-behaviour.md` §6.2).
+//! Reads and replaces a project's whole price list.
 
 use super::handlers::served;
 use crate::{

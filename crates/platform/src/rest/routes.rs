@@ -1,4 +1,4 @@
-//! The routes as data (`formations-behaviour.md` §6.10): server, CLI and OpenAPI are made from it.
+//! The table of routes, from which the server, the CLI and the OpenAPI document are generated.
 
 use crate::{PlatformCatalog, UpdateMode};
 use formwork_model::Kind;

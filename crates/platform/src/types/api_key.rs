@@ -1,5 +1,5 @@
-//! `api_key`: what a program signs in with (`formations-behaviour.md` §6.3). The key itself is
-//! answered once, to whoever makes it over REST, and kept only as a keyed digest.
+//! `api_key`: a credential for a program. The key is returned once, when it is created over REST, and only its keyed
+//! digest is stored.
 
 use super::check_texts;
 use crate::{

@@ -57,7 +57,7 @@ impl PlatformType for DatasetItem {
                 ("expected_output", of(Kind::String, "What a right answer is.").nullable()),
                 ("metadata", of(Kind::Object, "Anything else about it.").nullable()),
             ],
-            // Seed 4, "A Failed Deploy Still Answers 2xx".
+            // An item cannot move to another dataset. The plan warns, and the deploy fails.
             on_immutable: ImmutableRule::Refuse {
                 message: "{field} is immutable: item '{native_id}' belongs to '{current}'. Declare a new \
                           dataset_item instead."
@@ -103,7 +103,7 @@ fn check_message(message: Node<'_>, at: &Path, findings: &mut Findings) {
         let message = format!("`{at}.role` is required and must be a non-empty string");
         findings.error(DiagnosticCode::InvalidValue, at.key("role"), message);
     }
-    // What a tool or a document says is told as an object (`formations-behaviour.md` §7.1).
+    // The content of a tool's or a document's message is an object.
     let holds =
         |content: Node<'_>| content.is_expression() || content.known_text().is_some() || content.is_object();
     if !message.member("content").is_some_and(holds) {

@@ -1,4 +1,4 @@
-//! `guardrail`: how risky an action is, and what then decides (`formations-behaviour.md` §7.6).
+//! `guardrail`: rates the risk of an action, and sets how it is then decided.
 
 use crate::{
     Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, Refusal, RestRoute,

@@ -1,4 +1,4 @@
-//! `ingestion_rule`: what turns files of a kind into text (`formations-behaviour.md` §7.5).
+//! `ingestion_rule`: how files of one content type are converted to text.
 
 use super::document;
 use crate::{Definition, Findings, Node, PlatformType, Refusal, RestRoute, UpdateMode};

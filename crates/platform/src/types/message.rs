@@ -1,5 +1,5 @@
-//! Messages of sessions: records that the routes make and templates cannot declare
-//! (`formations-behaviour.md` §7.2). Answering one takes a running agent, and there is none yet.
+//! Messages of sessions. Routes create these records; templates cannot declare them. Answering one requires an agent
+//! runtime, which Formwork does not include.
 
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
 use crate::{

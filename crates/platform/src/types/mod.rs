@@ -46,7 +46,7 @@ pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
 pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
 
-/// All types, in the order in which messages list them (seed 4, "Template Structure").
+/// All types, in the order in which messages list them.
 pub(crate) const ALL: &[&dyn PlatformType] = &[
     &ai_provider::AiProvider,
     &tool::Tool,

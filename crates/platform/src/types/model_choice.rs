@@ -5,9 +5,9 @@ use crate::{ProjectSettings, Refusal};
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
-/// Demands that there is a model: of a route, the project's own where none is named, or of a provider
-/// that names one where the properties don't. A provider of seed 4's example ("Parameters") has none.
-/// `who` is `An agent` or `A chat`, `bindings` what can say where its model comes from.
+/// Requires a source for the model: a route (the project's default if none is named), or a provider. A provider needs a
+/// default model only if the properties name none. `who` is `An agent` or `A chat`, and `bindings` lists the properties
+/// that can supply the model.
 ///
 /// # Errors
 /// A refusal if there is none, or a fault of the store.

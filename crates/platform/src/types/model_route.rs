@@ -1,4 +1,4 @@
-//! `model_route`: models to try in order (`formations-behaviour.md` §7.8).
+//! `model_route`: models to try in order.
 
 use super::{check_least, name_key};
 use crate::{

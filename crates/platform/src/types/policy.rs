@@ -1,5 +1,4 @@
-//! `policy`: statements about what its bearers may do (`formations-behaviour.md` §6.4). Policies
-//! are global, and writing one takes the admin role.
+//! `policy`: statements that allow or deny actions. Policies are global, and writing one requires the admin role.
 
 use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RestRoute, Scope, UpdateMode,

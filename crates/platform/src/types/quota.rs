@@ -1,4 +1,4 @@
-//! `quota`: how much may be used in a window of time (`formations-behaviour.md` §7.8).
+//! `quota`: a limit on usage within a time window.
 
 use crate::{
     Definition, Extra, Findings, Node, PlatformType, RefKind, Reference, Refusal, RestRoute, UpdateMode,

@@ -1,5 +1,4 @@
-//! `secret`: a value that tools and providers use and that nobody reads back
-//! (`formations-behaviour.md` §6.6).
+//! `secret`: a value that tools and providers use. It cannot be read back.
 
 use crate::{
     Definition, DeleteStatus, DependentRule, Dependents, Extra, PlatformType, RestRoute, UpdateMode,

@@ -1,5 +1,4 @@
-//! `trace`: the steps that an agent took: a record that the routes make, reported by the runtime
-//! that runs agents (`formations-behaviour.md` §7.10).
+//! `trace`: the steps that an agent took, as reported through the routes by the runtime that ran it.
 
 use super::reported::{self, purge};
 use crate::{Act, Definition, Extra, PlatformType, scene::Scene};

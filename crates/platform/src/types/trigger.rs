@@ -1,5 +1,4 @@
-//! `trigger`: what starts an agent, an orchestration, a tool or an eval
-//! (`formations-behaviour.md` §6.8).
+//! `trigger`: starts an agent, an orchestration, a tool or an eval.
 
 use super::{event_pattern_problem, name_key, trigger_firing};
 use crate::{
@@ -174,8 +173,8 @@ impl PlatformType for Trigger {
         Err(Refusal::new(WireCode::ValidationFailed, message).into())
     }
 
-    /// Whoever says what a trigger does is who its firings run as (seed 4, "A Formation Only Does
-    /// What the Caller Could Do Directly"): somebody who changes that can't let it run as another.
+    /// A trigger's firings run as the caller who last set what it does, so nobody can use a trigger to act as someone
+    /// else.
     fn accompany(&self, tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
         if DEEDS.iter().any(|property| scene.changes(property)) {
             scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));

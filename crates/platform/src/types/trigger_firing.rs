@@ -1,6 +1,5 @@
-//! `trigger_firing`: that somebody fired a trigger, and with what: a record that firing makes
-//! (`formations-behaviour.md` §6.8). It is what a runtime takes up: nothing in Formwork carries it out,
-//! so it stays `pending` here.
+//! `trigger_firing`: the record that a trigger was fired, and its input. It is meant for a runtime. Formwork does not
+//! execute it, so it stays `pending`.
 
 use crate::{
     Act, ActionField, Completeness, Definition, PlatformCatalog, PlatformType, Refusal, RestRoute,
@@ -72,8 +71,7 @@ impl PlatformType for TriggerFiring {
     }
 }
 
-/// Fires a trigger: what it always sends, with what came along over it (`formations-behaviour.md`
-/// §6.8, "Effective input").
+/// Fires a trigger. The request's input is merged over the trigger's own.
 pub(super) fn fire(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let trigger = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
     let properties = trigger.properties.expose();

@@ -1,4 +1,4 @@
-//! `webhook`: where events are sent, signed (`formations-behaviour.md` §6.7).
+//! `webhook`: a URL that receives signed events.
 
 use super::{event_pattern_problem, url_problem};
 use crate::{Act, Definition, Findings, Node, PlatformType, RestAction, RestRoute, UpdateMode, signing};

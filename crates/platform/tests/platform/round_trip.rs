@@ -364,7 +364,7 @@ async fn files_and_guardrails_read_back() {
 }
 
 #[tokio::test]
-async fn an_item_stays_in_its_dataset_and_says_so_in_the_seeds_words() {
+async fn an_item_cannot_move_to_another_dataset() {
     let world = World::new();
     let dataset = world.create("dataset", json!({ "name": "d" })).await;
     let other = world.create("dataset", json!({ "name": "o" })).await;

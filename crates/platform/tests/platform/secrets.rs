@@ -1,5 +1,4 @@
-//! INV-9 and seed 4, "Secrets in Templates": no plaintext is stored or answered, and what is kept
-//! stays what it was.
+//! INV-9: no plaintext is stored or returned, and a secret that is kept stays unchanged.
 
 use crate::world::{World, caller, create_request, provider, refusal, wire};
 use formwork_model::{

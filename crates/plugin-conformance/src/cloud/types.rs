@@ -83,8 +83,7 @@ impl CloudType {
         self
     }
 
-    /// An update that changes one of these makes a new object and answers with its id (seed 4,
-    /// "Replacement").
+    /// An update of one of these properties creates a new object and returns its id.
     #[must_use]
     pub fn replaces(mut self, properties: &[&str]) -> Self {
         self.replaces = owned(properties);

@@ -1,4 +1,4 @@
-//! The suite for any plugin: what seed 3 says each method must keep, tried out on real objects.
+//! The conformance suite: tests each method's contract on real objects, for any plugin.
 //!
 //! [`run`] takes each [`Case`] through a whole life (create, read, update, read, list, delete, read)
 //! and reports every contract as kept, broken or not applicable. It deletes what it makes, also

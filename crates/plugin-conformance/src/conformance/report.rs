@@ -30,8 +30,7 @@ pub(super) mod because {
     ];
 }
 
-/// What a plugin must keep. Up to [`UpdateOfNothingFails`](Self::UpdateOfNothingFails) each is a sentence
-/// of seed 3; the others follow from it, or are ours.
+/// A rule that every plugin must follow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Contract {

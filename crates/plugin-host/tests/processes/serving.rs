@@ -165,9 +165,8 @@ async fn the_operator_turns_plugins_off_and_sets_their_rate() {
     assert!(plugins.get(&THING.into()).is_none());
 }
 
-/// Defect 16 of `forma-behaviour.md` §12.1: the last of them took the namespace from the others.
 #[tokio::test]
-async fn defect_16_two_plugins_may_share_a_namespace() {
+async fn two_plugins_may_share_a_namespace() {
     let world = World::with("");
     let other = ["UNRULY::Other::Thing"];
     world.install(&Made { name: "second", declares: &other, serves: &other, ..Made::default() });
@@ -180,10 +179,9 @@ async fn defect_16_two_plugins_may_share_a_namespace() {
     plugins.stop().await;
 }
 
-/// Defect 17 of `forma-behaviour.md` §12.1: what the operator says of a plugin is found by the plugin's name, for its
-/// process as for its rate, whatever its namespace is called.
+/// The operator's settings for a plugin's process and rate limit are found by the plugin's name, not by its namespace.
 #[tokio::test]
-async fn defect_17_all_that_is_said_of_a_plugin_is_said_by_its_name() {
+async fn all_that_is_said_of_a_plugin_is_said_by_its_name() {
     let world = World::with("");
     let other = ["UNRULY::Other::Thing"];
     world.install(&Made { name: "second", declares: &other, serves: &other, ..Made::default() });

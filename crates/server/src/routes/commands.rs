@@ -1,4 +1,4 @@
-//! `/commands/…`: what was asked for, how far it is, and stopping it (`forma-behaviour.md` §8.4).
+//! `/commands/…`: list commands, show their progress and cancel them.
 
 use super::{Answer, Id, Reading, json};
 use crate::endpoint::{Endpoint, Parameter};

@@ -30,7 +30,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         // Objects are looked at while the caller waits.
         .patient(),
         of_stack("/stacks/{stack}/drift", "getStackDrift", "Show what of a stack was changed out of band"),
-        // `forma-behaviour.md` §8.4 has one answer under two paths.
+        // The same response is served under two paths.
         of_stack(
             "/stacks/{stack}/changes-since-last-reconcile",
             "getStackChanges",

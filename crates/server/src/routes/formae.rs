@@ -1,4 +1,4 @@
-//! `/commands`, `/extract`, `/admin/discover`: formae (`forma-behaviour.md` §8.4).
+//! `/commands`, `/extract`, `/admin/discover`: the routes of the forma workflow.
 
 use super::{Answer, Reading, command_form, detached, json};
 use crate::endpoint::{Endpoint, Parameter};

@@ -1,4 +1,4 @@
-//! `/formations` (`formations-behaviour.md` §1.2).
+//! `/formations`: the routes of the template workflow.
 
 use super::{Answer, Id, Reading, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING, Parameter};
@@ -202,8 +202,8 @@ async fn update(
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
 
-/// The answer to a deploy. That it failed is no error of the request: the operation ran, and the
-/// formation says why (seed 4, "A Failed Deploy Still Answers 2xx").
+/// The response to a deploy. A failed deploy is not an error of the request: the operation ran, and the formation has
+/// the reason.
 pub(super) async fn deployed(
     app: &App,
     principal: &Principal,

@@ -1,4 +1,4 @@
-//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: what there is (`forma-behaviour.md` §8.4).
+//! `/stacks`, `/targets`, `/resources`, `/stats`, `/plugins`: the inventory.
 
 use super::formae::{PROJECT, QUERY, asked};
 use super::{Answer, Id, json};

@@ -1,5 +1,4 @@
-//! `/projects/{project_id}/prices`: the price list of a project as a whole
-//! (`formations-behaviour.md` §6.2).
+//! `/projects/{project_id}/prices`: a project's whole price list.
 
 use super::{Answer, Id, Reading, detached, json, page};
 use crate::endpoint::{Endpoint, PAGING};

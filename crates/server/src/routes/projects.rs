@@ -1,4 +1,4 @@
-//! `/projects` (`formations-behaviour.md` §6.2).
+//! `/projects`: create, read, update and delete projects.
 
 use super::{Answer, Id, Reading, json, page};
 use crate::endpoint::{Endpoint, PAGING};

@@ -1,6 +1,5 @@
-//! The platform's types, one set of routes each, made from the platform's own table
-//! (`formations-behaviour.md` §6.10). Bodies are checked by the types, by the same rules that
-//! templates are checked by.
+//! The routes of the platform's types, generated from the platform's route table. Each type checks request bodies by
+//! the same rules as templates.
 
 use super::marks::{Done, marked, marked_empty, owner};
 use super::{Answer, Reading, detached, json, page};

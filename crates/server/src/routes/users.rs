@@ -1,4 +1,4 @@
-//! `/users` (`formations-behaviour.md` §6.1). Logging in is the only answer with its token (INV-9).
+//! `/users`. Only the response to a login contains its token (INV-9).
 
 use super::{Answer, Id, Reading, json, page};
 use crate::endpoint::{Endpoint, PAGING};

@@ -31,7 +31,7 @@ async fn a_denied_list_is_empty_a_denied_read_is_404_and_a_denied_write_is_403()
         (403, "FORBIDDEN")
     );
     assert_eq!(ada.world.send("DELETE", &item, None).await.outcome(), (403, "FORBIDDEN"));
-    // A formation that exists is said to (`formations-behaviour.md` §1.2, notes).
+    // An existing formation answers 403, not 404.
     assert_eq!(ada.world.get(&stack).await.outcome(), (403, "FORBIDDEN"));
     assert_eq!(ada.world.get(&format!("{stack}/events")).await.outcome(), (403, "FORBIDDEN"));
     assert_eq!(ada.world.send("PUT", &stack, Some(&json!({}))).await.outcome(), (403, "FORBIDDEN"));

@@ -89,7 +89,7 @@ async fn what_cannot_change_is_replaced() {
 }
 
 #[tokio::test]
-async fn an_item_that_is_to_change_its_dataset_fails_the_deploy_in_the_seeds_words() {
+async fn an_item_that_is_to_change_its_dataset_fails_the_deploy() {
     let world = World::new().await;
     let formation = world.deployed(&template()).await;
     let mut next = template();

@@ -1,5 +1,5 @@
-//! A formation only does what the caller could do directly (seed 4): for every type and every
-//! write, the route and the formation agree, whatever the caller's policies say.
+//! A formation can do only what its caller could do directly: for every type and every write, the route and the
+//! formation agree under any policy.
 
 use crate::people::{Person, allow, deny};
 use crate::world::{World, memories};

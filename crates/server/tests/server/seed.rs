@@ -1,4 +1,4 @@
-//! Sentences of seed 4 that no other test is about, over HTTP.
+//! Rules of formations that no other test covers, over HTTP.
 
 use crate::people::allow;
 use crate::world::{World, memories};

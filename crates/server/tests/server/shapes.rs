@@ -1,4 +1,4 @@
-//! The bodies of `formations-behaviour.md` §11, as this server writes them.
+//! The exact response bodies that clients depend on.
 
 use crate::world::{World, agent, failing};
 use formwork_model::Json;

@@ -99,7 +99,7 @@ pub async fn every_write_raises_the_revision(world: &dyn World) {
     }
 }
 
-/// Seed 4, "FormationOperation": the record is final, the stack is free, the plaintexts are gone.
+/// After an operation finishes, its record is final, its stack is unlocked and its plaintexts are gone.
 pub async fn finishing_closes_the_record_and_wipes_the_slots(world: &dyn World) {
     let store = world.store();
     let slots = vec![("s1".into(), sealed("x")), ("s2".into(), sealed("y"))];

@@ -29,8 +29,7 @@ async fn get(store: &dyn Store, id: &str) -> StoredObject {
     store.reader().object(id).await.unwrap().unwrap()
 }
 
-/// Architecture §4, "Platform": the same token runs once, whatever the second job would do, also
-/// after a reopening.
+/// A token's job runs only once, whatever the second job would do, even after the store is reopened.
 pub async fn a_replayed_token_answers_with_the_first_outcome(world: &dyn World) {
     let runs = Arc::new(AtomicU32::new(0));
     for store in [world.store(), world.store(), world.reopen().await] {

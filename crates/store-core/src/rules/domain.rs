@@ -1,4 +1,4 @@
-//! One job over objects, once per token (architecture §4, "Platform").
+//! Runs a job over objects at most once per token.
 
 use super::{lease, objects::Objects};
 use crate::backend::Tables;

@@ -22,7 +22,7 @@ pub(crate) enum Answer {
     NoVerdict,
 }
 
-/// Ours for an expression.
+/// This implementation's result for an expression.
 pub(crate) type Ours = Result<String, String>;
 
 pub(crate) use pkl_corpus::named_oracle as oracle;

@@ -157,7 +157,7 @@ fn fits(action: &Action, kind: IntentKind) -> bool {
 }
 
 fn unfaithful_undo(step: &Step, journal: &[JournalEntry]) -> Option<String> {
-    // An object that a failed create left behind is deleted by rollback too (architecture §3).
+    // Rollback also deletes an object that a failed create left behind.
     let left_behind = journal.iter().any(|entry| match &entry.entry {
         Entry::Settled { step: settled, outcome: Outcome::Partial { .. }, .. } => *settled == step.id,
         _ => false,

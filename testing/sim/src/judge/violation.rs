@@ -3,7 +3,7 @@
 use formwork_model::Timestamp;
 use std::fmt;
 
-/// What must never happen (`invariants.md`).
+/// The invariants of `docs/concepts/guarantees.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Invariant {
     /// INV-1: each effect has an intent that was durable before it.
@@ -41,7 +41,7 @@ pub enum Invariant {
 }
 
 impl Invariant {
-    /// Its name in `invariants.md`.
+    /// Its name in `docs/concepts/guarantees.md`.
     pub fn name(self) -> &'static str {
         match self {
             Self::NoLostEffect => "INV-1 no lost effect",

@@ -97,7 +97,7 @@ impl World {
         self.carry_out(at, batch);
     }
 
-    /// Commits a batch and starts its actions: the law of architecture §3.
+    /// Commits a batch, and only then starts its actions.
     pub(super) fn carry_out(&mut self, at: usize, batch: Batch) {
         let fault = batch.has_records().then(|| {
             let number = self.commits;

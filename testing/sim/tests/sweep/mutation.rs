@@ -1,5 +1,5 @@
-//! Mutation checks: with one protection switched off, the sweep must find the invariant broken
-//! that the protection is for (architecture §8). The same sweep finds nothing while it is on.
+//! Mutation checks: with one protection switched off, the sweep must find a violation of the invariant that it
+//! protects. With the protection on, the same sweep finds nothing.
 
 use crate::scenarios;
 use formwork_sim::{Invariant, Protections, Scenario, sweep};

@@ -1,4 +1,4 @@
-//! The names that imported modules get (seed 2, "Collision-aware import aliasing").
+//! Chooses an alias for each imported module, so that modules with the same name do not collide.
 
 use super::names::free;
 use crate::versions::is_version;

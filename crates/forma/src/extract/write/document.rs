@@ -1,4 +1,4 @@
-//! What exists, as the document that an evaluated forma is (`forma-behaviour.md` §2.1).
+//! Converts existing resources to the JSON document of an evaluated forma.
 
 use super::labels::{Resource, labelled};
 use super::resources::{NOT_EXTRACTABLE, about, no_schema};

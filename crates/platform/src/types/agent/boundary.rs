@@ -1,5 +1,5 @@
-//! `boundary_policy`: the most that an agent's actions may do, whoever calls it. Its statements are
-//! those of policies (`formations-behaviour.md` §6.4).
+//! `boundary_policy`: the limit on an agent's actions, whoever calls it. Its statements have the same form as a
+//! policy's.
 
 use crate::{Findings, Node, policy_document};
 use formwork_model::Path;

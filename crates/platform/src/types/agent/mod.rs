@@ -1,4 +1,4 @@
-//! `agent`: a model with instructions and tools (`formations-behaviour.md` §7.1).
+//! `agent`: a model with instructions and tools.
 
 mod boundary;
 mod loop_rules;

@@ -1,5 +1,4 @@
-//! `document`: a text with a backing file, cut into chunks for search
-//! (`formations-behaviour.md` §7.5).
+//! `document`: text with a backing file, split into chunks for search.
 
 mod chunks;
 

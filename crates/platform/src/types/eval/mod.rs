@@ -1,5 +1,4 @@
-//! `eval`: an agent, the cases it is put to, and how its answers are scored
-//! (`formations-behaviour.md` §7.7).
+//! `eval`: an agent, its test cases, and how its answers are scored.
 
 mod run;
 mod scorers;

@@ -1,5 +1,4 @@
-//! `eval_run`: that somebody asked for a run of an eval: a record that the routes make
-//! (`formations-behaviour.md` §7.7).
+//! `eval_run`: the record of a request to run an eval. Only routes create it.
 
 use super::super::queued;
 use crate::{

@@ -1,4 +1,4 @@
-//! `orchestration`: a graph of steps (`formations-behaviour.md` §7.3).
+//! `orchestration`: a graph of steps.
 
 mod flow;
 mod graph;

@@ -1,5 +1,4 @@
-//! `orchestration_run`: that somebody asked for a run of an orchestration: a record that the routes
-//! make (`formations-behaviour.md` §7.3).
+//! `orchestration_run`: the record of a request to run an orchestration. Only routes create it.
 
 use super::super::queued;
 use crate::{

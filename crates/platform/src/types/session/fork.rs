@@ -1,5 +1,5 @@
-//! Forking a session: a new one with the same agent that begins where the other was at some message
-//! (`formations-behaviour.md` §7.2). Documents are shared; what was said is said again under new ids.
+//! Forking a session: creates a session with the same agent and the history up to a given message. Documents are
+//! shared; messages are copied under new ids.
 
 use super::CONVERSATION_ID;
 use crate::{

@@ -1,5 +1,4 @@
-//! `session`: one agent in one conversation, with a person or without (`formations-behaviour.md`
-//! §7.2).
+//! `session`: one conversation with one agent, with or without a person.
 
 mod fork;
 
@@ -25,7 +24,7 @@ pub(super) struct Session;
 pub(super) const CONVERSATION_ID: &str = "conversation_id";
 /// When somebody last wrote.
 pub(super) const LAST_ACTIVITY: &str = "last_activity_at";
-/// Keys of the context that the platform sets itself (`formations-behaviour.md` §7.2).
+/// Context keys that the platform sets itself.
 const RESERVED_CONTEXT: &[&str] = &["sessionId", "actorId", "actorExternalId"];
 /// How many sessions are looked at in one go.
 const PAGE: usize = 200;

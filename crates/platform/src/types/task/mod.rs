@@ -1,6 +1,5 @@
-//! `task`: something that goes through the states of a workflow: a record that the routes make
-//! (`formations-behaviour.md` §7.9). A task moves by its transitions only, as people and runtimes ask
-//! for them; what a state does by itself (`on_enter`) a runtime does.
+//! `task`: an item that moves through the states of a workflow. Only routes create it. It moves only by transitions
+//! that a user or a runtime requests; a state's `on_enter` action is left to a runtime.
 
 mod guard_context;
 mod machine;

@@ -1,4 +1,4 @@
-//! `tool`: what an agent can call (`formations-behaviour.md` §7.4).
+//! `tool`: something that an agent can call.
 
 mod auth;
 mod pipeline;

@@ -1,6 +1,5 @@
-//! Where a tool holds credentials by their place: header values and signing keys. A value that is
-//! nothing but tokens and the name of a scheme holds none: `Bearer {{secret:sec_…}}` is shown as
-//! it stands (seed 4, "Sub Expressions").
+//! The paths at which a tool holds credentials: header values and signing keys. A value made only of tokens and a
+//! scheme name is not a credential, so `Bearer {{secret:sec_…}}` is shown unmasked.
 
 use super::{auth, pipeline, tokens};
 use crate::Node;

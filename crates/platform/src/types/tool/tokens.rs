@@ -1,5 +1,5 @@
-//! `{{…}}` tokens in a tool's requests: `{{secret:sec_…}}` anywhere, `{{context:<key>}}` in headers.
-//! They are resolved per call and never echoed (`formations-behaviour.md` §6.6).
+//! `{{…}}` tokens in a tool's requests: `{{secret:sec_…}}` anywhere, `{{context:<key>}}` in headers. They are resolved
+//! for each call, and their values are never returned.
 
 use crate::{Findings, Node, node::GAP};
 use formwork_model::{DiagnosticCode, Path, WireCode};

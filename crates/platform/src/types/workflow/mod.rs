@@ -1,5 +1,4 @@
-//! `workflow`: the states that a task can be in, and the ways between them
-//! (`formations-behaviour.md` §7.9).
+//! `workflow`: the states of a task, and the transitions between them.
 
 mod machine;
 mod payload;
