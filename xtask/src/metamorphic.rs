@@ -7,7 +7,17 @@ use std::process::{Command, Stdio};
 /// With `--refactorings N`, only the law over refactorings runs.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let mut command = Command::new("cargo");
-    command.args(["test", "--quiet", "--release", "--locked", "--workspace", "--test", "metamorphic", "--"]);
+    command.args([
+        "test",
+        "--quiet",
+        "--release",
+        "--locked",
+        "-p",
+        "formwork-metamorphic",
+        "--test",
+        "it",
+        "--",
+    ]);
     command.arg("--nocapture").current_dir(root()).stdin(Stdio::null());
     let mut rest = arguments;
     while let [name, value, more @ ..] = rest {

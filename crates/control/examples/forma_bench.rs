@@ -1,7 +1,7 @@
 //! A forma of 10,000 resources and 20,000 edges through the use cases, from its JSON text on: a provider in memory, SQLite with
 //! durable commits. Prints one line per measurement; run it in release.
 
-#[path = "../tests/upkeep/world.rs"]
+#[path = "../tests/it/world.rs"]
 mod world;
 
 use formwork_model::Json;

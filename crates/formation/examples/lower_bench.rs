@@ -1,5 +1,5 @@
 //! Prints how long templates of several sizes take: `cargo run --release -p formwork-formation
-//! --example lower_bench`.
+//! --features examples --example lower_bench`.
 
 use formwork_formation::{Limits, LowerRequest, Supplied, check, lower, parse};
 use formwork_model::{

@@ -16,6 +16,8 @@ mod look;
 mod parse;
 mod permissions;
 mod srn;
+#[cfg(test)]
+mod tests;
 
 pub use context::{Context, Tag};
 pub use decide::{Decision, Layer, Policy, Reason, Subject, decide};

@@ -12,6 +12,8 @@ mod official;
 mod ours;
 mod search;
 mod shrink;
+#[cfg(test)]
+mod tests;
 
 pub use answer::{Answer, Subject, difference};
 pub use choices::Choices;

@@ -62,7 +62,7 @@ impl Told {
     /// The one line that tells this story again.
     pub fn reproduce(&self) -> String {
         format!(
-            "FORMWORK_SIM_SEED={} FORMWORK_SIM_RESOURCES={} cargo test -p formwork-sim --test random one_seed -- \
+            "FORMWORK_SIM_SEED={} FORMWORK_SIM_RESOURCES={} cargo test -p formwork-sim --test it one_seed -- \
              --nocapture",
             self.seed, self.most_resources
         )

@@ -4,7 +4,7 @@
 mod every_type;
 mod forma;
 pub(crate) mod pkl;
-#[path = "../../../crates/forma/tests/schemas/mod.rs"]
+#[path = "../../../crates/forma/tests/it/schemas/mod.rs"]
 #[expect(dead_code, reason = "one of the packages is measured")]
 mod schemas;
 
@@ -34,7 +34,18 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     processes(&mut report)?;
     for (package, example, title) in PROGRAMS {
         eprintln!("xtask: {package} {example}");
-        let arguments = ["run", "--quiet", "--release", "--locked", "-p", package, "--example", example];
+        let arguments = [
+            "run",
+            "--quiet",
+            "--release",
+            "--locked",
+            "-p",
+            package,
+            "--features",
+            "examples",
+            "--example",
+            example,
+        ];
         let figures = output("cargo", &arguments)?;
         let _ = write!(
             report,

@@ -1,0 +1,8 @@
+//! The integration tests of this crate, linked as one program.
+
+mod blackbox;
+mod cli;
+mod common;
+mod handlers;
+mod kill;
+mod plugins;

@@ -1,0 +1,90 @@
+//! `examples/adopt`: a server that somebody else filled, written as a forma and taken over.
+
+use crate::common::{Home, Ran};
+use crate::plugins::processes::repository;
+use crate::plugins::real::install;
+use formwork_store::testing::TestPostgres;
+use std::fs;
+
+fn example(name: &str) -> String {
+    repository(&format!("examples/adopt/{name}")).display().to_string()
+}
+
+/// The statements of the example, as `psql` would run them.
+fn fill(server: &TestPostgres) {
+    let text = fs::read_to_string(example("shop.sql")).expect("there");
+    let (roles, within) = text.split_once("\\connect shop\n").expect("it connects");
+    // A database is made outside of any transaction.
+    for statement in roles.split_inclusive(";\n") {
+        server.execute("postgres", statement);
+    }
+    server.execute("shop", within);
+}
+
+fn told(ran: &Ran) -> String {
+    format!("{}{}", ran.stdout, ran.stderr)
+}
+
+#[test]
+fn what_somebody_else_made_is_taken_over_without_a_change() {
+    let server = match TestPostgres::start() {
+        Ok(server) => server,
+        Err(reason) => return eprintln!("skipped: {reason}"),
+    };
+    fill(&server);
+    let mut home = Home::new();
+    home.set("TMPDIR", home.path().display().to_string());
+    install(&home, "postgres");
+    let host = server.directory().display().to_string();
+    let before = server.ask("shop", STATE);
+    home.run(&["apply", &example("server.pkl"), "--mode", "reconcile", "--yes", "--host", &host]).ok();
+    home.run(&["discover"]).ok();
+    home.run(&["extract", "shop", "--query", "managed:false", "--stack", "shop"]).ok();
+    let shown = fs::read_to_string(home.path().join("shop/main.pkl")).expect("written");
+    let shown = shown.replace(&host, "/sockets");
+    insta::assert_snapshot!("adopt_postgres", shown);
+
+    let apply =
+        |more: &[&str]| home.run(&[&["apply", "shop/main.pkl", "--mode", "reconcile"], more].concat()).ok();
+    let plan = told(&apply(&["--simulate"]));
+    assert!(plan.contains(" 15 to adopt") && !plan.contains("to update"), "{plan}");
+    apply(&["--yes"]);
+    assert_eq!(server.ask("shop", STATE), before, "taking over changes nothing");
+    let again = told(&apply(&["--yes"]));
+    assert!(again.contains("Plan   15 unchanged"), "{again}");
+
+    // From here on it is like any other forma: a change at its line, and nothing else.
+    let main = home.path().join("shop/main.pkl");
+    let text = fs::read_to_string(&main).expect("there");
+    fs::write(&main, text.replace("connectionLimit = 20", "connectionLimit = 25")).expect("written");
+    let changed = told(&apply(&["--yes"]));
+    assert!(changed.contains("   1 to update · 14 unchanged"), "{changed}");
+    let limit = "SELECT rolconnlimit::text FROM pg_roles WHERE rolname = 'shop_app'";
+    assert_eq!(server.ask("postgres", limit), "25");
+}
+
+/// What identifies each row of the catalogs that the example touches: a change makes another one.
+const STATE: &str = "SELECT string_agg(row, E'\\n' ORDER BY row) FROM (\
+    SELECT 'role ' || rolname || ' ' || xmin FROM pg_authid \
+    UNION ALL SELECT 'database ' || datname || ' ' || xmin FROM pg_database \
+    UNION ALL SELECT 'class ' || oid || ' ' || xmin FROM pg_class WHERE relnamespace = 'sales'::regnamespace \
+    UNION ALL SELECT 'function ' || oid || ' ' || xmin FROM pg_proc WHERE pronamespace = 'sales'::regnamespace \
+    UNION ALL SELECT 'schema ' || nspname || ' ' || xmin FROM pg_namespace \
+    UNION ALL SELECT 'publication ' || pubname || ' ' || xmin FROM pg_publication) AS all_of_it (row)";
+
+#[test]
+fn a_table_in_a_system_schema_refers_to_its_database() {
+    let server = match TestPostgres::start() {
+        Ok(server) => server,
+        Err(reason) => return eprintln!("skipped: {reason}"),
+    };
+    server.execute("postgres", "CREATE DATABASE blog");
+    server.execute("blog", "CREATE TABLE posts (id integer)");
+    let (home, _) = crate::plugins::real::world();
+    let host = server.directory().display().to_string();
+    home.run(&["apply", &example("server.pkl"), "--mode", "reconcile", "--yes", "--host", &host]).ok();
+    home.run(&["discover"]).ok();
+    home.run(&["extract", "blog", "--query", "managed:false", "--stack", "blog"]).ok();
+    let shown = fs::read_to_string(home.path().join("blog/main.pkl")).expect("written");
+    assert!(shown.contains(".res.name\n  schema = \"public\"\n  name = \"posts\""), "{shown}");
+}

@@ -1,0 +1,268 @@
+//! Resources that change their stack, label or target, and targets that change their address, with the LOCAL plugin.
+
+use crate::common::{Home, Ran};
+use crate::plugins::real::world;
+use serde_json::json;
+use std::fs;
+use std::os::unix::fs::{MetadataExt as _, symlink};
+use std::path::PathBuf;
+
+/// A project with the directories `root` and `other`, and `link`, which leads to `root`.
+struct Site {
+    home: Home,
+    root: PathBuf,
+}
+
+impl Site {
+    fn new() -> Self {
+        let (home, root) = world();
+        home.run(&["project", "init", "site", "--include", "local"]).ok();
+        fs::create_dir(home.path().join("other")).expect("made");
+        symlink(&root, home.path().join("link")).expect("made");
+        Self { home, root }
+    }
+
+    /// Writes the forma. The first stack and the first target are the defaults.
+    fn declare(&self, stacks: &[&str], targets: &[(&str, &str)], resources: &[&str]) {
+        let mut lines: Vec<String> =
+            stacks.iter().map(|it| format!("new formae.Stack {{ label = {it:?} }}")).collect();
+        for (label, directory) in targets {
+            let root = self.home.path().join(directory).display().to_string();
+            lines.push(format!(
+                "new formae.Target {{ label = {label:?}; config = new place.Config {{ root = {root:?} }} }}"
+            ));
+        }
+        lines.extend(resources.iter().map(ToString::to_string));
+        let imports = "import \"@formae/formae.pkl\"\nimport \"@local/fs.pkl\"\nimport \"@local/random.pkl\"\n\
+                       import \"@local/target.pkl\" as place";
+        let body = lines.join("\n  ");
+        self.home.write(
+            "site/main.pkl",
+            format!("amends \"@formae/forma.pkl\"\n{imports}\nforma {{\n  {body}\n}}\n"),
+        );
+    }
+
+    fn run(&self, mode: &str, more: &[&str]) -> Ran {
+        self.home.run(&[&["apply", "site/main.pkl", "--mode", mode], more].concat())
+    }
+
+    /// Applies, and checks that nothing is left to do. Returns the plan, without what differs between runs.
+    fn apply(&self) -> String {
+        let plan = self.run("reconcile", &["--simulate"]).ok().stderr;
+        self.run("reconcile", &["--yes"]).ok();
+        self.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
+        let varies = |line: &&str| line.starts_with("plan hash:") || line.contains("value  \"site-");
+        plan.lines().filter(|line| !varies(line)).collect::<Vec<_>>().join("\n")
+    }
+
+    /// The inode and the content of a file: both stay as long as nobody writes it.
+    fn file(&self, name: &str) -> (u64, String) {
+        let path = self.root.join(name);
+        (fs::metadata(&path).expect("it exists").ino(), fs::read_to_string(path).expect("it can be read"))
+    }
+
+    fn stacks(&self) -> String {
+        self.home.run(&["inventory", "stacks"]).ok().stdout
+    }
+}
+
+const HERE: &[(&str, &str)] = &[("here", "root")];
+const DATA: &str = r#"new fs.File { label = "data"; path = "data"; content = "x" }"#;
+const PASSWORD: &str = r#"new random.Password { label = "pw"; length = 20 }"#;
+
+/// A file that holds the password of a stack.
+fn copy_of(stack: &str, label: &str) -> String {
+    let password = format!("new random.PasswordResolvable {{ label = {label:?}; stack = {stack:?} }}");
+    format!(r#"new fs.File {{ label = "copy"; path = "copy"; content = ({password}).secretValue }}"#)
+}
+
+fn with(resource: &str, more: &str) -> String {
+    format!("{}; {more} }}", resource.strip_suffix(" }").expect("a resource"))
+}
+
+#[test]
+fn resources_move_to_another_stack_and_the_emptied_stack_goes() {
+    let site = Site::new();
+    site.declare(&["first", "second"], HERE, &[DATA, PASSWORD, &copy_of("first", "pw")]);
+    site.apply();
+    let before = (site.file("data"), site.file("copy"));
+
+    site.declare(
+        &["second", "first"],
+        HERE,
+        &[&DATA.replace("l = \"data", "l = \"renamed"), PASSWORD, &copy_of("second", "pw")],
+    );
+    insta::assert_snapshot!("moves_between_stacks", site.apply());
+    assert_eq!((site.file("data"), site.file("copy")), before);
+    assert!(site.stacks().contains("second") && !site.stacks().contains("first"), "{}", site.stacks());
+}
+
+#[test]
+fn a_stack_outside_the_forma_gives_up_only_what_an_alias_names() {
+    let site = Site::new();
+    site.declare(&["first"], HERE, &[DATA, PASSWORD, &copy_of("first", "pw")]);
+    site.apply();
+    let before = (site.file("data"), site.file("copy"));
+
+    site.declare(&["second"], HERE, &[DATA]);
+    let failed = site.run("reconcile", &["--yes"]).exits(1).stderr;
+    assert!(failed.contains("add `alias = \"first/data\"`"), "{failed}");
+
+    site.declare(
+        &["second"],
+        HERE,
+        &[&with(DATA, r#"alias = "first/data""#), &with(PASSWORD, r#"alias = "first/pw""#)],
+    );
+    site.apply();
+    // The file that stayed behind refers to the password in its new stack.
+    let extracted = site.home.run(&["extract", "--query", "stack:first"]).ok().stdout;
+    assert!(extracted.contains("\"second\""), "{extracted}");
+    site.declare(&["first"], HERE, &[&copy_of("second", "pw")]);
+    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
+    assert_eq!((site.file("data"), site.file("copy")), before);
+}
+
+#[test]
+fn a_patch_that_moves_a_resource_keeps_what_it_does_not_name() {
+    let site = Site::new();
+    site.declare(&["second"], HERE, &[PASSWORD]);
+    site.apply();
+    site.declare(&["first"], HERE, &[&with(DATA, r#"mode = "0600"; formwork { protect = true }"#)]);
+    site.apply();
+    site.declare(
+        &["second"],
+        HERE,
+        &[r#"new fs.File { label = "data"; alias = "first/data"; path = "data"; mode = "0640" }"#],
+    );
+    site.run("patch", &["--yes"]).ok();
+    assert_eq!(site.file("data").1, "x");
+    assert!(!site.stacks().contains("first"), "{}", site.stacks());
+    let refused = site.home.run(&["destroy", "site/main.pkl", "--yes"]).exits(1).stderr;
+    assert!(refused.contains("`data` is protected"), "{refused}");
+}
+
+#[test]
+fn a_target_is_readdressed_only_if_its_objects_are_at_the_new_address() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    site.declare(&["app"], &[("here", "other")], &[DATA]);
+    let readdress = || site.run("reconcile", &["--yes", "--readdress", "here"]);
+    let refused = readdress().exits(1).stderr;
+    assert!(refused.contains("not all of its resources are at the new address"), "{refused}");
+
+    fs::hard_link(site.root.join("data"), site.home.path().join("other/data")).expect("linked");
+    readdress().ok();
+    assert_eq!(site.file("data").1, "x", "nothing is deleted at the old address");
+    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
+}
+
+#[test]
+fn a_renamed_target_and_a_new_address_of_the_same_place_change_no_object() {
+    let site = Site::new();
+    let resources = [DATA, PASSWORD, &copy_of("app", "pw")];
+    site.declare(&["app"], &[("old", "link")], &resources);
+    site.apply();
+    let before = (site.file("data"), site.file("copy"));
+
+    // The old address no longer answers.
+    fs::rename(site.home.path().join("link"), site.home.path().join("new-link")).expect("renamed");
+    site.declare(&["app"], &[("old", "new-link")], &resources);
+    let plan = site.apply();
+    assert!(!plan.contains("replace"), "{plan}");
+
+    site.declare(&["app"], &[("new", "root")], &resources);
+    let plan = site.apply().replace(&site.home.path().display().to_string(), "<home>");
+    insta::assert_snapshot!("moves_between_targets", plan);
+    assert_eq!((site.file("data"), site.file("copy")), before);
+
+    site.declare(&[], &[("old", "new-link")], &[]);
+    site.home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
+    assert_eq!(site.file("data"), before.0, "nothing depends on the old target");
+}
+
+#[test]
+fn a_target_in_another_place_gets_new_objects_even_if_it_has_the_same_ids() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    fs::write(site.home.path().join("other/data"), "theirs").expect("written");
+    site.declare(&["app"], &[("there", "other")], &[DATA]);
+    let failed = site.run("reconcile", &["--yes"]).exits(1).stderr;
+    assert!(failed.contains("ALREADY_EXISTS"), "{failed}");
+    assert_eq!(site.file("data").1, "x");
+}
+
+#[test]
+fn an_address_that_cannot_be_checked_replaces_nothing() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    for target in ["here", "renamed"] {
+        site.declare(&["app"], &[(target, "missing")], &[DATA]);
+        let rejected = site.run("reconcile", &["--yes"]).exits(1).stderr;
+        assert!(
+            rejected.contains("Cannot tell whether") && rejected.contains("site/main.pkl:"),
+            "{rejected}"
+        );
+        assert_eq!(site.file("data").1, "x");
+    }
+}
+
+#[test]
+fn the_same_id_is_another_object_in_another_place_only() {
+    let site = Site::new();
+    site.declare(&["staging"], &[("staging", "root"), ("twin", "link"), ("prod", "other")], &[DATA]);
+    site.apply();
+    fs::write(site.home.path().join("other/data"), "x").expect("written");
+    let found =
+        |target| site.home.run(&["discover", "--target", target]).ok().stdout.contains("LOCAL::FS::File");
+    assert_eq!((found("twin"), found("prod")), (false, true));
+    let listed = site.home.run(&["inventory", "resources", "--query", "managed:false"]).ok().stdout;
+    assert!(listed.contains("LOCAL::FS::File"), "{listed}");
+
+    site.declare(&["prod"], &[("prod", "other")], &[DATA]);
+    assert!(site.apply().contains("adopt"));
+    site.home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
+    assert!(!site.home.path().join("other/data").exists());
+    assert_eq!(site.file("data").1, "x");
+}
+
+#[test]
+fn a_rollback_undoes_every_stack_and_keeps_the_target_that_resources_moved_to() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    fs::write(site.root.join("taken"), "theirs").expect("written");
+    let data = r#"new formae.Resolvable { label = "data"; type = "LOCAL::FS::File"; stack = "app"; property = "path" }"#;
+    let made = format!(r#"new fs.File {{ label = "made"; path = "made"; content = {data} }}"#);
+    let taken = format!(
+        r#"new fs.File {{ label = "taken"; path = "taken"; content = {data}; stack = new formae.StackResolvable {{ label = "more" }} }}"#
+    );
+    site.declare(&["app", "more"], &[("new", "link")], &[DATA, &made, &taken]);
+    site.run("reconcile", &["--yes", "--on-failure", "rollback"]).exits(1);
+    assert!(!site.root.join("made").exists());
+    site.declare(&["app"], &[("new", "link")], &[DATA]);
+    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
+}
+
+#[test]
+fn a_template_keeps_its_objects_when_its_target_is_renamed_or_readdressed() {
+    let site = Site::new();
+    let write = |target: &str, directory: &str| {
+        let config = json!({ "Root": site.home.path().join(directory) });
+        let resources = json!({
+            target: { "type": "target", "properties": { "namespace": "LOCAL", "config": config } },
+            "Data": { "type": "LOCAL::FS::File", "target": target, "properties": { "path": "data", "content": "x" } },
+        });
+        site.home.write("t.json", json!({ "resources": resources }).to_string());
+    };
+    write("Old", "root");
+    let id = crate::common::text(&site.home.deploy("site", "t.json", &[]), "id").to_owned();
+    fs::hard_link(site.root.join("data"), site.root.join("pinned")).expect("linked");
+    for (target, directory) in [("Old", "link"), ("New", "root")] {
+        write(target, directory);
+        site.home.redeploy(&id, "t.json", &[]);
+        assert_eq!(site.file("data"), site.file("pinned"), "{target}");
+    }
+}

@@ -1,0 +1,10 @@
+//! The integration tests of this crate, linked as one program.
+
+mod adopting;
+mod doubts;
+mod replacing;
+mod replay;
+mod runs;
+mod scheduling;
+mod support;
+mod undoing;

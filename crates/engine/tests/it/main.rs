@@ -1,0 +1,8 @@
+//! The integration tests of this crate, linked as one program.
+
+mod common;
+mod discover;
+mod faults;
+mod operations;
+mod sigkill;
+mod targets;

@@ -1,0 +1,11 @@
+//! The integration tests of this crate, linked as one program.
+
+mod engine;
+mod extract;
+mod formae;
+mod library;
+mod lowering;
+mod mistakes;
+mod packages;
+mod schemas;
+mod shapes;

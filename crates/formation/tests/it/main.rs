@@ -1,0 +1,13 @@
+//! The integration tests of this crate, linked as one program.
+
+mod cases;
+mod common;
+mod constraints;
+mod drawable;
+mod lowering;
+mod parameters;
+mod parsing;
+mod rows;
+mod schema;
+mod targets;
+mod warnings;

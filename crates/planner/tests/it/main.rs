@@ -1,0 +1,11 @@
+//! The integration tests of this crate, linked as one program.
+
+mod change_rule;
+mod check;
+mod common;
+mod edges;
+mod golden_plans;
+mod graph;
+mod nested_hints;
+mod properties;
+mod stacks;

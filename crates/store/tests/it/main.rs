@@ -1,0 +1,8 @@
+//! The integration tests of this crate, linked as one program.
+
+mod mem;
+mod migration;
+mod model;
+mod postgres;
+mod sigkill;
+mod sqlite;
