@@ -60,7 +60,7 @@ fn shown(value: &Expr) -> String {
 
 #[test]
 fn a_formation_reconciles_what_it_declares_and_rolls_back() {
-    let desired = lowered(include_str!("../seed/overview.json"), &Supplied::default());
+    let desired = lowered(include_str!("../examples/overview.json"), &Supplied::default());
     let stack = &desired.stacks[0];
     assert_eq!(desired.project.as_str(), "proj_1");
     assert_eq!((stack.mode, stack.ownership), (Mode::Reconcile, Ownership::DeclaredOnly));
@@ -86,7 +86,7 @@ fn the_parameters_of_the_example_are_filled_in() {
         ("ApiKey", "sk-secret"),
         ("SecretId", "sec_abc123"),
     ]);
-    let desired = lowered(include_str!("../seed/parameters.json"), &values);
+    let desired = lowered(include_str!("../examples/parameters.json"), &values);
     assert_eq!(
         shown(&resource(&desired, "MyProvider").properties),
         r#"{"name":"My Provider","provider":"xai","secret_id":"sec_abc123"}"#
@@ -99,7 +99,7 @@ fn the_parameters_of_the_example_are_filled_in() {
 
 #[test]
 fn a_secret_of_the_same_template_is_embedded_and_waited_for() {
-    let template = template(include_str!("../seed/secret-in-a-tool.json"));
+    let template = template(include_str!("../examples/secret-in-a-tool.json"));
     let desired = try_lower(&template, &Supplied::default(), true).expect("it lowers");
     let header =
         resource(&desired, "ConvertTool").properties.at(&Path::of(["execute", "headers", "Authorization"]));
@@ -118,13 +118,13 @@ fn a_secret_of_the_same_template_is_embedded_and_waited_for() {
 #[test]
 fn every_example_template_lowers() {
     for text in [
-        include_str!("../seed/overview.json"),
-        include_str!("../seed/parameters.json"),
-        include_str!("../seed/previous-value.yaml"),
-        include_str!("../seed/secret-in-a-tool.json"),
-        include_str!("../seed/secret-through-a-parameter.yaml"),
-        include_str!("../seed/metadata.yaml"),
-        include_str!("../seed/custom-type.json"),
+        include_str!("../examples/overview.json"),
+        include_str!("../examples/parameters.json"),
+        include_str!("../examples/previous-value.yaml"),
+        include_str!("../examples/secret-in-a-tool.json"),
+        include_str!("../examples/secret-through-a-parameter.yaml"),
+        include_str!("../examples/metadata.yaml"),
+        include_str!("../examples/custom-type.json"),
     ] {
         assert!(try_lower(&template(text), &Supplied::default(), false).is_ok(), "{text}");
     }
@@ -132,7 +132,7 @@ fn every_example_template_lowers() {
 
 #[test]
 fn the_templates_metadata_is_a_substitution_site() {
-    let desired = lowered(include_str!("../seed/metadata.yaml"), &supplied([("my_version", "1.2.3")]));
+    let desired = lowered(include_str!("../examples/metadata.yaml"), &supplied([("my_version", "1.2.3")]));
     let metadata = desired.stacks[0].metadata.as_ref().expect("there is metadata");
     assert_eq!(shown(metadata), r#"{my_version:"1.2.3",memory:ref(MyMemory)}"#);
 }
@@ -146,7 +146,7 @@ fn the_mask_of_a_credential_is_refused_when_it_comes_back() {
 
 #[test]
 fn declared_credentials_are_masked_and_nothing_else_is() {
-    let template = template(include_str!("../seed/secret-in-a-tool.json"));
+    let template = template(include_str!("../examples/secret-in-a-tool.json"));
     let mut expected = template.raw().clone();
     expected["resources"]["ApiSecret"]["properties"]["value"] = mask();
     assert_eq!(template.credentials_masked(&catalog()), expected);
@@ -287,7 +287,7 @@ fn a_secret_value_of_the_wrong_type_is_refused_without_showing_it() {
 
 #[test]
 fn a_deploy_needs_its_parameters_and_a_plan_does_not() {
-    let template = template(include_str!("../seed/parameters.json"));
+    let template = template(include_str!("../examples/parameters.json"));
     let refused = try_lower(&template, &Supplied::default(), true).expect_err("two are missing");
     let message = |name| format!("Parameter '{name}' is required and cannot be empty");
     let expected = ["ApiKey", "SecretId"].map(|name| (format!("parameters.{name}"), message(name)));
@@ -305,7 +305,7 @@ fn a_value_that_is_no_text_is_refused_even_by_a_plan() {
     for (name, value) in [("SecretId", json!(5)), ("ApiKey", json!(null)), ("Other", json!({}))] {
         values.values.insert(name.to_owned(), value);
     }
-    let refused = try_lower(&template(include_str!("../seed/parameters.json")), &values, false);
+    let refused = try_lower(&template(include_str!("../examples/parameters.json")), &values, false);
     let refused = errors(&refused.expect_err("they are no texts"));
     let expected = ["SecretId", "ApiKey", "Other"]
         .map(|name| (format!("parameters.{name}"), format!("Parameter '{name}' must be a string")));
@@ -314,8 +314,8 @@ fn a_value_that_is_no_text_is_refused_even_by_a_plan() {
 
 #[test]
 fn a_template_is_kept_verbatim() {
-    let text = include_str!("../seed/parameters.json");
-    let raw: Json = serde_json::from_str(text).expect("the seed is JSON");
+    let text = include_str!("../examples/parameters.json");
+    let raw: Json = serde_json::from_str(text).expect("the example is JSON");
     let template = template(text);
     assert_eq!(template.raw().to_string(), raw.to_string());
 }

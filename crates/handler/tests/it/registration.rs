@@ -24,7 +24,7 @@ fn read(text: &str) -> Result<CustomTypes, RegistrationError> {
 
 /// The example registration.
 fn entry() -> Value {
-    let file: Value = serde_json::from_str(include_str!("../seed/resource-types.json")).expect("JSON");
+    let file: Value = serde_json::from_str(include_str!("../examples/resource-types.json")).expect("JSON");
     file["resource_types"][0].clone()
 }
 

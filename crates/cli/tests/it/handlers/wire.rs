@@ -19,7 +19,7 @@ use tokio::runtime::Runtime;
 const SECRET: &str = "s3cret";
 
 /// The example registration file.
-const CONFIGURATION: &str = include_str!("../../../../handler/tests/seed/resource-types.json");
+const CONFIGURATION: &str = include_str!("../../../../handler/tests/examples/resource-types.json");
 
 const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
   "type": "channel", "properties": {"name": "Support WhatsApp", "kind": "whatsapp"}

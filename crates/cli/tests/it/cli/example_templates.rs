@@ -8,7 +8,7 @@ use tokio::runtime::Runtime;
 
 macro_rules! template {
     ($name:literal) => {
-        include_str!(concat!("../../../../formation/tests/seed/", $name))
+        include_str!(concat!("../../../../formation/tests/examples/", $name))
     };
 }
 
@@ -205,7 +205,7 @@ fn home_with_channels() -> (Home, Runtime) {
     .expect("a handler");
     runtime.spawn(async move { axum::serve(listener, router(handler)).await });
     let mut home = home();
-    let types = include_str!("../../../../handler/tests/seed/resource-types.json");
+    let types = include_str!("../../../../handler/tests/examples/resource-types.json");
     let mut types: Value = serde_json::from_str(types).expect("JSON");
     types["resource_types"][0]["handler"]["url"] = format!("http://{address}/v1/formation-resources").into();
     home.write("types.json", types.to_string());
