@@ -93,13 +93,6 @@ impl Declared {
         self
     }
 
-    /// In this zone.
-    #[must_use]
-    pub fn zone(mut self, zone: i64) -> Self {
-        self.zone = zone;
-        self
-    }
-
     /// With a secret.
     #[must_use]
     pub fn password(mut self, password: &str) -> Self {

@@ -105,19 +105,6 @@ pub struct Rates {
 }
 
 impl Rates {
-    /// Nothing goes wrong.
-    pub const CALM: Self = Self {
-        slow: 0,
-        lost: 0,
-        unheard: 0,
-        trouble: 0,
-        crash: 0,
-        store: 0,
-        rival: 0,
-        stall: 0,
-        unreadable: 0,
-    };
-
     /// Rates of a random run: some runs are nearly calm, some are storms.
     pub fn roll(chance: &mut Chance) -> Self {
         let mut rate = |most: u64| {

@@ -149,21 +149,6 @@ items! {
 }
 
 impl Ast {
-    /// The number of expressions; every [`ExprId::index`](Id::index) is below it.
-    pub fn expr_count(&self) -> usize {
-        self.exprs.len()
-    }
-
-    /// The number of type nodes; every [`TypeId::index`](Id::index) is below it.
-    pub fn type_count(&self) -> usize {
-        self.types.len()
-    }
-
-    /// The number of object bodies; every [`BodyId::index`](Id::index) is below it.
-    pub fn body_count(&self) -> usize {
-        self.bodies.len()
-    }
-
     /// All expressions, in the order in which they were read.
     pub fn exprs(&self) -> &[Expr] {
         &self.exprs
