@@ -1,6 +1,6 @@
 //! Documents that are generated from the code, so that they cannot say something else.
 
-use crate::{TaskError, formae, platform, protocol, root, wire};
+use crate::{TaskError, formae, platform, protocol, root, wire, workspace};
 use formwork_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
 use formwork_platform::{Platform, rest_routes};
 use std::fmt::Write as _;
@@ -47,6 +47,8 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     files.push(platform::module());
     files.push(protocol::page()?);
     files.push(wire::generated()?);
+    let hack = workspace::features::hack_manifest(&workspace::members()?);
+    files.push((workspace::features::HACK_MANIFEST.to_owned(), hack));
     Ok(files)
 }
 
