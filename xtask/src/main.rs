@@ -2,7 +2,8 @@
 //!
 //! - `cargo xtask docs` writes the documents that are generated from the code, and the code that is generated from
 //!   `plugin.proto`;
-//! - `cargo xtask check` says whether they are what they are made from says;
+//! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules;
+//! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator;
 //! - `cargo xtask corpus bless | check [--oracle <path>] [<part of a name>…]` writes the expectations of the
@@ -25,8 +26,10 @@ mod metamorphic;
 mod pg_sweep;
 mod platform;
 mod protocol;
+mod quick;
 mod semver;
 mod wire;
+mod workspace;
 
 use std::process::ExitCode;
 
@@ -41,6 +44,8 @@ enum TaskError {
     Failed { command: String, stderr: String },
     #[error("{} generated file(s) are not what the code says: {}\nrun `cargo xtask docs`", .0.len(), .0.join(", "))]
     Stale(Vec<String>),
+    #[error("the workspace breaks its rules:\n{}", .0.join("\n"))]
+    Workspace(Vec<String>),
     #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
     NoTool(&'static str),
     #[error(transparent)]
@@ -50,7 +55,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | bench [pkl] [--write] | blackbox | pg-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | bench [pkl] [--write] | blackbox | pg-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -60,7 +65,8 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
-        ["check"] => docs::check(),
+        ["check"] => docs::check().and_then(|()| workspace::check()),
+        ["quick", rest @ ..] => quick::run(rest),
         ["bench"] => bench::run(false),
         ["bench", "--write"] => bench::run(true),
         ["bench", "pkl"] => bench::pkl::run(false),

@@ -1,7 +1,7 @@
 //! What the engine costs beyond its provider: applies with a provider in memory that answers at
 //! once, on SQLite with durable commits. Prints one line per measurement; run it in release.
 //!
-//! `cargo run --release -p formwork-engine --features examples --example apply_bench [resources]`
+//! `cargo run --profile=dist -p formwork-engine --features examples --example apply_bench [resources]`
 
 #[path = "../tests/it/common/plans.rs"]
 #[allow(

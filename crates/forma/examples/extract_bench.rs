@@ -1,6 +1,6 @@
 //! How long it takes to write ten thousand resources as a forma.
 //!
-//! `cargo run --release -p formwork-forma --features examples --example extract_bench [RESOURCES]`
+//! `cargo run --profile=dist -p formwork-forma --features examples --example extract_bench [RESOURCES]`
 
 use formwork_forma::extract::ClassShape;
 use formwork_forma::extract::write::{

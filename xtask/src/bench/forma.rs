@@ -54,7 +54,7 @@ struct World {
 /// Measures the commands; `binary` is a release build.
 pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError> {
     eprintln!("xtask: formae");
-    output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork-plugin-local"])?;
+    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork-plugin-local"])?;
     let count = RESOURCES.to_string();
     let forma = ["main.pkl", "--count", &count];
     let commands: [(&str, Vec<&str>); 8] = [
@@ -103,7 +103,7 @@ impl World {
             fs::create_dir_all(project.join("root"))?;
             let data = world.home.path().join(".local/share/formwork");
             fs::set_permissions(data, fs::Permissions::from_mode(0o700))?;
-            fs::copy(sources.join("target/release/local"), plugin.join("local"))?;
+            fs::copy(sources.join("target/dist/local"), plugin.join("local"))?;
             fs::copy(sources.join("plugins/local/formae-plugin.pkl"), plugin.join("formae-plugin.pkl"))?;
             let schema = sources.join("plugins/local/schema/pkl");
             fs::create_dir_all(plugin.join("schema/pkl"))?;
@@ -123,7 +123,7 @@ impl World {
             Ok(())
         };
         done().map_err(|source| TaskError::File { path: project.display().to_string(), source })?;
-        let binary = sources.join("target/release/formwork");
+        let binary = sources.join("target/dist/formwork");
         run_in(&binary, &["pkl", "project", "resolve"], &project, world.home.path())?;
         fs::remove_dir_all(world.home.path().join(".cache")).ok();
         Ok(world)

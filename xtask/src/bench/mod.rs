@@ -37,7 +37,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
         let arguments = [
             "run",
             "--quiet",
-            "--release",
+            "--profile=dist",
             "--locked",
             "-p",
             package,
@@ -63,8 +63,8 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
 
 fn processes(report: &mut String) -> Result<(), TaskError> {
     eprintln!("xtask: whole processes");
-    output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork"])?;
-    let binary = root().join("target/release/formwork").display().to_string();
+    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
+    let binary = root().join("target/dist/formwork").display().to_string();
     let home = home()?;
     let template = "examples/support-bot/formation.yaml";
     report.push_str("## Whole processes\n\n| command | median | fastest |\n|---|---|---|\n");

@@ -183,8 +183,8 @@ const HINTS: &str = "module schema.hints\nopen class FieldHint extends Annotatio
 
 /// Measures every row; `write` puts the table into the document.
 pub(crate) fn run(write: bool) -> Result<(), TaskError> {
-    output("cargo", &["build", "--quiet", "--release", "--locked", "-p", "formwork"])?;
-    let ours = root().join("target/release/formwork");
+    output("cargo", &["build", "--quiet", "--profile=dist", "--locked", "-p", "formwork"])?;
+    let ours = root().join("target/dist/formwork");
     let oracle = Oracle::find(&root())?;
     let directory = super::home()?;
     write_package(directory.path())?;

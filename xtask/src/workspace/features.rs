@@ -25,13 +25,18 @@ doctest = false
 [lints]
 workspace = true
 
+# Crates that procedural macros use too, and whose features for the host differ without this.
+[build-dependencies]
+memchr = { workspace = true }
+
 [dependencies]
 "#;
 
 /// The manifest that depends on every third-party crate, with the union of the members' features.
 pub(crate) fn hack_manifest(members: &[Member]) -> String {
     let mut crates: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
-    let declared = members.iter().filter(|member| member.name != HACK).flat_map(|member| &member.dependencies);
+    let declared =
+        members.iter().filter(|member| member.name != HACK).flat_map(|member| &member.dependencies);
     for dependency in declared.filter(|it| it.path.is_none() && it.kind.as_deref() != Some("build")) {
         crates.entry(&dependency.name).or_default().extend(dependency.features.iter().map(String::as_str));
     }
@@ -112,7 +117,9 @@ mod tests {
         .unwrap();
         assert_eq!(
             hack_manifest(&members).strip_prefix(HACK_HEADER),
-            Some("serde = { workspace = true }\ntokio = { workspace = true, features = [\"net\", \"rt\"] }\n")
+            Some(
+                "serde = { workspace = true }\ntokio = { workspace = true, features = [\"net\", \"rt\"] }\n"
+            )
         );
     }
 }

@@ -1,10 +1,13 @@
 //! The workspace as Cargo describes it, and the rules for its shape.
 
 pub(crate) mod features;
-pub(crate) mod layers;
+mod layers;
+mod rust_version;
 
 use crate::{TaskError, output};
 use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use std::path::{Path, PathBuf};
 
 /// The crate that unifies the features of third-party dependencies.
 const HACK: &str = "workspace-hack";
@@ -13,8 +16,20 @@ const HACK: &str = "workspace-hack";
 #[derive(Debug, Deserialize)]
 pub(crate) struct Member {
     name: String,
-    manifest_path: std::path::PathBuf,
+    manifest_path: PathBuf,
     dependencies: Vec<Dependency>,
+}
+
+impl Member {
+    /// The package's name.
+    pub(crate) fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The package's directory.
+    pub(crate) fn directory(&self) -> &Path {
+        self.manifest_path.parent().unwrap_or(&self.manifest_path)
+    }
 }
 
 /// A dependency as a member's manifest declares it.
@@ -30,20 +45,25 @@ struct Dependency {
 
 /// Reads the members from `cargo metadata`.
 pub(crate) fn members() -> Result<Vec<Member>, TaskError> {
+    packages(&["--no-deps"])
+}
+
+fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, TaskError> {
     #[derive(Deserialize)]
-    struct Metadata {
-        packages: Vec<Member>,
+    struct Metadata<P> {
+        packages: Vec<P>,
     }
-    let text = output("cargo", &["metadata", "--no-deps", "--format-version", "1"])?;
-    serde_json::from_str::<Metadata>(&text)
+    let text = output("cargo", &[&["metadata", "--format-version", "1"], options].concat())?;
+    serde_json::from_str::<Metadata<P>>(&text)
         .map(|metadata| metadata.packages)
         .map_err(|error| TaskError::Failed { command: "cargo metadata".into(), stderr: error.to_string() })
 }
 
-/// Checks the dependency table and that features are the same for each member as for the workspace.
+/// Checks the dependency table, the features of each member, and the minimum Rust version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
     let mut problems = layers::problems(&members);
     problems.extend(features::problems(&members)?);
+    problems.extend(rust_version::problems()?);
     if problems.is_empty() { Ok(()) } else { Err(TaskError::Workspace(problems)) }
 }

@@ -1,0 +1,185 @@
+//! Which crate may depend on which. Dev-dependencies are not restricted.
+
+use super::{HACK, Member};
+use std::collections::BTreeSet;
+
+/// Each crate of the product, without its `formwork-` prefix, and the crates that it may depend on. A crate may only name
+/// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
+#[rustfmt::skip]
+const ALLOWED: &[(&str, &str)] = &[
+    ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
+        platform engine store diagnostics plugin-conformance pkl-test pkl-external pkl-http \
+        pkl-project pkl-format pkl-core pkl-parser"),
+    ("server", "api control forma platform engine-core"),
+    ("api", ""),
+    ("config", "plugin"),
+    ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
+    ("plugin-scaffold", ""),
+    ("control", "forma formation platform handler engine engine-core planner store-core iam plugin"),
+    ("plugin-host", "forma plugin pkl-project pkl-core pkl-parser"),
+    ("forma", "absorb pkl-project pkl-format pkl-core pkl-data pkl-parser"),
+    ("formation", "absorb diagnostics"),
+    ("absorb", ""),
+    ("platform", "store-core iam json-schema plugin"),
+    ("handler", "json-schema plugin"),
+    ("engine", "engine-core planner store-core plugin"),
+    ("engine-core", "planner"),
+    ("planner", ""),
+    ("store", "store-core"),
+    ("store-core", ""),
+    ("iam", ""),
+    ("json-schema", ""),
+    ("diagnostics", ""),
+    ("http", ""),
+    ("plugin-local", "plugin"),
+    ("plugin-postgres", "plugin"),
+    ("plugin-conformance", "plugin"),
+    ("plugin", ""),
+    ("model", ""),
+    ("secret", ""),
+    ("pkl-gen", "pkl-corpus pkl-core"),
+    ("pkl-corpus", ""),
+    ("pkl-test", "pkl-core pkl-data"),
+    ("pkl-external", "pkl-core"),
+    ("pkl-http", "pkl-project"),
+    ("pkl-project", "pkl-core pkl-data pkl-parser"),
+    ("pkl-format", "pkl-parser"),
+    ("pkl-core", "pkl-data pkl-parser pkl-regex"),
+    ("pkl-data", "pkl-regex"),
+    ("pkl-parser", ""),
+    ("pkl-regex", ""),
+];
+
+const VOCABULARY: [&str; 2] = ["model", "secret"];
+
+/// Crates, and what must not be among their dependencies at any depth. A name that ends in `-` is a prefix.
+const NEVER_REACHES: [(&str, &[&str]); 2] = [("control", &["pkl-", "store"]), ("server", &["pkl-", "store"])];
+
+/// Folders whose crates are not part of the product. They may depend on anything, and the product not on them.
+const NOT_PRODUCT: [&str; 2] = ["testing", "examples"];
+
+/// One line for each dependency that the table does not allow, and for each entry that no longer applies.
+pub(super) fn problems(members: &[Member]) -> Vec<String> {
+    let mut problems = against(ALLOWED, members);
+    for (name, forbidden) in NEVER_REACHES {
+        for reached in reachable(ALLOWED, name) {
+            if forbidden.iter().any(|it| reached == *it || it.ends_with('-') && reached.starts_with(it)) {
+                problems.push(format!("`{name}` must not depend on `{reached}`, even indirectly"));
+            }
+        }
+    }
+    problems
+}
+
+fn against(table: &[(&str, &str)], members: &[Member]) -> Vec<String> {
+    let mut problems = Vec::new();
+    for member in members.iter().filter(|member| is_product(member)) {
+        let name = short(&member.name);
+        let Some(position) = table.iter().position(|(listed, _)| *listed == name) else {
+            problems.push(format!("`{name}` is not in the table: add it to {}", file!()));
+            continue;
+        };
+        let allowed: BTreeSet<&str> = table[position].1.split_whitespace().collect();
+        let in_pkl = folder(member) == Some("pkl");
+        let used: BTreeSet<&str> = (member.dependencies.iter())
+            .filter(|dependency| dependency.path.is_some() && dependency.kind.as_deref() != Some("dev"))
+            .map(|dependency| short(&dependency.name))
+            .filter(|dependency| in_pkl || !VOCABULARY.contains(dependency))
+            .collect();
+        for dependency in used.difference(&allowed) {
+            problems.push(format!("`{name}` may not depend on `{dependency}`: see {}", file!()));
+        }
+        for dependency in allowed.difference(&used) {
+            problems
+                .push(format!("`{name}` no longer depends on `{dependency}`: remove it from {}", file!()));
+        }
+        for dependency in allowed {
+            if !table[position + 1..].iter().any(|(listed, _)| *listed == dependency) {
+                problems.push(format!("`{name}` names `{dependency}`, which is not below it in {}", file!()));
+            }
+            if in_pkl && !dependency.starts_with("pkl-") {
+                problems.push(format!("`{name}` may depend only on crates in pkl/, not on `{dependency}`"));
+            }
+        }
+    }
+    problems
+}
+
+fn reachable<'t>(table: &[(&'t str, &'t str)], from: &str) -> BTreeSet<&'t str> {
+    let mut reached = BTreeSet::new();
+    // Dependencies come later in the table, so one pass finds them all.
+    for (name, dependencies) in table {
+        if *name == from || reached.contains(name) {
+            reached.extend(dependencies.split_whitespace());
+        }
+    }
+    reached
+}
+
+fn is_product(member: &Member) -> bool {
+    !["xtask", HACK].contains(&member.name()) && !folder(member).is_some_and(|it| NOT_PRODUCT.contains(&it))
+}
+
+fn folder(member: &Member) -> Option<&str> {
+    member.directory().parent()?.file_name()?.to_str()
+}
+
+fn short(name: &str) -> &str {
+    if name == "formwork" { "cli" } else { name.strip_prefix("formwork-").unwrap_or(name) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn member(directory: &str, name: &str, dependencies: &[&str]) -> Member {
+        let dependencies: Vec<_> =
+            dependencies.iter().map(|name| json!({ "name": name, "features": [], "path": "" })).collect();
+        let manifest = format!("/r/{directory}/Cargo.toml");
+        serde_json::from_value(
+            json!({ "name": name, "manifest_path": manifest, "dependencies": dependencies }),
+        )
+        .unwrap()
+    }
+
+    const TABLE: &[(&str, &str)] = &[("engine", "planner"), ("planner", ""), ("pkl-core", "")];
+
+    #[test]
+    fn listed_dependencies_and_the_vocabulary_pass() {
+        let members = [
+            member("crates/engine", "formwork-engine", &["formwork-planner", "formwork-model"]),
+            member("testing/sim", "formwork-sim", &["formwork-engine"]),
+        ];
+        assert_eq!(against(TABLE, &members), [""; 0]);
+    }
+
+    #[test]
+    fn each_kind_of_mistake_is_reported() {
+        for (member, expected) in [
+            (
+                member("crates/planner", "formwork-planner", &["formwork-sim"]),
+                "`planner` may not depend on `sim`",
+            ),
+            (member("crates/engine", "formwork-engine", &[]), "`engine` no longer depends on `planner`"),
+            (member("pkl/core", "pkl-core", &["formwork-model"]), "`pkl-core` may not depend on `model`"),
+            (member("crates/new", "formwork-new", &[]), "`new` is not in the table"),
+        ] {
+            let found = against(TABLE, &[member]);
+            assert!(found.len() == 1 && found[0].starts_with(expected), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_dependency_must_be_further_down() {
+        let members = [member("crates/planner", "formwork-planner", &["formwork-engine"])];
+        let found = against(&[("engine", ""), ("planner", "engine")], &members);
+        assert!(found[0].contains("not below it"), "{found:?}");
+    }
+
+    #[test]
+    fn dependencies_are_followed_to_any_depth() {
+        let table = [("a", "b"), ("other", "d"), ("b", "c"), ("c", ""), ("d", "")];
+        assert_eq!(reachable(&table, "a"), BTreeSet::from(["b", "c"]));
+    }
+}
