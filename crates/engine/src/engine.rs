@@ -334,7 +334,7 @@ async fn begin(
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))
 }
 
-/// Drives an operation in a task of its own, which gives up its seat when it ends.
+/// Drives an operation in a task of its own, which releases its permit when it ends.
 fn spawn(shared: &Arc<Shared>, run_permit: RunPermit, plan: Arc<Plan>, driver: Driver) -> OperationHandle {
     let id = run_permit.id().clone();
     let (handle, ends) = OperationHandle::new(id.clone(), plan);

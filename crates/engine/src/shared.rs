@@ -25,7 +25,7 @@ pub(crate) struct Shared {
 #[derive(Default)]
 struct State {
     /// Operations that run, or are about to.
-    seats: BTreeSet<OperationId>,
+    permits: BTreeSet<OperationId>,
     running: BTreeMap<OperationId, (OperationHandle, AbortHandle)>,
     unreadable: BTreeMap<OperationId, String>,
 }
@@ -107,19 +107,19 @@ pub(crate) struct RunPermit {
 }
 
 impl RunPermit {
-    /// A seat, or how many are taken if that is all there are.
+    /// A permit or, if the limit is reached, the number of running operations.
     pub(crate) fn take(shared: &Arc<Shared>, id: OperationId) -> Result<Self, usize> {
         let mut state = shared.lock();
-        if state.seats.len() >= shared.options.max_operations {
-            return Err(state.seats.len());
+        if state.permits.len() >= shared.options.max_operations {
+            return Err(state.permits.len());
         }
-        state.seats.insert(id.clone());
+        state.permits.insert(id.clone());
         Ok(Self { shared: Arc::clone(shared), id })
     }
 
-    /// A seat in any case, for what had one before a crash.
+    /// A permit regardless of the limit, for an operation that had one before a crash.
     pub(crate) fn force(shared: &Arc<Shared>, id: OperationId) -> Self {
-        shared.lock().seats.insert(id.clone());
+        shared.lock().permits.insert(id.clone());
         Self { shared: Arc::clone(shared), id }
     }
 
@@ -131,7 +131,7 @@ impl RunPermit {
 impl Drop for RunPermit {
     fn drop(&mut self) {
         let mut state = self.shared.lock();
-        state.seats.remove(&self.id);
+        state.permits.remove(&self.id);
         state.running.remove(&self.id);
     }
 }

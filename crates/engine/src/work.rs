@@ -393,7 +393,7 @@ impl Drop for Work {
     }
 }
 
-/// What an operation is told of an errand that broke.
+/// The input that reports a panicked task to its operation.
 fn broken(task_kind: TaskKind) -> Option<Input> {
     let failure = Failure::new(WireCode::InternalError, "the call could not be carried out");
     match task_kind {

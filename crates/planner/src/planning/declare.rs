@@ -360,7 +360,7 @@ impl<'a> Draft<'_, 'a> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
             let entry = self
-                .fate_of(case, reference)
+                .planned_outcome_of(case, reference)
                 .map(|planned_outcome| (planned_outcome.step, reference.path.clone()));
             if let Some(entry) = entry.filter(|entry| !awaited.contains(entry)) {
                 awaited.push(entry);
@@ -369,7 +369,7 @@ impl<'a> Draft<'_, 'a> {
         awaited
     }
 
-    pub(crate) fn fate_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
+    pub(crate) fn planned_outcome_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
         match self.world.find(case.node.stack, &reference.to) {
             super::request_index::Found::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
@@ -395,7 +395,7 @@ impl<'a> Draft<'_, 'a> {
         })
     }
 
-    /// Whether a create-only property refers to a resource of such a fate.
+    /// Whether a create-only property refers to a resource whose planned outcome satisfies `is_such`.
     pub(crate) fn refers_for_good(
         &self,
         case: &Case<'_, '_>,
@@ -404,12 +404,12 @@ impl<'a> Draft<'_, 'a> {
     ) -> bool {
         let immutable = patch.iter().filter(|operation| operation.immutable);
         let mut references = immutable.flat_map(unknown_refs);
-        references.any(|reference| self.fate_of(case, reference).is_some_and(&is_such))
+        references.any(|reference| self.planned_outcome_of(case, reference).is_some_and(&is_such))
     }
 
     /// Whether what a reference points to is certainly made anew.
     fn surely_changes(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
-        self.fate_of(case, reference)
+        self.planned_outcome_of(case, reference)
             .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
     }
 
