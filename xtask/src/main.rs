@@ -20,6 +20,7 @@
 
 mod bench;
 mod blackbox;
+mod conventions;
 mod docs;
 mod formae;
 mod metamorphic;
@@ -46,6 +47,8 @@ enum TaskError {
     Stale(Vec<String>),
     #[error("the workspace breaks its rules:\n{}", .0.join("\n"))]
     Workspace(Vec<String>),
+    #[error("the repository breaks its conventions:\n{}", .0.join("\n"))]
+    Conventions(Vec<String>),
     #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
     NoTool(&'static str),
     #[error(transparent)]
@@ -65,7 +68,7 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
-        ["check"] => docs::check().and_then(|()| workspace::check()),
+        ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
         ["quick", rest @ ..] => quick::run(rest),
         ["bench"] => bench::run(false),
         ["bench", "--write"] => bench::run(true),
