@@ -2,7 +2,7 @@
 //!
 //! - `cargo xtask docs` writes the documents that are generated from the code, and the code that is generated from
 //!   `plugin.proto`;
-//! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules;
+//! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator;
