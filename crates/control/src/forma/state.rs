@@ -184,7 +184,7 @@ impl Control {
         }
         self.demand_hash(&ready, request.plan_hash).await?;
         let (kind, records) = (OperationKind::Delete, Vec::new());
-        let work = StartForma { project: &project, kind, ready, planned, records, permitted };
+        let work = StartForma { project: &project, kind, prepared: ready, planned, records, permitted };
         self.start_forma(p, work, &Decisions::new()).await
     }
 }

@@ -6,8 +6,8 @@ use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{Control, ControlError, JsonMap, Principal};
 use formwork_model::{Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_platform::{
-    ActionMethod, Caller, CallerKind, Made, MaySee, Platform, PlatformError, RestAction, RestList,
-    RestParent, RestRoute, SearchableRow, shown_properties,
+    ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
+    RestParent, RestRoute, shown_properties,
 };
 use formwork_store_core::{AuditRecord, Page, StoredObject};
 use rand::RngExt as _;
@@ -174,7 +174,7 @@ impl Control {
         p: &Principal,
         type_name: &TypeName,
         id: &str,
-        (action, listed): (&RestAction, &SearchableRow),
+        (action, listed): (&RestAction, &Listed),
         slice: (usize, usize),
     ) -> Result<Page<Json>, ControlError> {
         let access = self.access(type_name)?;
