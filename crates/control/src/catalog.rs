@@ -3,7 +3,7 @@
 use crate::target_type::TargetRules;
 use formwork_forma::Schemas;
 use formwork_handler::CustomTypes;
-use formwork_model::{Catalog, ConfigShape, TARGET_TYPE, TypeName, TypeRules};
+use formwork_model::{Catalog, ConfigShape, Json, Path, Row, Stored, TARGET_TYPE, TypeName, TypeRules};
 use formwork_platform::PlatformCatalog;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeSet;
@@ -71,6 +71,19 @@ impl TypeCatalog {
     /// Whether a type is served outside of this process: by a handler or a plugin.
     pub(crate) fn is_outside(&self, name: &TypeName) -> bool {
         self.platform.get(name).is_none() && self.outside(name).is_some()
+    }
+
+    /// The types that discovery lists on a target.
+    pub(crate) fn discovered_at(&self, target: &Row) -> Vec<TypeName> {
+        let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
+        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Vec::new() };
+        let lives_there = |name: &TypeName| {
+            self.get(name).is_some_and(|rules| {
+                rules.discovery().is_some()
+                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
+            })
+        };
+        self.names().into_iter().filter(lives_there).collect()
     }
 
     fn outside(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {

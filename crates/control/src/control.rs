@@ -1,11 +1,13 @@
 //! The use cases' common ground: what they are made of, how they start and stop.
 
+use crate::access::logins::Logins;
+use crate::blocking::BlockingPool;
+use crate::conventions::FrontEndConventions;
+use crate::deploy::{Deployer, DeployerParts};
+use crate::finish::Finisher;
 use crate::formation::MaskedTemplates;
 use crate::target_type::TargetPlugin;
-use crate::{
-    ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, access::logins::Logins,
-    blocking::BlockingPool, deploy::handler_limits::HandlerLimits, finish::Finisher, instance,
-};
+use crate::{ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, instance};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_forma::Schemas;
 use formwork_formation::Limits;
@@ -42,7 +44,7 @@ pub struct Control {
     pub(crate) default_project: DefaultProject,
     pub(crate) logins: Logins,
     pub(crate) masked_templates: MaskedTemplates,
-    pub(crate) handler_limits: Arc<HandlerLimits>,
+    pub(crate) deployer: Deployer,
     pub(crate) blocking: BlockingPool,
 }
 
@@ -99,6 +101,16 @@ impl Control {
             options.engine,
         );
         let _ = hooks.engine.set(Arc::downgrade(&engine));
+        let deployer = Deployer::new(DeployerParts {
+            store: store.clone(),
+            engine: engine.clone(),
+            registry: registry.clone(),
+            platform: platform.clone(),
+            catalog: catalog.clone(),
+            key: key.clone(),
+            clock: clock.clone(),
+            conventions: &FrontEndConventions,
+        });
         let control = Self {
             store,
             logins: Logins::new(&key),
@@ -114,7 +126,7 @@ impl Control {
             limits: options.limits,
             default_project: DefaultProject::default(),
             masked_templates: MaskedTemplates::default(),
-            handler_limits: Arc::default(),
+            deployer,
             blocking: BlockingPool::default(),
         };
         let project = control.default_project().await?;

@@ -1,6 +1,8 @@
 //! What an operation's end makes of its formation's record: written in the same unit.
 
+use crate::conventions::FrontEndConventions;
 use crate::forma;
+use crate::forma::unmanaged::found_id;
 use crate::formation::{
     FormationDoc, FormationStatus, PendingDeploy, RevisionSource, forget_revisions, keep_revision,
 };
@@ -44,9 +46,12 @@ impl Hooks for Finisher {
             writes.push(doc.update(&stack.id, None));
         }
         writes.extend(adopted(ending));
-        writes.extend(forma::target_records(&*self.reader, ending).await?);
+        writes.extend(crate::background::target_records(&*self.reader, ending).await?);
         if let Some(engine) = self.engine.get().and_then(Weak::upgrade) {
-            writes.extend(crate::deploy::scopes::scope_records(&*self.reader, &engine, ending).await?);
+            writes.extend(
+                crate::deploy::scopes::scope_records(&*self.reader, &engine, &FrontEndConventions, ending)
+                    .await?,
+            );
         }
         Ok(writes)
     }
@@ -81,12 +86,7 @@ fn adopted(ending: &Ending<'_>) -> impl Iterator<Item = ObjectWrite> {
         let Action::Adopt { native_id } = &step.action else { return None };
         let row = (ending.rows)(&step.row)?;
         row.has(&step.type_name, native_id).then(|| ObjectWrite::Delete {
-            id: crate::background::discovery::found_id(
-                &ending.plan.project,
-                &step.target.name,
-                &step.type_name,
-                native_id,
-            ),
+            id: found_id(&ending.plan.project, &step.target.name, &step.type_name, native_id),
         })
     })
 }

@@ -5,7 +5,7 @@
 
 use crate::access::actions::{Target, Verb};
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, Principal};
+use crate::{Control, ControlError, Principal, access};
 use formwork_iam::Srn;
 use formwork_model::{Json, PlanHash, ProjectId, StackId, TypeName};
 use formwork_platform::RestAction;
@@ -63,8 +63,8 @@ impl Control {
         match gate {
             Gate::Open => Ok(()),
             Gate::PlanFormation(named) => {
-                let project = Self::project_of(p, named.as_ref())?;
-                Self::demand(p, &Self::planning(&project, None))
+                let project = access::project_of(p, named.as_ref())?;
+                access::demand(p, &Self::planning(&project, None))
             }
             Gate::CreateFormation(named) => {
                 let project = self.project_to_write(p, named.as_ref(), "formations:CreateFormation").await?;
@@ -80,8 +80,8 @@ impl Control {
                 self.permit(p, &Self::applying(&project), "").await.map(drop)
             }
             Gate::PlanForma(named) => {
-                let project = Self::project_of(p, named.as_ref())?;
-                Self::demand(p, &Self::planning_formae(&project))
+                let project = access::project_of(p, named.as_ref())?;
+                access::demand(p, &Self::planning_formae(&project))
             }
             Gate::CreateResource(type_name, named) => {
                 let access = self.access(type_name)?;

@@ -1,18 +1,32 @@
-//! The use cases: functions of a principal and a request, and the only code that strings front
-//! ends, planner, engine and store together.
+//! The use cases: the only code that connects front ends, planner, engine and store. Each command or route is one call
+//! of [`Control`].
 //!
 //! ```text
-//! validate → observe → plan → authorise → begin → run → finish
+//! validate → observe → plan → authorise → start → run → finish
 //! ```
 //!
-//! **Architecture invariant:** nothing here formats for people or knows of routes. What a command
-//! or a route does is one call of [`Control`].
+//! | folder | job | may use |
+//! |---|---|---|
+//! | `access/` | permission checks, users, tokens, the audit log | |
+//! | `deploy/` | the pipeline that both front ends share (`Deployer`) | `access` |
+//! | `operations/` | reading, following and canceling operations | `access` |
+//! | `formation/` | templates, parameters, revisions, saved plans | the above |
+//! | `forma/` | stacks, patches, cascades, plan files | `access`, `deploy` |
+//! | `background/` | sync, discovery, target health, reaping, stack policies | both front ends, `access`, `deploy` |
+//! | `inventory/` | lists, drift reports, graphs, extract | the same, and `background` |
+//! | `objects/` | direct CRUD of projects and platform resources | both front ends, `access`, `deploy` |
+//!
+//! `control.rs`, `conventions.rs`, `finish.rs` and `gate.rs` connect the folders and may use all of them. `query/` and the
+//! other files at the top use none. `layering.rs` tests these rules, for imports and for calls of `Control`'s methods.
+//!
+//! **Architecture invariant:** nothing here formats output for people or knows of routes.
 
 mod access;
 mod background;
 mod blocking;
 mod catalog;
 mod control;
+mod conventions;
 mod deploy;
 mod error;
 mod finish;
@@ -23,39 +37,44 @@ mod ids;
 mod input;
 mod instance;
 mod inventory;
+#[cfg(test)]
+mod layering;
 mod objects;
 mod operations;
 mod query;
 mod target_type;
 
-pub use access::{AuditEntry, Login, NewToken, NewUser, Principal, Role, TokenRecord, UserView};
+pub use access::{AuditEntry, Login, NewToken, NewUser, Principal, Project, Role, TokenRecord, UserView};
 pub use background::{
     Cadence, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, PolicyAction, PolicyTimers,
     ReapReport, SkipScope, SkippedObjects, SyncTimers, Synchronize, Synchronized, TargetHealth,
 };
 pub use control::{Control, ControlOptions};
-pub use deploy::{ChangeDetails, PropertyChange, check_decisions};
+pub use deploy::{
+    ChangeDetails, Decisions, DeniedAction, DriftChange, DriftFound, PlanChange, PlanDiff, PropertyChange,
+    ResourceDrift, check_decisions,
+};
 pub use error::ControlError;
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Origin, PlannedForma, StackDrift,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Origin, PlannedForma,
 };
 pub use formation::{
-    CreateFormation, Decisions, DeniedAction, Deploy, DiscoveryScope, DriftChange, DriftFound,
-    FormationDrift, FormationStatus, FormationView, GraphEdgeView, GraphNodeView, GraphView, ObservePolicy,
-    PlanChange, PlanDiff, PlanFormation, PlannedFormation, Purge, PurgedFormation, ResourceDrift,
-    RevisionView, SavedPlanView, UpdateFormation, ValidateFormation, Validation,
+    CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, GraphEdgeView, GraphNodeView,
+    GraphView, ObservePolicy, PlanFormation, PlannedFormation, Purge, PurgedFormation, RevisionView,
+    SavedPlanView, UpdateFormation, ValidateFormation, Validation,
 };
 pub use gate::Gate;
 pub use input::{JsonMap, Parameters, TemplateInput};
 pub use instance::key_of_store;
 pub use inventory::{
     ExtractForma, ExtractFormat, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph, FormaNode,
-    InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, ProjectDrift, Stats,
+    FormationDrift, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget,
+    ProjectDrift, StackDrift, Stats,
 };
-pub use objects::{Owner, Project};
+pub use objects::Owner;
 pub use operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
     UpdateState,

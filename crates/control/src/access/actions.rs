@@ -4,11 +4,11 @@ use super::authorise::AccessRequest;
 use crate::{Control, ControlError, Principal, TypeCatalog};
 use formwork_iam::{Context, Srn, Tag};
 use formwork_model::{
-    Catalog as _, IamActions, Json, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget, Tree,
-    TypeName, WireCode,
+    Catalog as _, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget,
+    Tree, TypeName, WireCode,
 };
 use formwork_platform::{Platform, RestRoute, rest_routes, shown_properties};
-use formwork_store_core::StoredObject;
+use formwork_store_core::{Reader, StoredObject};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -290,4 +290,16 @@ impl Control {
     pub(crate) fn access(&self, type_name: &TypeName) -> Result<Access, ControlError> {
         Access::of(&self.catalog, type_name)
     }
+}
+
+/// The stored object with this type and id, if it is in the project or its type is global.
+pub(crate) async fn object_of(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    type_name: &TypeName,
+    native_id: &NativeId,
+) -> Result<Option<StoredObject>, ControlError> {
+    let found = reader.object(native_id.as_str()).await?;
+    let home = (!Platform::is_global(type_name)).then_some(project);
+    Ok(found.filter(|object| object.type_name == type_name.as_str() && object.project.as_ref() == home))
 }

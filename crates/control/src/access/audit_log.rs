@@ -1,6 +1,8 @@
 //! Reading the audit log, and auditing reads in projects that ask for it.
 
+use super::authorise::AccessRequest;
 use crate::{Control, ControlError, Principal};
+use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId, Timestamp};
 use formwork_store_core::{AuditRecord, Page};
 
@@ -83,5 +85,40 @@ impl Control {
         }
         found.items.drain(..offset.min(found.items.len()));
         Ok(found)
+    }
+
+    /// Writes down a read, in a project whose audit has them.
+    ///
+    /// # Errors
+    /// Faults of the store: what must be in the audit is not answered without.
+    pub(crate) async fn audit_read(
+        &self,
+        p: &Principal,
+        question: &AccessRequest<'_>,
+        subject: &str,
+    ) -> Result<(), ControlError> {
+        let Some(project) = question.project else { return Ok(()) };
+        if self.project_settings(project).await?.audit_reads_enabled {
+            self.store.audit(self.judged(p, question, subject)).await?;
+        }
+        Ok(())
+    }
+
+    /// Writes down a read of a list, in each project that it was of and whose audit has reads.
+    ///
+    /// # Errors
+    /// As [`audit_read`](Self::audit_read).
+    pub(crate) async fn audit_list(
+        &self,
+        p: &Principal,
+        projects: Option<&[ProjectId]>,
+        action: &str,
+        srn_type: &str,
+    ) -> Result<(), ControlError> {
+        for project in &self.reads_audited(projects).await? {
+            let question = AccessRequest::new(action, project, Srn::any(project, srn_type));
+            self.store.audit(self.judged(p, &question, "")).await?;
+        }
+        Ok(())
     }
 }

@@ -4,7 +4,7 @@
 use crate::{Control, ControlError, Principal};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_model::{Json, ProjectId, WireCode};
-use formwork_store_core::{AuditRecord, DomainError, DomainTx};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, Store};
 use std::borrow::Cow;
 
 /// An action on a resource, to be checked against the permissions of a caller.
@@ -117,32 +117,10 @@ pub(crate) fn forbidden() -> ControlError {
 }
 
 impl Control {
-    /// The project a request is for: the one it names, else the credential's own, else the default
-    /// one (`formations-behaviour.md` §1.2, notes).
-    pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-        match (named, &p.scope) {
-            (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
-                WireCode::ApiKeyProjectScope,
-                "The credential is confined to another project.",
-            )
-            .with_meta(serde_json::json!({ "scoped_project": scope, "requested_project": named }))),
-            (Some(named), _) => Ok(named.clone()),
-            (None, Some(scope)) => Ok(scope.clone()),
-            (None, None) => p.default_project.clone().ok_or_else(|| {
-                ControlError::validation("Missing required field(s): project_id").with_meta(
-                    serde_json::json!({
-                        "missingFields": ["project_id"],
-                        "hint": "Name a project: `GET /api/v1/projects` lists those that you may see",
-                    }),
-                )
-            }),
-        }
-    }
-
     /// The project that something is to be written in.
     ///
     /// # Errors
-    /// As [`project_of`](Self::project_of); that the credential is confined to another project is a
+    /// As [`project_of`]; that the credential is confined to another project is a
     /// refusal like others, and in the audit by then.
     pub(crate) async fn project_to_write(
         &self,
@@ -150,7 +128,7 @@ impl Control {
         named: Option<&ProjectId>,
         action: &str,
     ) -> Result<ProjectId, ControlError> {
-        let project = Self::project_of(p, named);
+        let project = project_of(p, named);
         if let Err(error) = &project
             && error.code == WireCode::ApiKeyProjectScope
         {
@@ -170,28 +148,6 @@ impl Control {
             self.store.audit(record).await?;
         }
         project
-    }
-
-    /// Whether the credential reaches into a project at all.
-    pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
-        p.scope.as_ref().is_none_or(|scope| scope == project)
-    }
-
-    fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
-        let mut decision = decide(&p.subject, &question.action, &question.srn, &question.context);
-        let in_reach = question.project.is_none_or(|project| Self::sees(p, project));
-        decision.allowed &= in_reach && (!question.admin_only || p.is_admin());
-        decision
-    }
-
-    /// Whether the principal may do something. For what only reads.
-    pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
-        Self::decision(p, question).allowed
-    }
-
-    /// Demands that the principal may read something; a refusal is not audited.
-    pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
-        if Self::may(p, question) { Ok(()) } else { Err(forbidden()) }
     }
 
     /// Demands that the principal may write something. `subject` is what it is, as far as that is
@@ -215,7 +171,7 @@ impl Control {
 
     /// What is decided, as the audit has it.
     pub(crate) fn judged(&self, p: &Principal, question: &AccessRequest<'_>, subject: &str) -> AuditRecord {
-        let decision = Self::decision(p, question);
+        let decision = decision(p, question);
         AuditRecord {
             at: self.clock.now(),
             actor: p.actor.to_string(),
@@ -225,19 +181,6 @@ impl Control {
             allowed: decision.allowed,
             detail: serde_json::json!({ "srn": cut(&question.srn.to_string()), "by": decision.by.to_string() }),
         }
-    }
-
-    /// Writes down that something which was permitted as such is refused for what it contains.
-    pub(crate) async fn refuse(
-        &self,
-        permits: impl Into<Permits>,
-        subject: &str,
-        detail: Json,
-    ) -> Result<(), ControlError> {
-        for record in permits.into().records(subject, &detail, Json::Null) {
-            self.store.audit(AuditRecord { allowed: false, ..record }).await?;
-        }
-        Ok(())
     }
 
     /// The projects in which the principal may do what reads things of a type; `None` is all.
@@ -254,12 +197,11 @@ impl Control {
         let candidates = match (named, &p.scope) {
             (None, None) if p.is_unlimited() => return Ok(None),
             (None, None) => self.project_ids().await?,
-            _ => vec![Self::project_of(p, named)?],
+            _ => vec![project_of(p, named)?],
         };
-        let may = |project: &ProjectId| {
-            Self::may(p, &AccessRequest::new(action, project, Srn::any(project, srn_type)))
-        };
-        Ok(Some(candidates.into_iter().filter(may).collect()))
+        let is_allowed =
+            |project: &ProjectId| may(p, &AccessRequest::new(action, project, Srn::any(project, srn_type)));
+        Ok(Some(candidates.into_iter().filter(is_allowed).collect()))
     }
 }
 
@@ -267,7 +209,7 @@ impl Control {
 /// whatever is made must be made while its project is there.
 pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
     let found = tx.get(project.as_str())?;
-    if found.is_some_and(|object| object.type_name == crate::objects::projects::TYPE) {
+    if found.is_some_and(|object| object.type_name == super::projects::TYPE) {
         return Ok(());
     }
     Err(DomainError::Refused {
@@ -275,4 +217,59 @@ pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Resu
         message: format!("Project '{project}' not found."),
         meta: None,
     })
+}
+
+/// The project a request is for: the one it names, else the credential's own, else the default
+/// one (`formations-behaviour.md` §1.2, notes).
+pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
+    match (named, &p.scope) {
+        (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
+            WireCode::ApiKeyProjectScope,
+            "The credential is confined to another project.",
+        )
+        .with_meta(serde_json::json!({ "scoped_project": scope, "requested_project": named }))),
+        (Some(named), _) => Ok(named.clone()),
+        (None, Some(scope)) => Ok(scope.clone()),
+        (None, None) => p.default_project.clone().ok_or_else(|| {
+            ControlError::validation("Missing required field(s): project_id").with_meta(serde_json::json!({
+                "missingFields": ["project_id"],
+                "hint": "Name a project: `GET /api/v1/projects` lists those that you may see",
+            }))
+        }),
+    }
+}
+
+/// Whether the credential reaches into a project at all.
+pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
+    p.scope.as_ref().is_none_or(|scope| scope == project)
+}
+
+fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
+    let mut decision = decide(&p.subject, &question.action, &question.srn, &question.context);
+    let in_reach = question.project.is_none_or(|project| sees(p, project));
+    decision.allowed &= in_reach && (!question.admin_only || p.is_admin());
+    decision
+}
+
+/// Whether the principal may do something. For what only reads.
+pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
+    decision(p, question).allowed
+}
+
+/// Demands that the principal may read something; a refusal is not audited.
+pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
+    if may(p, question) { Ok(()) } else { Err(forbidden()) }
+}
+
+/// Writes down that something which was permitted as such is refused for what it contains.
+pub(crate) async fn refuse(
+    store: &dyn Store,
+    permits: impl Into<Permits>,
+    subject: &str,
+    detail: Json,
+) -> Result<(), ControlError> {
+    for record in permits.into().records(subject, &detail, Json::Null) {
+        store.audit(AuditRecord { allowed: false, ..record }).await?;
+    }
+    Ok(())
 }

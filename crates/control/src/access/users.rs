@@ -3,7 +3,7 @@
 use super::authorise::AccessRequest;
 use super::passwords;
 use crate::input::check_text;
-use crate::{Control, ControlError, Principal, Role, ids};
+use crate::{Control, ControlError, Principal, Role, access, ids};
 use formwork_iam::Srn;
 use formwork_model::{ActorId, Json, Secret, Timestamp, WireCode};
 use formwork_store_core::{
@@ -169,7 +169,7 @@ impl Control {
         limit: usize,
         offset: usize,
     ) -> Result<Page<UserView>, ControlError> {
-        Self::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
+        access::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
         let page = self.reader.objects(&all(limit, offset)).await?;
         let items = page.items.into_iter().filter_map(UserRecord::from_object).map(UserRecord::view);
         Ok(Page { items: items.collect(), total: page.total })
@@ -180,7 +180,7 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
     pub async fn get_user(&self, p: &Principal, id: &str) -> Result<UserView, ControlError> {
-        Self::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
+        access::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
         Ok(self.user(id).await?.view())
     }
 

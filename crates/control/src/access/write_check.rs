@@ -3,7 +3,7 @@
 
 use super::actions::{Access, deleting, retagging};
 use super::authorise::{demand_project, forbidden};
-use crate::{Control, Principal, TypeCatalog};
+use crate::{Principal, TypeCatalog, access};
 use formwork_iam::Context;
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_platform::{Companion, shown_properties};
@@ -68,7 +68,7 @@ impl CheckedObject {
         let mut missing: BTreeMap<(String, String), usize> = BTreeMap::new();
         for object in objects {
             let Some(question) = deleting(&self.catalog, &self.principal, object) else { continue };
-            if !Control::may(&self.principal, &question) {
+            if !access::may(&self.principal, &question) {
                 let action = question.action.into_owned();
                 *missing.entry((object.type_name.clone(), action)).or_default() += 1;
             }
@@ -112,7 +112,7 @@ impl CheckedObject {
         let access = access.map_err(|_| refused())?;
         let question = access.taking(&self.principal, action.to_owned(), &self.object);
         match retagging(&self.principal, &question, Context::of_properties(&shown_properties(changed))) {
-            Some(question) if !Control::may(&self.principal, &question) => Err(refused()),
+            Some(question) if !access::may(&self.principal, &question) => Err(refused()),
             _ => Ok(()),
         }
     }

@@ -163,7 +163,7 @@ impl Control {
     ) -> Result<(), ControlError> {
         let Some(sample) = Samples::one(target.generation, seen, self.clock.now()) else { return Ok(()) };
         if seen == Reachability::Reachable {
-            self.record_missing_scope(project, target).await?;
+            self.deployer.record_missing_scope(project, target).await?;
         }
         let (id, project, patience) = (record_id(&target.id), project.clone(), patience(target));
         let job = Box::new(move |tx: &mut dyn DomainTx| {

@@ -1,12 +1,13 @@
 //! Work that an agent does on a schedule: sync, discovery, target health, reaping and stack policies.
 
-pub(crate) mod discovery;
-pub(crate) mod health;
-pub(crate) mod policy_schedule;
-pub(crate) mod reap;
-pub(crate) mod stack_policies;
+mod discovery;
+mod health;
+mod policy_schedule;
+mod reap;
+mod stack_policies;
 mod sync;
 mod sync_schedule;
+mod target_records;
 
 pub use discovery::{DiscoveryReport, DiscoveryTimers, FoundResource};
 pub use health::{HealthState, TargetHealth};
@@ -15,3 +16,4 @@ pub use reap::ReapReport;
 pub use stack_policies::PolicyAction;
 pub use sync::{SkipScope, SkippedObjects, Synchronize, Synchronized};
 pub use sync_schedule::{Cadence, SyncTimers};
+pub(crate) use target_records::target_records;

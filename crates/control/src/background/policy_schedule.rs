@@ -18,15 +18,6 @@ pub(crate) struct Expiry {
     pub(crate) cascade: bool,
 }
 
-/// The policies that a stack has itself and those that it shares, as formae put them out.
-pub(crate) fn effective<'a>(own: &'a [Json], named: &'a BTreeMap<String, Json>) -> Vec<&'a Json> {
-    let resolve = |policy: &'a Json| match policy["$ref"].as_str() {
-        Some(reference) => named.get(reference.strip_prefix("policy://")?),
-        None => Some(policy),
-    };
-    own.iter().filter_map(resolve).collect()
-}
-
 /// When a stack ends: the earliest of what its TTL policies say. A time to live counts from the stack's first moment,
 /// so that applying it again never lengthens it.
 pub(super) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
@@ -102,6 +93,7 @@ impl PolicyTimers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::forma::policies::effective;
     use serde_json::json;
 
     const CREATED: Timestamp = Timestamp(1_800_000_000_000);

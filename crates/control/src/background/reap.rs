@@ -4,16 +4,14 @@
 //! declaring the target again loses nothing, and no late write can restore an abandoned resource.
 
 use super::health::HealthState;
-use super::stack_policies::{REAPER, acting};
+use crate::access::actors::{REAPER, system_principal};
+use crate::access::stacks::{DESTROY, stack_request};
 use crate::forma::cascade::RequestScope;
-use crate::forma::destroy::DESTROY;
-use crate::forma::plan::stack_request;
-use crate::{Control, ControlError, Principal};
+use crate::{Control, ControlError, Principal, access};
 use formwork_engine::{Reachability, Share};
-use formwork_forma::{Forma, is_forma_stack};
 use formwork_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
-    StackDesired, StackKey, TARGET_STACK, TargetName, WireCode, target_stack,
+    StackDesired, StackKey, TARGET_STACK, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,52 +20,6 @@ use std::sync::Arc;
 const MOST: usize = 50;
 /// Of how many types an object is read to see whether a target is back.
 const PROBES: usize = 16;
-
-/// The names of the reaped targets of a project.
-#[derive(Debug, Default)]
-pub(crate) struct ReapedTargets(BTreeSet<TargetName>);
-
-impl ReapedTargets {
-    /// Those among some rows.
-    pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
-        Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
-    }
-
-    pub(crate) fn contains(&self, target: &TargetName) -> bool {
-        self.0.contains(target)
-    }
-
-    /// Whether a row lives at one of them. A formation's targets are its own, whatever they are called.
-    pub(crate) fn hides(&self, row: &Row) -> bool {
-        is_forma_stack(&row.stack) && row.target().is_some_and(|target| self.contains(target))
-    }
-
-    /// Refuses a forma that has resources at one of them and does not declare it.
-    pub(crate) fn demand_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
-        self.0.retain(|name| {
-            forma.targets.iter().all(|target| target.label != *name)
-                && forma.resources.iter().any(|resource| resource.target == *name)
-        });
-        self.demand_none()
-    }
-
-    /// Refuses unless none of them is among these.
-    pub(crate) fn demand_none_of<'t>(
-        self,
-        targets: impl IntoIterator<Item = &'t TargetName>,
-    ) -> Result<(), ControlError> {
-        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).demand_none()
-    }
-
-    fn demand_none(self) -> Result<(), ControlError> {
-        let Some(first) = self.0.first() else { return Ok(()) };
-        let message = format!(
-            "The target '{first}' was reaped: it was out of reach for too long. Apply a forma that declares it to get its resources back."
-        );
-        Err(ControlError::new(WireCode::TargetReaped, message)
-            .with_meta(serde_json::json!({ "targets": self.0 })))
-    }
-}
 
 /// The result of reaping the targets of one project.
 #[derive(Debug)]
@@ -81,11 +33,6 @@ pub struct ReapReport {
 }
 
 impl Control {
-    /// The reaped targets of a project.
-    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
-        Ok(ReapedTargets::among(&self.reader.rows(&target_stack(project)).await?))
-    }
-
     /// Does what [`reap`](Self::reap) does in all projects. A fault of one is logged, and the others go on.
     ///
     /// # Errors
@@ -93,7 +40,7 @@ impl Control {
     pub async fn reap_everywhere(&self) -> Result<Vec<ReapReport>, ControlError> {
         let mut all = Vec::new();
         for project in self.project_ids().await? {
-            match self.reap(&acting(REAPER, &project), Some(&project)).await {
+            match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
                 Ok(reaping) => all.extend(reaping),
                 Err(error) => {
                     tracing::warn!(%project, error = &error as &dyn std::error::Error, "cannot reap");
@@ -114,7 +61,7 @@ impl Control {
         project: Option<&ProjectId>,
     ) -> Result<Option<ReapReport>, ControlError> {
         let project = self.project_to_write(p, project, DESTROY).await?;
-        Self::demand(p, &stack_request(DESTROY, &project, "*"))?;
+        access::demand(p, &stack_request(DESTROY, &project, "*"))?;
         let targets = self.reader.rows(&target_stack(&project)).await?;
         let mut due = Vec::new();
         for target in targets.iter().filter(|row| row.current.is_some()) {
@@ -143,11 +90,14 @@ impl Control {
         if !matches!(self.health(target).await?.state, HealthState::Unreachable | HealthState::ReapPending) {
             return Ok(false);
         }
-        let rows = self.rows_at(project, target).await?;
-        let readable = rows.iter().filter(|row| row.current.is_some() && self.can_be_read(row));
+        let rows = self.deployer.rows_at(project, target).await?;
+        let readable = rows.iter().filter(|row| row.current.is_some() && self.deployer.can_be_read(row));
         let by_type: BTreeMap<_, _> = readable.map(|row| (&row.type_name, row)).collect();
         let probes: Vec<Row> = by_type.into_values().take(PROBES).cloned().collect();
-        let seen = self.observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare).await?;
+        let seen = self
+            .deployer
+            .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
+            .await?;
         self.sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default()).await?;
         let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
         for stack in stacks {

@@ -1,42 +1,23 @@
 //! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
 
-use super::policy_schedule::{PolicyTimers, effective, end, interval};
+use super::policy_schedule::{PolicyTimers, end, interval};
+use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::authorise::Permits;
-use crate::forma::DestroySelector;
-use crate::forma::apply::APPLY;
+use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
-use crate::forma::destroy::{DESTROY, DestroyForma};
-use crate::forma::plan::{FormaPlanInput, stack_request};
+use crate::forma::plan::FormaPlanInput;
+use crate::forma::policies::effective;
 use crate::forma::stacks::StackRecord;
 use crate::forma::start::StartForma;
-use crate::formation::PreparedPlan;
+use crate::forma::{DestroyForma, DestroySelector};
 use crate::query::Query;
-use crate::{Control, ControlError, Decisions, Principal, Role};
-use formwork_iam::{Layer, Subject};
+use crate::{Control, ControlError, Decisions, Principal, access};
 use formwork_model::{
-    ActorId, Desired, Diagnostic, DiagnosticCode, Json, Matching, Mode, OnFailure, OperationId,
-    OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+    Desired, Diagnostic, DiagnosticCode, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
+    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
-use formwork_planner::Planning;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Who ends stacks whose time is up.
-pub(crate) const EXPIRER: &str = "policy:ttl";
-/// Who makes stacks as they were declared.
-const RECONCILER: &str = "policy:auto-reconcile";
-/// Who gives up targets that are out of reach.
-pub(super) const REAPER: &str = "policy:reap";
-
-/// What an actor is, as commands name their sources.
-pub(crate) fn source(actor: &ActorId) -> &'static str {
-    match actor.as_str() {
-        EXPIRER => "stack-expirer",
-        RECONCILER => "auto-reconciler",
-        REAPER => "target-reaper",
-        _ => "user",
-    }
-}
 
 /// What a policy did, or tried to.
 #[derive(Debug)]
@@ -95,7 +76,7 @@ impl Control {
         project: Option<&ProjectId>,
     ) -> Result<Vec<PolicyAction>, ControlError> {
         let project = self.project_to_write(p, project, DESTROY).await?;
-        Self::demand(p, &stack_request(DESTROY, &project, "*"))?;
+        access::demand(p, &stack_request(DESTROY, &project, "*"))?;
         let named = self.named_policies(&project).await?;
         let mut actions = Vec::new();
         for stack in self.stack_records(&project, &Query::default(), "stack").await? {
@@ -121,7 +102,7 @@ impl Control {
         label: &str,
     ) -> Result<Option<OperationId>, ControlError> {
         let project = self.project_to_write(p, project, APPLY).await?;
-        Self::demand(p, &stack_request(APPLY, &project, label))?;
+        access::demand(p, &stack_request(APPLY, &project, label))?;
         let stacks = self.stack_records(&project, &Query::default(), "stack").await?;
         let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
         let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
@@ -152,7 +133,7 @@ impl Control {
         let (actor, outcome) = match (end, interval(policies)) {
             (Some(end), _) => (EXPIRER, self.expire(project, stack, end.cascade).await),
             (None, Some(interval)) if self.is_due(timers, stack, interval, now).await? => {
-                (RECONCILER, self.revert(&acting(RECONCILER, project), project, stack).await)
+                (RECONCILER, self.revert(&system_principal(RECONCILER, project), project, stack).await)
             }
             (None, _) => return Ok(None),
         };
@@ -200,7 +181,7 @@ impl Control {
             plan_hash: None,
             origin: crate::forma::Origin::default(),
         };
-        Ok(self.destroy_forma(&acting(EXPIRER, project), &request).await?.operation)
+        Ok(self.destroy_forma(&system_principal(EXPIRER, project), &request).await?.operation)
     }
 
     /// Makes a stack as it was declared last, if it isn't: what was changed out of band is changed back, what was
@@ -251,18 +232,15 @@ impl Control {
             planned => planned,
         }?;
         let planning = self.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
-        let Planning { plan, mut secrets, warnings } = planning;
         // What is reached is loaded anew, and these with it.
         demand_unchanged(made_from, &input.rows)?;
-        demand_asked_for(&self.cascaded(&plan, own).await?, false)?;
-        self.add_row_secrets(&plan, &input.rows, &mut secrets).await?;
-        let hash = plan.hash();
-        let warnings = warnings.iter().cloned().collect();
-        let FormaPlanInput { rows, observed, .. } = input;
-        let prepared = PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
-        let permitted = self.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
+        demand_asked_for(&self.cascaded(&planning.plan, own).await?, false)?;
+        let prepared = self.deployer.prepare(planning, input.rows, input.observed).await?;
+        let permitted =
+            self.deployer.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
-        let planned = self.with_changes(p, project, &prepared, Vec::new(), self.changes(&prepared)).await?;
+        let planned =
+            self.with_changes(p, project, &prepared, Vec::new(), self.deployer.changes(&prepared)).await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
         let work = StartForma { project, kind, prepared, planned, records, permitted };
         Ok(self.start_forma(p, work, &Decisions::new()).await?.operation)
@@ -307,17 +285,4 @@ fn as_declared(project: &ProjectId, stack: &StackRecord, resources: Vec<Resource
         metadata: None,
     };
     Desired { project: project.clone(), stacks: vec![stack], source_map: Arc::default() }
-}
-
-/// A policy as who acts for it: it may do in its project whatever applying took.
-pub(super) fn acting(actor: &str, project: &ProjectId) -> Principal {
-    Principal {
-        actor: actor.into(),
-        owner: actor.into(),
-        role: Role::Admin,
-        subject: Arc::new(Subject::new(Layer::Admin)),
-        scope: Some(project.clone()),
-        default_project: Some(project.clone()),
-        trace: None,
-    }
 }

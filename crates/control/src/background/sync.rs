@@ -1,19 +1,16 @@
 //! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
 //! next plan. It starts no operation and affects no plan.
 
-use super::reap::ReapedTargets;
-use super::stack_policies::acting;
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
-use crate::forma::plan::{PLAN, stack_request};
+use crate::access::actors::system_principal;
+use crate::access::stacks::{PLAN, stack_request};
+use crate::forma::reaped::ReapedTargets;
 use crate::formation::{FORMATION, FormationRecord, live_link};
-use crate::inventory::lists::SearchableRow;
-use crate::query::{Query, RESOURCES};
-use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift};
+use crate::query::{Query, RESOURCES, SearchableRow};
+use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift, access};
 use formwork_engine::{Reachability, Share};
 use formwork_forma::is_forma_stack;
-use formwork_model::{
-    Catalog as _, Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack,
-};
+use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
 use formwork_store_core::{ListQuery, ObservationWrite};
 use futures_util::FutureExt as _;
 use futures_util::stream::{self, StreamExt as _};
@@ -183,7 +180,7 @@ impl Control {
         request: &Synchronize,
     ) -> Result<Synchronized, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
-        Self::demand(p, &stack_request(PLAN, &project, "*"))?;
+        access::demand(p, &stack_request(PLAN, &project, "*"))?;
         let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
         let stacks = self.looked_at(p, &project, &query).await?;
         self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row })).await
@@ -204,7 +201,7 @@ impl Control {
         }
         let (mut all, mut candidates) = (Vec::new(), Vec::new());
         for project in self.project_ids().await? {
-            let p = acting(LOOKER, &project);
+            let p = system_principal(LOOKER, &project);
             match self.objects_of(&p, &project).await {
                 Ok((stacks, found)) => {
                     candidates.extend(found);
@@ -257,7 +254,7 @@ impl Control {
 
     fn candidate(&self, row: &Row) -> Option<Candidate> {
         let object = row.current.as_ref()?;
-        if row.type_name.as_str() == TARGET_TYPE || !self.can_be_read(row) {
+        if row.type_name.as_str() == TARGET_TYPE || !self.deployer.can_be_read(row) {
             return None;
         }
         Some(Candidate {
@@ -265,11 +262,6 @@ impl Control {
             type_name: object.type_name.clone(),
             seen: object.observed.as_ref().map(|(_, at)| *at),
         })
-    }
-
-    /// Whether there is anything to ask. What is not known at all is asked for, so that it is said.
-    pub(crate) fn can_be_read(&self, row: &Row) -> bool {
-        self.catalog.get(&row.type_name).is_none_or(|rules| rules.capabilities().read)
     }
 
     /// The stacks of a project, of formae and of formations, that the principal may look at.
@@ -281,7 +273,7 @@ impl Control {
     ) -> Result<Vec<StackRef>, ControlError> {
         let mut found = Vec::new();
         for stack in self.stack_records(project, query, "stack").await? {
-            if Self::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
+            if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
                 found.push(StackRef { id: stack.id, name: stack.doc.label });
             }
         }
@@ -295,7 +287,7 @@ impl Control {
         for object in self.reader.objects(&formations).await?.items {
             let record = FormationRecord::from_object(object)?;
             let is_asked_for = query.allows("stack", &record.doc.name);
-            if is_asked_for && Self::may(p, &record.question("formations:PlanFormation")) {
+            if is_asked_for && access::may(p, &record.question("formations:PlanFormation")) {
                 found.push(StackRef { id: record.id, name: record.doc.name });
             }
         }
@@ -359,7 +351,7 @@ impl Control {
                 report.failed += 1;
                 report.looked.push((row.id.clone(), false));
                 report.unseen(SkipScope::Namespace(namespace), 1, "no plugin serves it");
-            } else if self.can_be_read(&row) {
+            } else if self.deployer.can_be_read(&row) {
                 let site = (owner.clone(), object.target.name.clone(), namespace(object.type_name.as_str()));
                 groups.entry(site).or_default().push(row);
             } else {
@@ -385,7 +377,7 @@ impl Control {
         group: Group<'_>,
         rows: Vec<Row>,
     ) -> Result<Synchronized, ControlError> {
-        let request = self.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
+        let request = self.deployer.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
         let is_worth_it =
             scene.silence(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
         let confirmed = if is_worth_it { self.engine.confirm(&request).await } else { BTreeMap::new() };
@@ -428,8 +420,10 @@ impl Control {
             report.pass_over(group.stack, rows.len());
             return Ok(report);
         }
-        let observed =
-            self.observe_with(scene.p, scene.project, rows.to_vec(), group.targets, Share::Spare).await?;
+        let observed = self
+            .deployer
+            .observe_with(scene.p, scene.project, rows.to_vec(), group.targets, Share::Spare)
+            .await?;
         self.keep_seen(group, rows, observed).await
     }
 
@@ -456,7 +450,7 @@ impl Control {
                 report.unseen(group.place(), 1, message);
                 continue;
             }
-            let drift = self.row_drift(row, &seen);
+            let drift = self.deployer.row_drift(row, &seen);
             // Our own changes are no drift.
             if is_held || (drift.is_some() && self.was_changed(row).await?) {
                 report.pass_over(stack, 1);

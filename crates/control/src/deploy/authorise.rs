@@ -1,11 +1,10 @@
 //! Authorises a plan. Each step requires the action that the direct route would, so a deploy can do only what
 //! its caller could do directly. All missing actions are reported together.
 
-use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, retagging};
+use super::{Decisions, Deployer, PreparedPlan};
+use crate::access::actions::{Access, PlannedProperties, Target, Verb, deleting, object_of, retagging};
 use crate::access::authorise::{AccessRequest, Permits};
-use crate::formation::deploy::Decisions;
-use crate::formation::plan::{DeniedAction, PreparedPlan};
-use crate::{Control, ControlError, Principal};
+use crate::{ControlError, Principal, access};
 use formwork_iam::Context;
 use formwork_model::{
     Action, Catalog as _, DeletionPolicy, Json, Label, NativeId, ProjectId, Row, RowId, RowRef, Step,
@@ -15,6 +14,17 @@ use formwork_platform::Platform;
 use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+
+/// An action that the caller may not do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DeniedAction {
+    /// On which resource.
+    pub logical_id: String,
+    /// Of which type.
+    pub resource_type: TypeName,
+    /// Which action.
+    pub action: String,
+}
 
 /// The actions that a plan requires, how often it requires each, and those that the caller lacks.
 #[derive(Default)]
@@ -28,7 +38,7 @@ pub(crate) struct PlanPermissions<'a> {
 /// Checks the steps of one plan. Most steps ask whether a type may be created in the project, so that is
 /// decided once per type.
 struct PermissionCheck<'a> {
-    control: &'a Control,
+    deployer: &'a Deployer,
     principal: &'a Principal,
     project: &'a ProjectId,
     rows: BTreeMap<&'a RowId, &'a Row>,
@@ -42,12 +52,12 @@ struct PermissionCheck<'a> {
     decided: HashMap<String, bool>,
 }
 
-impl Control {
+impl Deployer {
     /// What the principal needs, and lacks, to carry out a plan.
     ///
     /// # Errors
     /// Faults of the store.
-    pub(crate) async fn demands<'a>(
+    pub(crate) async fn plan_permissions<'a>(
         &'a self,
         p: &'a Principal,
         project: &'a ProjectId,
@@ -61,7 +71,7 @@ impl Control {
         };
         let steps = &prepared.plan.steps;
         let mut check = PermissionCheck {
-            control: self,
+            deployer: self,
             principal: p,
             project,
             rows: prepared.rows.iter().map(|row| (&row.id, row)).collect(),
@@ -73,15 +83,15 @@ impl Control {
         };
         let adopted = check.adopted(&prepared.plan, decisions);
         check.look(steps, &adopted).await?;
-        let mut demands = PlanPermissions::default();
+        let mut required = PlanPermissions::default();
         for step in steps {
-            check.ask(step, &mut demands)?;
+            check.ask(step, &mut required)?;
         }
         for adopted in &adopted {
-            check.ask_to_adopt(adopted, &mut demands)?;
+            check.ask_to_adopt(adopted, &mut required)?;
         }
-        check.ask_for_what_goes_along(steps, &mut demands).await?;
-        Ok(demands)
+        check.ask_for_what_goes_along(steps, &mut required).await?;
+        Ok(required)
     }
 
     /// Demands every action that a plan takes. `subject` is the formation, as far as it has an id.
@@ -99,12 +109,13 @@ impl Control {
         decisions: &Decisions,
     ) -> Result<PermittedPlan, ControlError> {
         let permits = permits.into();
-        let PlanPermissions { denied, counts, .. } = self.demands(p, project, prepared, decisions).await?;
+        let PlanPermissions { denied, counts, .. } =
+            self.plan_permissions(p, project, prepared, decisions).await?;
         if denied.is_empty() {
             return Ok(PermittedPlan { permits, counts });
         }
         let meta = serde_json::json!({ "denied_actions": wire(&denied) });
-        self.refuse(permits, subject, meta.clone()).await?;
+        access::refuse(&*self.store, permits, subject, meta.clone()).await?;
         Err(ControlError::new(WireCode::Forbidden, sentence(&denied)).with_meta(meta))
     }
 }
@@ -180,7 +191,7 @@ impl<'a> PermissionCheck<'a> {
         }
         wanted.extend(adopted.iter().map(|adopted| (adopted.type_name, adopted.native_id)));
         for (type_name, id) in wanted {
-            if let Some(object) = self.control.object_of(self.project, type_name, id).await? {
+            if let Some(object) = object_of(&*self.deployer.reader, self.project, type_name, id).await? {
                 self.stored.insert(id, object);
             }
         }
@@ -210,7 +221,7 @@ impl<'a> PermissionCheck<'a> {
     }
 
     /// Asks for what a step does, if it takes an action at all.
-    fn ask(&mut self, step: &'a Step, demands: &mut PlanPermissions<'a>) -> Result<(), ControlError> {
+    fn ask(&mut self, step: &'a Step, required: &mut PlanPermissions<'a>) -> Result<(), ControlError> {
         let Some(verb) = verb(step) else { return Ok(()) };
         // A type without actions of its own is gated on the request's alone.
         let Some(access) = self.access_of(&step.type_name) else { return Ok(()) };
@@ -219,20 +230,20 @@ impl<'a> PermissionCheck<'a> {
         if native_id.is_none() && !self.matters(step) {
             let allowed = match self.decided.get(&action) {
                 Some(allowed) => *allowed,
-                None => Control::may(self.principal, &self.question(&access, step, verb, None)?),
+                None => access::may(self.principal, &self.question(&access, step, verb, None)?),
             };
             self.decided.insert(action.clone(), allowed);
-            demands.note(&step.label, &step.type_name, &action, allowed);
+            required.note(&step.label, &step.type_name, &action, allowed);
             return Ok(());
         }
         let question = self.question(&access, step, verb, native_id)?;
-        let mut allowed = Control::may(self.principal, &question);
+        let mut allowed = access::may(self.principal, &question);
         if let Some(tags) = self.tags_after(step, verb)
             && let Some(question) = retagging(self.principal, &question, tags)
         {
-            allowed &= Control::may(self.principal, &question);
+            allowed &= access::may(self.principal, &question);
         }
-        demands.note(&step.label, &step.type_name, &action, allowed);
+        required.note(&step.label, &step.type_name, &action, allowed);
         Ok(())
     }
 
@@ -277,7 +288,7 @@ impl<'a> PermissionCheck<'a> {
     fn ask_to_adopt(
         &mut self,
         adopted: &Adoption<'a>,
-        demands: &mut PlanPermissions<'a>,
+        required: &mut PlanPermissions<'a>,
     ) -> Result<(), ControlError> {
         let Some(access) = self.access_of(adopted.type_name) else { return Ok(()) };
         let Some(object) = self.stored.get(adopted.native_id) else { return Ok(()) };
@@ -285,8 +296,8 @@ impl<'a> PermissionCheck<'a> {
         let changing =
             access.writing(self.principal, verb, object.project.as_ref(), Target::Stored(object))?;
         for question in [access.getting(self.principal, object), changing] {
-            let allowed = Control::may(self.principal, &question);
-            demands.note(adopted.label, adopted.type_name, &question.action, allowed);
+            let allowed = access::may(self.principal, &question);
+            required.note(adopted.label, adopted.type_name, &question.action, allowed);
         }
         Ok(())
     }
@@ -295,7 +306,7 @@ impl<'a> PermissionCheck<'a> {
     async fn ask_for_what_goes_along(
         &mut self,
         steps: &'a [Step],
-        demands: &mut PlanPermissions<'a>,
+        required: &mut PlanPermissions<'a>,
     ) -> Result<(), ControlError> {
         if self.principal.is_unlimited() {
             return Ok(());
@@ -312,17 +323,17 @@ impl<'a> PermissionCheck<'a> {
             return Ok(());
         }
         let objects: Vec<_> = doomed.iter().map(|(_, object)| object.clone()).collect();
-        for (place, object) in self.control.platform.along(self.project, &objects).await? {
+        for (place, object) in self.deployer.platform.along(self.project, &objects).await? {
             let type_name = TypeName::from(object.type_name.as_str());
-            let Some(question) = deleting(&self.control.catalog, self.principal, &object) else { continue };
-            let allowed = Control::may(self.principal, &question);
-            demands.note(doomed[place].0, &type_name, &question.action, allowed);
+            let Some(question) = deleting(&self.deployer.catalog, self.principal, &object) else { continue };
+            let allowed = access::may(self.principal, &question);
+            required.note(doomed[place].0, &type_name, &question.action, allowed);
         }
         Ok(())
     }
 
     fn access_of(&mut self, type_name: &'a TypeName) -> Option<Arc<Access>> {
-        let catalog = &self.control.catalog;
+        let catalog = &self.deployer.catalog;
         let found = self.access.entry(type_name).or_insert_with(|| {
             catalog.get(type_name)?.capabilities().iam.as_ref()?;
             Access::of(catalog, type_name).ok().map(Arc::new)

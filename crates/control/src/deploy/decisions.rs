@@ -1,9 +1,14 @@
 //! `--adopt` and `--discard`: which step of a plan each of a user's decisions is about.
 
-use crate::{ControlError, Decisions};
+use crate::ControlError;
 use formwork_engine_core::decision_names;
 use formwork_model::{Action, IntentKind, NativeId, Plan, Row, RowRef, Step, StepId};
+use indexmap::IndexMap;
 use std::collections::BTreeMap;
+
+/// For each resource whose create has no known outcome: the object that it made, or `None` if it made none. A
+/// resource is named by `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+pub type Decisions = IndexMap<String, Option<NativeId>>;
 
 /// Checks that each decision names one unknown outcome of a plan, for a request that only simulates.
 ///

@@ -1,9 +1,9 @@
 //! Connecting to a target as it is declared, before that declaration is stored.
 
+use super::StackConventions;
 use super::scopes::is_target_named;
 use super::target_replacement::changed_keys;
 use formwork_engine::Endpoint;
-use formwork_forma::stack_id;
 use formwork_model::{
     Certainty, Desired, Expr, ExprLeaf, InstanceKey, Json, Object, Part, Path, Ref, RefTarget,
     ResourceDesired, Row, SecretSlots, SlotId, StackId, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
@@ -19,6 +19,7 @@ pub(crate) struct Endpoints<'a> {
     /// Needed where a configuration refers to a resource that moves.
     pub(crate) moves: &'a [Move],
     pub(crate) key: &'a InstanceKey,
+    pub(crate) conventions: &'a dyn StackConventions,
 }
 
 /// A target as it will be after the plan.
@@ -86,7 +87,9 @@ impl<'a> Endpoints<'a> {
     /// The row that a reference in a stack will mean, if it has an object now.
     fn referred(&self, within: &StackId, reference: &Ref) -> Option<&'a Row> {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
-        let id = stack.as_ref().map_or_else(|| within.clone(), |key| stack_id(&key.project, &key.name));
+        let id = stack
+            .as_ref()
+            .map_or_else(|| within.clone(), |key| self.conventions.stack_id(&key.project, &key.name));
         let arrives = |row: &Row| {
             self.moves
                 .iter()

@@ -1,10 +1,14 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
 
+use super::Deployer;
 use super::scopes::{Location, ScopeSource, Scopes};
-use crate::{Control, ControlError, Principal};
+use super::target_replacement::{changed_keys, is_target};
+use crate::access::actions::{Access, object_of};
+use crate::access::stacks::stack_request;
+use crate::{ControlError, Principal, access};
 use formwork_model::{
-    Certainty, Desired, Matching, NativeId, Object, Observation, ProjectId, ResourceDesired, Row, RowId,
-    StackId, Stored, TARGET_TYPE, TargetName, TargetRev,
+    Certainty, Desired, ExprLeaf, Matching, NativeId, Object, Observation, ProjectId, ResourceDesired, Row,
+    RowId, StackId, Stored, TARGET_TYPE, TargetName, TargetRev, is_target_stack, target_stack,
 };
 use formwork_planner::{Import, ImportKey, Imports};
 use formwork_platform::Platform;
@@ -27,7 +31,7 @@ impl ImportRequest<'_> {
     }
 }
 
-impl Control {
+impl Deployer {
     /// What there is of the objects that declarations import and that no row of theirs has yet: an
     /// object of the project and of the type, which the caller may see and no other formation owns.
     ///
@@ -92,10 +96,10 @@ impl Control {
     ) -> Result<Option<String>, ControlError> {
         let type_name = &wanted.resource.type_name;
         if Platform::srn_type(type_name).is_some() {
-            let access = self.access(type_name)?;
-            let found = self.object_of(project, type_name, wanted.native_id).await?;
+            let access = Access::of(&self.catalog, type_name)?;
+            let found = object_of(&*self.reader, project, type_name, wanted.native_id).await?;
             // What the caller may not see is not there, as by its own route.
-            if !found.is_some_and(|object| Self::may(p, &access.getting(p, &object))) {
+            if !found.is_some_and(|object| access::may(p, &access.getting(p, &object))) {
                 return Ok(Some(names_nothing(wanted)));
             }
         }
@@ -105,6 +109,32 @@ impl Control {
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let other = owners.iter().find(|owner| !is_seen(owner));
         Ok(other.map(|owner| format!("is owned by formation `{}`, as `{}`", owner.stack, owner.label)))
+    }
+
+    /// The shared targets of the project that a stack also declares, with the same name and configuration.
+    /// Until the stack's own target exists, its imports are read through the shared one, if the caller may list
+    /// stacks.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    async fn twins_of_targets(&self, p: &Principal, desired: &Desired) -> Result<Vec<Row>, ControlError> {
+        let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
+        let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
+        if declared.is_empty() || !access::may(p, &stack_request("stacks:ListStacks", &desired.project, "*"))
+        {
+            return Ok(Vec::new());
+        }
+        let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
+        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.is_twin(it, row)));
+        Ok(rows)
+    }
+
+    fn is_twin(&self, target: &ResourceDesired, row: &Row) -> bool {
+        let Some(object) = &row.current else { return false };
+        let mut is_known = true;
+        target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
+        let changed = changed_keys(&target.properties, &object.sent, &self.key);
+        is_known && !changed.iter().any(|key| key == "namespace" || key == "config")
     }
 }
 

@@ -1,16 +1,15 @@
-//! Reads the live state of rows from their providers.
+//! Finds rows, and reads the live state of their objects from providers.
 
-use crate::{Control, ControlError, Principal};
+use super::Deployer;
+use crate::{ControlError, Principal};
 use formwork_engine::{ObserveRequest, Share};
-use formwork_model::{
-    InputLeaf, InputPart, Json, Observation, Plan, ProjectId, Row, RowId, Secret, SecretSlots, SlotId,
-    TARGET_TYPE, WireCode,
-};
-use std::collections::{BTreeMap, BTreeSet};
+use formwork_model::{Catalog as _, NativeId, Observation, ProjectId, Row, RowId, TARGET_TYPE, TypeName};
+use formwork_store_core::OwnedObject;
+use std::collections::BTreeMap;
 
-impl Control {
-    /// What is there now, for every row that can be read, `all` being the rows of its stack; where that takes handlers, when it is the
-    /// principal's turn.
+impl Deployer {
+    /// Reads the objects of `rows`, whose targets are among `all`. Reads from handlers and plugins count
+    /// against the limits of the caller.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -75,59 +74,34 @@ impl Control {
         }
     }
 
-    /// Adds the plaintexts that rows keep sealed and that the plan sends again.
-    pub(crate) async fn add_row_secrets(
+    /// Whether the type of a row supports reads. An unknown type counts as readable, so that the read reports
+    /// it.
+    pub(crate) fn can_be_read(&self, row: &Row) -> bool {
+        self.catalog.get(&row.type_name).is_none_or(|rules| rules.capabilities().read)
+    }
+
+    /// The rows of all stacks that are deployed to a shared target.
+    pub(crate) async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
+        let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
+        let mut rows = Vec::new();
+        for stack in self.conventions.stacks_sharing_targets(&*self.reader, project).await? {
+            rows.extend(self.reader.rows(&stack).await?.into_iter().filter(is_there));
+        }
+        Ok(rows)
+    }
+
+    /// The rows of all stacks that manage an object.
+    pub(crate) async fn owners(
         &self,
-        plan: &Plan,
-        rows: &[Row],
-        secrets: &mut SecretSlots,
-    ) -> Result<(), ControlError> {
-        let mut wanted = wanted_slots(plan);
-        wanted.retain(|slot| !secrets.contains_key(slot));
-        if wanted.is_empty() {
-            return Ok(());
+        type_name: &TypeName,
+        native_id: &NativeId,
+    ) -> Result<Vec<Row>, ControlError> {
+        let object = OwnedObject { native_id: native_id.clone(), type_name: type_name.clone() };
+        let mut owners = Vec::new();
+        for row in self.reader.owners(&object).await? {
+            // One is found by what it was about to take over, too, which it may never have taken.
+            owners.extend(self.reader.row(&row).await?.filter(|row| row.has(type_name, native_id)));
         }
-        for row in rows {
-            for (slot, sealed) in self.reader.row_slots(&row.id).await? {
-                if wanted.remove(&slot) {
-                    let aad = format!("row:{}:{slot}", row.id);
-                    secrets.insert(slot, open_json(&self.key, aad.as_bytes(), &sealed)?);
-                }
-            }
-        }
-        Ok(())
+        Ok(owners)
     }
-}
-
-fn open_json(
-    key: &formwork_model::InstanceKey,
-    aad: &[u8],
-    sealed: &formwork_model::Sealed,
-) -> Result<Secret<Json>, ControlError> {
-    let refused = || {
-        ControlError::new(
-            WireCode::SecretNotDecryptable,
-            "A kept secret can't be opened with this instance key.",
-        )
-    };
-    let opened = key.open(aad, sealed).map_err(|_| refused())?;
-    serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
-}
-
-/// The slots that a plan's inputs name.
-fn wanted_slots(plan: &Plan) -> BTreeSet<SlotId> {
-    let mut wanted = BTreeSet::new();
-    for inputs in plan.steps.iter().filter_map(|step| step.inputs.as_ref()) {
-        inputs.for_each_leaf(&mut |_, leaf| match leaf {
-            InputLeaf::Secret { slot, .. } => {
-                wanted.insert(slot.clone());
-            }
-            InputLeaf::Template(parts) => wanted.extend(parts.iter().filter_map(|part| match part {
-                InputPart::Secret { slot, .. } => Some(slot.clone()),
-                _ => None,
-            })),
-            InputLeaf::Ref(_) | InputLeaf::Kept(_) => {}
-        });
-    }
-    wanted
 }

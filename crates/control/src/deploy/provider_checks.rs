@@ -1,6 +1,7 @@
 //! Asks the handlers and plugins that support `validate` to check declarations before anything is changed.
 
-use crate::{Control, ControlError, Principal};
+use super::Deployer;
+use crate::{ControlError, Principal};
 use formwork_handler::Known;
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
@@ -18,7 +19,7 @@ const PARALLEL: usize = 8;
 /// The longest message of a handler that is shown, in characters.
 const LONGEST_MESSAGE: usize = 2048;
 
-impl Control {
+impl Deployer {
     /// Asks the handlers of those types that have the capability `validate`, when it is the
     /// principal's turn. Only for a declaration that is valid as far as it can be told here, and for
     /// somebody who may have it checked. The first handler that can't say ends it.

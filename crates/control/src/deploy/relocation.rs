@@ -4,9 +4,10 @@
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
 
+use super::Deployer;
 use super::endpoints::{Endpoints, NewEndpoint};
 use super::scopes::recorded;
-use crate::{Control, ControlError, Principal};
+use crate::{ControlError, Principal};
 use formwork_engine::{Endpoint, Share};
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, Diagnostics, Observation, OperationKind, ProjectId, ResourceDesired,
@@ -46,14 +47,14 @@ enum ScopeMatch {
 
 /// One round of checks.
 struct Check<'a> {
-    control: &'a Control,
+    deployer: &'a Deployer,
     principal: &'a Principal,
     project: &'a ProjectId,
     endpoints: Endpoints<'a>,
     may_connect: bool,
 }
 
-impl Control {
+impl Deployer {
     /// Finds out which rows move to another target and which targets only change their address; the latter lose their
     /// [`fixed`](formwork_model::Handling::fixed) paths. Objects that were read at their new address are added to
     /// `observed`, since the old one may no longer answer.
@@ -84,9 +85,15 @@ impl Control {
                 key: &self.key,
                 incomplete: false,
             });
-            let endpoints = Endpoints { desired, rows, moves: &state.moves, key: &self.key };
+            let endpoints = Endpoints {
+                desired,
+                rows,
+                moves: &state.moves,
+                key: &self.key,
+                conventions: self.conventions,
+            };
             let (project, may_connect) = (&desired.project, state.may_connect);
-            let check = Check { control: self, principal, project, endpoints, may_connect };
+            let check = Check { deployer: self, principal, project, endpoints, may_connect };
             is_open = check.changes_of_target(&mut state.facts, observed).await?;
             if !is_open {
                 in_place = check.changes_of_address(&state.readdress, &mut state.checked, observed).await?;
@@ -215,7 +222,7 @@ impl Check<'_> {
     ) -> Result<Option<Observations>, ControlError> {
         let name = old.label.as_str();
         let all = if is_target_stack(&old.stack) {
-            self.control.rows_at(self.project, old).await?
+            self.deployer.rows_at(self.project, old).await?
         } else {
             let is_there = |row: &&Row| row.target().is_some_and(|target| target.as_str() == name);
             self.endpoints.rows.iter().filter(is_there).cloned().collect()
@@ -278,17 +285,17 @@ impl Check<'_> {
         old: &Row,
         new: &'e NewEndpoint,
     ) -> Result<Option<(&'e Endpoint, ScopeMatch)>, ControlError> {
-        let (control, old_endpoint) = (self.control, Endpoint::from(old.clone()));
-        let recorded = recorded(&*control.reader, &old.id).await?;
+        let (deployer, old_endpoint) = (self.deployer, Endpoint::from(old.clone()));
+        let recorded = recorded(&*deployer.reader, &old.id).await?;
         let first = match &recorded {
             Some(scope) => Ok(scope.clone()),
-            None => control.scope(self.project, &old_endpoint).await,
+            None => deployer.scope(self.project, &old_endpoint).await,
         };
         if first.as_ref().map_or(old.is_reaped(), Scope::is_empty) {
             return Ok(None);
         }
         let Some(endpoint) = self.connect(new)? else { return Ok(None) };
-        let sameness = match (first, control.scope(self.project, endpoint).await) {
+        let sameness = match (first, deployer.scope(self.project, endpoint).await) {
             (_, Ok(new)) if new.is_empty() => None,
             (_, Err(failure)) => {
                 Some(ScopeMatch::Unknown(format!("the new address failed: {}", failure.message)))
@@ -299,7 +306,7 @@ impl Check<'_> {
             (Ok(old), Ok(new)) if old == new => Some(ScopeMatch::Same),
             // The server behind the old address may have been rebuilt since its scope was recorded.
             (Ok(_), Ok(new)) if recorded.is_some() && !old.is_reaped() => {
-                (control.scope(self.project, &old_endpoint).await == Ok(new)).then_some(ScopeMatch::Same)
+                (deployer.scope(self.project, &old_endpoint).await == Ok(new)).then_some(ScopeMatch::Same)
             }
             (Ok(_), Ok(_)) => None,
         };
@@ -322,8 +329,8 @@ impl Check<'_> {
 
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
-        let request = self.control.observing(self.principal, self.project, rows, &[], Share::Whole);
-        self.control.engine.observe_at(request, endpoint).await
+        let request = self.deployer.observing(self.principal, self.project, rows, &[], Share::Whole);
+        self.deployer.engine.observe_at(request, endpoint).await
     }
 
     fn error(

@@ -1,14 +1,14 @@
 //! Plugins' reviews of a plan: warnings are attached to changes, and rejections fail the plan.
 
-use crate::formation::PreparedPlan;
-use crate::{Control, ControlError, PlanChange, Principal};
+use super::{Deployer, PlanChange, PreparedPlan};
+use crate::{ControlError, Principal};
 use formwork_engine::ReviewPlan;
 use formwork_model::{
     Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, Observation, Path, RowRef, Segment, Step,
 };
 use formwork_plugin::PropertyProblem;
 
-impl Control {
+impl Deployer {
     /// The changes of a plan, with the warnings of their plugins.
     ///
     /// # Errors

@@ -4,7 +4,8 @@
 //! target's row, so it is still known when the address no longer answers. Objects count as different only if both
 //! scopes are known and differ.
 
-use crate::{Control, ControlError};
+use super::{Deployer, StackConventions};
+use crate::ControlError;
 use formwork_engine::{Ending, Endpoint, Engine};
 use formwork_model::{
     Action, Failure, Json, NativeId, Plan, ProjectId, Row, RowId, RowRef, StackId, Step, StepId, TARGET_TYPE,
@@ -39,7 +40,7 @@ pub(crate) enum ScopeSource {
 
 /// Compares the scopes of targets for one request, and looks each up only once.
 pub(crate) struct Scopes<'a> {
-    control: &'a Control,
+    deployer: &'a Deployer,
     source: ScopeSource,
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
@@ -49,9 +50,9 @@ pub(crate) struct Scopes<'a> {
 }
 
 impl<'a> Scopes<'a> {
-    pub(crate) fn new(control: &'a Control, source: ScopeSource) -> Self {
+    pub(crate) fn new(deployer: &'a Deployer, source: ScopeSource) -> Self {
         let (projects, targets, scopes) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { control, source, projects, targets, by_target: scopes, unrecorded: Vec::new() }
+        Self { deployer, source, projects, targets, by_target: scopes, unrecorded: Vec::new() }
     }
 
     /// The rows, of any stack or project, that have the object with this type and id at a location.
@@ -62,7 +63,7 @@ impl<'a> Scopes<'a> {
         native_id: &NativeId,
     ) -> Result<Vec<Row>, ControlError> {
         let mut owners = Vec::new();
-        for row in self.control.owners(type_name, native_id).await? {
+        for row in self.deployer.owners(type_name, native_id).await? {
             if !self.is_elsewhere(location, &row, native_id).await? {
                 owners.push(row);
             }
@@ -97,9 +98,9 @@ impl<'a> Scopes<'a> {
         if let Some(known) = self.by_target.get(&target.id) {
             return Ok(known.clone());
         }
-        let mut scopes = BTreeSet::from_iter(recorded(&*self.control.reader, &target.id).await?);
+        let mut scopes = BTreeSet::from_iter(recorded(&*self.deployer.reader, &target.id).await?);
         if self.source == ScopeSource::Plugins
-            && let Some(scope) = reported(&self.control.engine, project, target).await
+            && let Some(scope) = reported(&self.deployer.engine, project, target).await
             && scopes.insert(scope.clone())
         {
             self.unrecorded.push(record(project, &target.id, &scope));
@@ -121,7 +122,7 @@ impl<'a> Scopes<'a> {
             }
             Ok(Json::Null)
         });
-        self.control.store.domain(None, None, job).await?;
+        self.deployer.store.domain(None, None, job).await?;
         Ok(())
     }
 
@@ -133,7 +134,7 @@ impl<'a> Scopes<'a> {
         native_id: &NativeId,
     ) -> Result<bool, ControlError> {
         if !self.projects.contains_key(&row.stack) {
-            let record = self.control.reader.object(row.stack.as_str()).await?;
+            let record = self.deployer.reader.object(row.stack.as_str()).await?;
             self.projects.insert(row.stack.clone(), record.and_then(|record| record.project));
         }
         let Some(project) = self.projects[&row.stack].clone() else { return Ok(false) };
@@ -155,10 +156,9 @@ impl<'a> Scopes<'a> {
     ) -> Result<Option<Row>, ControlError> {
         let key = (stack.clone(), target.clone());
         if !target.as_str().is_empty() && !self.targets.contains_key(&key) {
-            let reader = &self.control.reader;
-            // Only a formation has targets of its own.
-            let mut rows =
-                if formwork_forma::is_forma_stack(stack) { Vec::new() } else { reader.rows(stack).await? };
+            let reader = &self.deployer.reader;
+            let shares_targets = self.deployer.conventions.shares_targets(stack);
+            let mut rows = if shares_targets { Vec::new() } else { reader.rows(stack).await? };
             rows.extend(reader.rows(&target_stack(project)).await?);
             let row = rows.into_iter().find(|row| is_target_named(row, target.as_str()));
             self.targets.insert(key.clone(), row);
@@ -167,7 +167,7 @@ impl<'a> Scopes<'a> {
     }
 }
 
-impl Control {
+impl Deployer {
     /// The scope that a plugin reports for a target now.
     pub(crate) async fn scope(&self, project: &ProjectId, target: &Endpoint) -> Result<Scope, Failure> {
         self.engine.scope(project, &ACTOR.into(), target).await
@@ -249,6 +249,7 @@ pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Opti
 pub(crate) async fn scope_records(
     reader: &dyn Reader,
     engine: &Engine,
+    conventions: &dyn StackConventions,
     ending: &Ending<'_>,
 ) -> Result<Vec<ObjectWrite>, StoreError> {
     let mut writes = Vec::new();
@@ -277,7 +278,7 @@ pub(crate) async fn scope_records(
         return Ok(writes);
     }
     let project = &ending.plan.project;
-    if ending.plan.stacks.iter().any(|stack| formwork_forma::is_forma_stack(&stack.id)) {
+    if ending.plan.stacks.iter().any(|stack| conventions.shares_targets(&stack.id)) {
         for row in reader.rows(&target_stack(project)).await? {
             targets.entry(row.id.clone()).or_insert(row);
         }

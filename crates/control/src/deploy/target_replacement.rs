@@ -1,14 +1,15 @@
 //! Target replacement: which configuration changes force it, and which resources prevent it.
 
-use crate::Control;
+use super::Deployer;
 use formwork_model::{
     Action, Catalog as _, Diagnostic, DiagnosticCode, Expr, ExprLeaf, InstanceKey, Json, Path, Place, Plan,
-    Row, RowId, RowRef, Segment, Step, Stored, StoredLeaf, TargetRev, digest_of, same,
+    ResourceDesired, Row, RowId, RowRef, Segment, Step, Stored, StoredLeaf, TARGET_TYPE, TargetRev,
+    digest_of, same,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-impl Control {
+impl Deployer {
     /// Why a row keeps its target from becoming another one (seed 1, "portable"): it may not be created anew elsewhere,
     /// or it isn't known what there is of it. `leaves`: its object goes away or elsewhere before that.
     pub(crate) fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {
@@ -125,6 +126,11 @@ fn parts_of(value: &Stored) -> Vec<(Segment, Stored)> {
         Some(members) => members.into_iter().map(|(name, member)| (Segment::Key(name), member)).collect(),
         None => (0..).map_while(|at| Some((Segment::Index(at), value.child(&Segment::Index(at))?))).collect(),
     }
+}
+
+/// Whether a declaration is a target.
+pub(crate) fn is_target(resource: &ResourceDesired) -> bool {
+    resource.type_name.as_str() == TARGET_TYPE
 }
 
 #[cfg(test)]

@@ -3,18 +3,14 @@
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Origin;
-use super::plan::{PreparedForma, stack_labels, stack_request};
+use super::plan::{PreparedForma, stack_labels};
 use super::start::{StartForma, labels_of};
-use crate::{Control, ControlError, Decisions, PlannedForma, Principal};
+use crate::access::stacks::{APPLY, stack_request};
+use crate::deploy::retry_if_outdated;
+use crate::{Control, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_forma::Forma;
-use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, WireCode};
+use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
 use std::sync::Arc;
-
-/// What applying takes of each stack.
-pub(crate) const APPLY: &str = "stacks:ApplyStack";
-
-/// How often a forma is planned again because somebody else's operation was quicker.
-const ATTEMPTS: u32 = 4;
 
 /// A forma to be applied.
 #[derive(Clone, Debug)]
@@ -70,16 +66,7 @@ impl Control {
         request: ApplyForma,
         decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
-        // Nobody approved a plan: one that a short operation of somebody else outran is made again.
-        if request.plan_hash.is_none() {
-            for _ in 1..ATTEMPTS {
-                match self.apply_once(p, &request, decisions).await {
-                    Err(error) if error.code == WireCode::PlanOutdated => {}
-                    done => return done,
-                }
-            }
-        }
-        self.apply_once(p, &request, decisions).await
+        retry_if_outdated(request.plan_hash, || self.apply_once(p, &request, decisions)).await
     }
 
     async fn apply_once(
@@ -100,10 +87,10 @@ impl Control {
         let PreparedForma { prepared, records, drift, .. } = made;
         // Cascades reach other stacks, and moves take rows out of them.
         for label in labels_of(&prepared.plan).difference(&labels) {
-            Self::demand(p, &stack_request(APPLY, &project, label))?;
+            access::demand(p, &stack_request(APPLY, &project, label))?;
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
-        self.demand_hash(&prepared, request.plan_hash).await?;
+        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.shown(p, &project, &prepared, drift).await?;
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };

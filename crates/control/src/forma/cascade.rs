@@ -183,7 +183,9 @@ impl Control {
             let mut standing = Vec::new();
             for (referrer, _) in inbound.iter().filter(|(_, on)| on == id) {
                 let Some(row) = self.reader.row(referrer).await?.filter(Row::is_live) else { continue };
-                if let Some(why) = self.why_stuck(&row, target.label.as_str(), leaving.contains(referrer)) {
+                if let Some(why) =
+                    self.deployer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
+                {
                     let stack = self.name_of_stack(&row.stack).await?;
                     standing.push(format!("`{stack}/{}/{}` {why}", row.type_name, row.label));
                 }

@@ -4,22 +4,19 @@ use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
 use super::stacks::{NamedStack, RecordChanges};
 use super::start::StartForma;
-use crate::background::stack_policies::EXPIRER;
-use crate::formation::PreparedPlan;
-use crate::inventory::lists::SearchableRow;
-use crate::query::{DESTROYABLE, Query};
+use crate::access::actors::EXPIRER;
+use crate::access::stacks::DESTROY;
+use crate::deploy::PreparedPlan;
+use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
     Desired, Diagnostic, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId,
     Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
 };
-use formwork_planner::{KnownStacks, PlanRequest, Planning, plan};
+use formwork_planner::{KnownStacks, PlanRequest, plan};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// What destroying takes of each stack.
-pub(crate) const DESTROY: &str = "stacks:DestroyStack";
 
 /// What is to be destroyed.
 #[derive(Clone, Debug)]
@@ -225,13 +222,13 @@ impl Control {
             super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
             prepared.hash = prepared.plan.hash();
         }
-        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
         if request.simulate {
             crate::check_decisions(&prepared.plan, decisions)?;
             return Ok(AppliedForma { operation: None, planned });
         }
-        self.demand_hash(&prepared, request.plan_hash).await?;
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let kind = OperationKind::Delete;
         self.start_forma(
             p,
@@ -320,11 +317,8 @@ impl Control {
             key: &self.key,
             incomplete: false,
         });
-        let Planning { plan, secrets, warnings } =
-            planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        let hash = plan.hash();
-        let warnings = warnings.iter().cloned().collect();
-        Ok(PreparedPlan { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings })
+        let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
+        Ok(PreparedPlan::new(output, rows, BTreeMap::new()))
     }
 }
 

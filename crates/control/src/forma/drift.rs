@@ -1,55 +1,15 @@
-//! What was changed behind our back and a plan would write over.
+//! The drift that a plan would overwrite.
 
-use super::plan::{PLAN, PreparedForma, stack_request};
-use crate::{Control, ControlError, DriftChange, DriftFound, Principal, ResourceDrift};
+use super::plan::PreparedForma;
+use crate::{Control, ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_forma::{Forma, stack_id};
 use formwork_model::{
-    Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, ProjectId, Row, RowId,
-    RowRef, StackId, Step, Stored, StoredLeaf, Unabsorbed, WireCode, as_text, digest_of,
+    Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, Row, RowId, RowRef, Step,
+    Stored, StoredLeaf, Unabsorbed, WireCode, as_text, digest_of,
 };
 use std::collections::BTreeMap;
 
-/// What the objects of a stack differ in from what was applied last.
-#[derive(Clone, Debug)]
-pub struct StackDrift {
-    /// The stack, by name.
-    pub stack: String,
-    /// Its id, if it is a formation.
-    pub formation: Option<StackId>,
-    /// How many objects were compared.
-    pub checked: usize,
-    /// Those that differ or could not be compared, by type and label.
-    pub resources: Vec<ResourceDrift>,
-}
-
-impl StackDrift {
-    /// Whether anything is known to differ.
-    pub fn has_drifted(&self) -> bool {
-        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
-    }
-}
-
 impl Control {
-    /// Looks at a stack's objects and says what was changed out of band, by the same rule that plans and heals it. Who
-    /// may plan may look: both show what is there.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where something changes what is looked at.
-    pub async fn stack_drift(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        label: &str,
-    ) -> Result<StackDrift, ControlError> {
-        let project = Self::project_of(p, project)?;
-        Self::demand(p, &stack_request(PLAN, &project, label))?;
-        let stack = self.known_stack(&project, label).await?;
-        if stack.record.is_none() {
-            return Err(ControlError::not_found("Stack", label));
-        }
-        self.drift_of(p, &project, &stack.id, label).await
-    }
-
     /// What was changed behind our back of the objects that a plan changes: where it leaves one as it is, or a property of
     /// one that it updates, the forma says already what was found.
     pub(super) fn drift_under(
@@ -69,7 +29,7 @@ impl Control {
 
     /// What of an object's drift these steps write over; `None`: nothing.
     fn overwritten(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<ResourceDrift> {
-        let mut drift = self.row_drift(row, seen)?;
+        let mut drift = self.deployer.row_drift(row, seen)?;
         if let DriftFound::Changed(changes) = &mut drift.found
             && steps.iter().all(|step| step.action == Action::Update)
         {
@@ -93,7 +53,7 @@ impl Control {
         {
             return digest == digest_of(&self.key, declared);
         }
-        let Some(Unabsorbed::Changed(open)) = self.unabsorbed(step, row, seen) else { return true };
+        let Some(Unabsorbed::Changed(open)) = self.deployer.unabsorbed(step, row, seen) else { return true };
         open.iter().all(|property| Path::of([&property.name]) != change.path)
     }
 }

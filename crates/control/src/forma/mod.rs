@@ -5,18 +5,19 @@
 
 mod address;
 pub(crate) mod api_versions;
-pub(crate) mod apply;
+mod apply;
 pub(crate) mod cascade;
-pub(crate) mod destroy;
-pub(crate) mod drift;
+mod destroy;
+mod drift;
 pub(crate) mod from_rows;
 mod moves;
-pub(crate) mod origin;
+mod origin;
 pub(crate) mod outputs;
 mod patch;
 pub(crate) mod plan;
 mod plan_file;
 pub(crate) mod policies;
+pub(crate) mod reaped;
 mod safeguards;
 mod secret_settings;
 mod selection;
@@ -24,21 +25,13 @@ pub(crate) mod settings;
 pub(crate) mod stacks;
 pub(crate) mod start;
 pub(crate) mod state;
-pub(crate) mod targets;
+mod targets;
+pub(crate) mod unmanaged;
 mod validate;
 
-/// Stacks, as resource names spell their type.
-pub(crate) const SRN_TYPE: &str = "stack";
-
-pub(crate) use apply::APPLY;
 pub use apply::{AppliedForma, ApplyForma};
-pub(crate) use destroy::DESTROY;
 pub use destroy::{DestroyForma, DestroySelector};
-pub use drift::StackDrift;
 pub use origin::Origin;
-use plan::PLAN;
 pub use plan::PlannedForma;
-pub(crate) use plan::stack_request;
 pub use plan_file::ApplyPlanFile;
 pub(crate) use stacks::{STACK, emptied};
-pub(crate) use targets::target_records;

@@ -1,9 +1,9 @@
 //! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
 
-use super::APPLY;
-use super::plan::{FormaPlanInput, PLAN, stack_labels, stack_request};
+use super::plan::{FormaPlanInput, stack_labels};
 use super::stacks::{NamedStack, StackDoc};
-use crate::{ApplyForma, Control, ControlError, Principal};
+use crate::access::stacks::{APPLY, PLAN, stack_request};
+use crate::{ApplyForma, Control, ControlError, Principal, access};
 use formwork_forma::stack_id;
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
@@ -40,7 +40,7 @@ impl Control {
             labels.insert("*".to_owned());
         }
         relocations.may_connect =
-            labels.iter().all(|label| Self::may(p, &stack_request(APPLY, project, label)));
+            labels.iter().all(|label| access::may(p, &stack_request(APPLY, project, label)));
 
         let is_empty = |stack: &&NamedStack| desired.stacks.iter().all(|it| it.id != stack.id);
         for stack in stacks.iter().filter(is_empty).filter(|_| request.mode == Mode::Reconcile) {
@@ -53,7 +53,7 @@ impl Control {
         for label in named {
             let stack = self.known_stack(project, label).await?;
             if stack.record.is_some() {
-                Self::demand(p, &stack_request(PLAN, project, label))?;
+                access::demand(p, &stack_request(PLAN, project, label))?;
                 relocations.names_stacks = true;
                 cascade.known.insert(StackKey::new(project.clone(), label), stack.id);
             }
@@ -68,7 +68,7 @@ impl Control {
             creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MOST_CHECKED).collect();
         let mut warnings = Vec::new();
         for (step, native_id) in named {
-            for owner in self.owners(&step.type_name, &native_id).await? {
+            for owner in self.deployer.owners(&step.type_name, &native_id).await? {
                 let is_planned = plan.stacks.iter().any(|stack| stack.id == owner.stack);
                 if is_planned || owner.target() != Some(&step.target.name) {
                     continue;

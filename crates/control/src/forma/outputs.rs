@@ -1,9 +1,10 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
 
-use super::plan::{each_ref, stack_request};
+use super::plan::each_ref;
+use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{Control, ControlError, Principal};
+use crate::{Control, ControlError, Principal, access};
 use formwork_engine_core::shown_by;
 use formwork_forma::{Forma, stack_id, wire};
 use formwork_model::{
@@ -105,7 +106,7 @@ impl Control {
         for reference in references(value) {
             if let RefTarget::Resource { stack: Some(stack), .. } = &reference.to
                 && !rows.contains_key(&*stack.name)
-                && Self::may(p, &stack_request(LIST, project, &stack.name))
+                && access::may(p, &stack_request(LIST, project, &stack.name))
             {
                 rows.insert(stack.name.to_string(), self.reader.rows(&stack_id(project, &stack.name)).await?);
             }
@@ -165,7 +166,7 @@ impl Control {
         p: &Principal,
         project: Option<&ProjectId>,
     ) -> Result<Vec<StackOutputs>, ControlError> {
-        let project = Self::project_of(p, project)?;
+        let project = access::project_of(p, project)?;
         let (mut all, mut rows) = (Vec::new(), StackRows::new());
         for record in self.visible_stacks(p, &project, &Query::default(), "stack").await? {
             let mut outputs =

@@ -1,20 +1,20 @@
 //! Plans a forma against the rows of all its stacks.
 
 use super::cascade::{Cascade, CascadedChange, RequestScope};
+use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
 use super::targets::{mark, still_replaced};
 use super::{safeguards, selection};
 use crate::access::authorise::AccessRequest;
-use crate::background::reap::ReapedTargets;
+use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::PreparedPlan;
 use crate::deploy::relocation::Relocations;
-use crate::formation::PreparedPlan;
 use crate::{
-    ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift,
+    ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_engine::Share;
 use formwork_forma::{DesireRequest, Forma, desired, stack_id};
-use formwork_iam::Srn;
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Observation, OnFailure,
     OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId, StackId, StackKey,
@@ -24,9 +24,6 @@ use formwork_planner::{Imports, KnownStacks, PlanRequest, Planning, plan};
 use formwork_store_core::ObjectWrite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// What planning takes of each stack.
-pub(crate) const PLAN: &str = "stacks:PlanStack";
 
 /// A forma's plan with what people see of it.
 #[derive(Clone, Debug)]
@@ -63,7 +60,7 @@ pub(crate) struct FormaPlanInput {
     pub(crate) observed: BTreeMap<RowId, Observation>,
     pub(crate) imports: Imports,
     pub(crate) cascade: Cascade,
-    pub(super) relocations: Relocations,
+    pub(crate) relocations: Relocations,
 }
 
 impl FormaPlanInput {
@@ -96,7 +93,7 @@ impl Control {
     /// # Errors
     /// It names none and there is no default one, or the credential is confined to another.
     pub fn project_named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-        Self::project_of(p, named)
+        access::project_of(p, named)
     }
 
     /// Whether formae may be applied in a project at all.
@@ -128,9 +125,9 @@ impl Control {
         p: &Principal,
         request: &ApplyForma,
     ) -> Result<(ProjectId, PreparedForma), ControlError> {
-        let project = Self::project_of(p, request.project_id.as_ref())?;
+        let project = access::project_of(p, request.project_id.as_ref())?;
         for label in stack_labels(&request.forma) {
-            Self::demand(p, &stack_request(PLAN, &project, &label))?;
+            access::demand(p, &stack_request(PLAN, &project, &label))?;
         }
         self.demand_project(&project).await?;
         let prepared = self.prepare_forma(p, &project, request).await?;
@@ -145,7 +142,7 @@ impl Control {
         prepared: &PreparedPlan,
         drift: Vec<ResourceDrift>,
     ) -> Result<PlannedForma, ControlError> {
-        let changes = self.reviewed_changes(p, prepared).await?;
+        let changes = self.deployer.reviewed_changes(p, prepared).await?;
         self.with_changes(p, project, prepared, drift, changes).await
     }
 
@@ -159,7 +156,8 @@ impl Control {
         changes: Vec<PlanChange>,
     ) -> Result<PlannedForma, ControlError> {
         let settings = SettingChange::of_plan(&prepared.plan);
-        let unauthorized = self.demands(p, project, prepared, &Decisions::new()).await?.denied;
+        let unauthorized =
+            self.deployer.plan_permissions(p, project, prepared, &Decisions::new()).await?.denied;
         let PreparedPlan { plan, hash, warnings, .. } = prepared;
         let (plan, warnings) = (Arc::clone(plan), warnings.clone());
         Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
@@ -229,19 +227,15 @@ impl Control {
         planning = self.with_cascade(p, &mut input, planning, request.on_failure).await?;
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let FormaPlanInput { rows, observed, .. } = input;
-        let Planning { mut plan, mut secrets, warnings } = planning;
         let RecordChanges { writes: records, settings } =
-            self.records_for(project, request, &stacks, &plan).await?;
-        settings::attach(&mut plan, settings);
-        kept.extend(self.emptied_stacks(request, &stacks, &plan).await?);
-        self.add_row_secrets(&plan, &rows, &mut secrets).await?;
-        kept.extend(self.managed_elsewhere(&plan).await?);
-        let drift = self.drift_under(&plan, &rows, &observed);
-        let cascaded = self.cascaded(&plan, &named).await?;
-        let hash = plan.hash();
-        let warnings =
-            warnings.iter().cloned().chain(kept).chain(super::cascade::warning(&cascaded)).collect();
-        let prepared = PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings };
+            self.records_for(project, request, &stacks, &planning.plan).await?;
+        settings::attach(&mut planning.plan, settings);
+        kept.extend(self.emptied_stacks(request, &stacks, &planning.plan).await?);
+        let mut prepared = self.deployer.prepare(planning, rows, observed).await?;
+        kept.extend(self.managed_elsewhere(&prepared.plan).await?);
+        let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
+        let cascaded = self.cascaded(&prepared.plan, &named).await?;
+        prepared.warnings.extend(kept.into_iter().chain(super::cascade::warning(&cascaded)));
         Ok(PreparedForma { prepared, records, drift, cascaded })
     }
 
@@ -300,7 +294,8 @@ impl Control {
             // Most formae have one stack, whose rows need not be moved.
             if rows.is_empty() { rows = more } else { rows.extend(more) }
         }
-        self.relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, &mut input.observed)
+        self.deployer
+            .relocate(p, &mut input.desired, (&rows, &known), &mut input.relocations, &mut input.observed)
             .await?;
         let desired = &input.desired;
         let moved: BTreeSet<&RowId> = input.relocations.moves.iter().map(|it| &it.row).collect();
@@ -313,10 +308,13 @@ impl Control {
         let to_see = |row: &&Row| {
             let may_change =
                 declares.contains(&row.stack) || input.cascade.has(&row.id) || moved.contains(&row.id);
-            may_change && self.can_be_read(row) && !reaped.hides(row) && !input.observed.contains_key(&row.id)
+            may_change
+                && self.deployer.can_be_read(row)
+                && !reaped.hides(row)
+                && !input.observed.contains_key(&row.id)
         };
         let to_see = rows.iter().filter(to_see).cloned().collect();
-        let seen = self.observe_with(p, &desired.project, to_see, &rows, Share::Whole).await?;
+        let seen = self.deployer.observe_with(p, &desired.project, to_see, &rows, Share::Whole).await?;
         input.observed.extend(seen);
         (input.rows, input.known) = (rows, known);
         Ok(())
@@ -401,8 +399,4 @@ pub(super) fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
 pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
     let used = forma.resources.iter().map(|resource| resource.stack.to_string());
     used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()
-}
-
-pub(crate) fn stack_request<'a>(action: &'a str, project: &'a ProjectId, label: &str) -> AccessRequest<'a> {
-    AccessRequest::new(action, project, Srn::new(project, super::SRN_TYPE, label))
 }

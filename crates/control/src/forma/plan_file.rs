@@ -6,11 +6,11 @@
 
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
-use super::plan::{PreparedForma, stack_request};
+use super::plan::PreparedForma;
 use super::start::{StartForma, labels_of};
-use super::{APPLY, PLAN};
-use crate::formation::PreparedPlan;
-use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal};
+use crate::access::stacks::{APPLY, PLAN, stack_request};
+use crate::deploy::PreparedPlan;
+use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_model::{
     Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId, RowRef,
     RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -87,7 +87,7 @@ impl Control {
     ) -> Result<(PlannedForma, String), ControlError> {
         let (project, made) = self.forma_to_show(p, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
-        self.demand_hash(&made.prepared, request.plan_hash).await?;
+        self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
         if request.mode == Mode::Reconcile && !request.force {
             demand_no_drift(&request.forma, &made)?;
         }
@@ -159,7 +159,7 @@ impl Control {
         let labels = labels_of(&public.plan);
         if request.simulate {
             for label in &labels {
-                Self::demand(p, &stack_request(PLAN, &project, label))?;
+                access::demand(p, &stack_request(PLAN, &project, label))?;
             }
         }
         let permits = if request.simulate {
@@ -180,7 +180,7 @@ impl Control {
         let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
         crate::check_decisions(&prepared.plan, decisions)?;
         let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
-        let permitted = self.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         let (kind, records) = (OperationKind::Update, rest.records);
         self.start_forma(
             p,

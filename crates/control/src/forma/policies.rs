@@ -148,3 +148,12 @@ fn listed() -> Link {
 fn id_of(project: &ProjectId, label: &str) -> String {
     format!("pol_{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24])
 }
+
+/// The policies of a stack, with references to shared policies resolved.
+pub(crate) fn effective<'a>(own: &'a [Json], named: &'a BTreeMap<String, Json>) -> Vec<&'a Json> {
+    let resolve = |policy: &'a Json| match policy["$ref"].as_str() {
+        Some(reference) => named.get(reference.strip_prefix("policy://")?),
+        None => Some(policy),
+    };
+    own.iter().filter_map(resolve).collect()
+}

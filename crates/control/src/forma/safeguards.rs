@@ -96,7 +96,7 @@ impl Control {
         let stored = input.rows.len();
         let (new_targets, redactor) = self.new_targets(&input.desired, &input.rows);
         input.rows.extend(new_targets);
-        let imports = self.imports(p, &input.desired, &input.rows).await;
+        let imports = self.deployer.imports(p, &input.desired, &input.rows).await;
         input.rows.truncate(stored);
         input.imports = imports?;
         for import in input.imports.values_mut() {

@@ -43,7 +43,7 @@ impl SettingChange {
             return None;
         }
         let policy = after.or(before)?;
-        let resolved = crate::background::policy_schedule::effective(std::slice::from_ref(policy), shared);
+        let resolved = super::policies::effective(std::slice::from_ref(policy), shared);
         let effect = resolved.first().and_then(|policy| effect(policy, stack));
         Some(Self {
             kind: "policy".to_owned(),

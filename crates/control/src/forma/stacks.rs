@@ -1,8 +1,9 @@
 //! The records of stacks.
 
 use super::settings::SettingChange;
+use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{ApplyForma, Control, ControlError};
+use crate::{ApplyForma, Control, ControlError, Principal, access};
 use formwork_engine::Ending;
 use formwork_forma::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
@@ -140,7 +141,7 @@ impl Control {
     ) -> Result<Vec<StackRecord>, ControlError> {
         let objects = match query.only(field) {
             Some(labels) => self.stacks_named(project, labels).await?,
-            None => self.all_stacks(project).await?,
+            None => all_stacks(&*self.reader, project).await?,
         };
         let mut records = Vec::new();
         for object in &objects {
@@ -165,18 +166,6 @@ impl Control {
         Ok(objects)
     }
 
-    /// All of them in one look: between pages a stack that goes would move another one to where it was looked already.
-    async fn all_stacks(&self, project: &ProjectId) -> Result<Vec<StoredObject>, ControlError> {
-        let query = ListQuery {
-            type_name: STACK.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(listed()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        Ok(self.reader.objects(&query).await?.items)
-    }
-
     /// The records of the stacks that should exist, and of those that a forma has something else to say of.
     pub(super) async fn known_stacks(
         &self,
@@ -198,7 +187,7 @@ impl Control {
         Ok(known)
     }
 
-    pub(super) async fn known_stack(
+    pub(crate) async fn known_stack(
         &self,
         project: &ProjectId,
         label: &str,
@@ -298,6 +287,19 @@ impl Control {
         }
         Ok(RecordChanges { writes, settings })
     }
+
+    pub(crate) async fn visible_stacks(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+        field: &str,
+    ) -> Result<Vec<StackRecord>, ControlError> {
+        let mut stacks = self.stack_records(project, query, field).await?;
+        let may = |label: &str| access::may(p, &stack_request("stacks:ListStacks", project, label));
+        stacks.retain(|stack| may(&stack.doc.label));
+        Ok(stacks)
+    }
 }
 
 /// The writes for a stack that an operation leaves: one that nothing is left in goes.
@@ -319,6 +321,29 @@ pub(crate) async fn emptied(
         }
     }
     Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
+}
+
+/// All of them in one look: between pages a stack that goes would move another one to where it was looked already.
+async fn all_stacks(reader: &dyn Reader, project: &ProjectId) -> Result<Vec<StoredObject>, ControlError> {
+    let query = ListQuery {
+        type_name: STACK.to_owned(),
+        projects: vec![project.clone()],
+        linked: Some(listed()),
+        limit: usize::MAX,
+        offset: 0,
+    };
+    Ok(reader.objects(&query).await?.items)
+}
+
+/// The ids of the stacks of a project, ordered by label.
+pub(crate) async fn stack_ids(
+    reader: &dyn Reader,
+    project: &ProjectId,
+) -> Result<Vec<StackId>, ControlError> {
+    let objects = all_stacks(reader, project).await?;
+    let mut records = objects.iter().map(StackRecord::read).collect::<Result<Vec<_>, _>>()?;
+    records.sort_by(|left, right| left.doc.label.cmp(&right.doc.label));
+    Ok(records.into_iter().map(|record| record.id).collect())
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
 //! Authorises the stacks of a forma and starts its plan.
 
-use super::plan::stack_request;
 use crate::access::authorise::Permits;
-use crate::formation::{PermittedPlan, PreparedPlan, StartOperation};
+use crate::access::stacks::stack_request;
+use crate::deploy::{PermittedPlan, PreparedPlan, StartOperation, outdated};
 use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
-use formwork_store_core::ObjectWrite;
+use formwork_store_core::{DomainError, ObjectWrite};
 use std::collections::BTreeSet;
 
 /// Inputs for starting the plan of a forma.
@@ -73,7 +73,7 @@ impl Control {
             permitted,
             decisions,
         };
-        self.begin(prepared, start).await?;
+        self.deployer.start(prepared, start, record_conflict).await?;
         Ok(AppliedForma { operation: Some(operation), planned })
     }
 }
@@ -87,4 +87,14 @@ fn is_idle(plan: &Plan) -> bool {
 pub(super) fn labels_of(plan: &Plan) -> BTreeSet<String> {
     let names = plan.stacks.iter().map(|stack| &*stack.key.name);
     names.filter(|name| *name != TARGET_STACK).map(str::to_owned).collect()
+}
+
+/// The error for a rejected write to the record of a stack or policy: it was created, deleted or changed since planning.
+fn record_conflict(error: DomainError) -> ControlError {
+    match error {
+        DomainError::KeyTaken { .. } | DomainError::NotFound { .. } | DomainError::VersionConflict { .. } => {
+            outdated("A stack")
+        }
+        error => error.into(),
+    }
 }

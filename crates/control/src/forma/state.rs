@@ -1,12 +1,11 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 
 use super::address::{Address, find};
-use super::destroy::DESTROY;
-use super::plan::{PLAN, stack_request};
 use super::start::StartForma;
-use crate::formation::PreparedPlan;
+use crate::access::stacks::{DESTROY, PLAN, stack_request};
+use crate::deploy::PreparedPlan;
 use crate::query::Query;
-use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
+use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
 use formwork_model::{
     Cause, Certainty, DeletionPolicy, Json, NativeId, Object, OperationKind, PlanHash, ProjectId, Row, RowId,
     RowStatus, TypeName, WireCode,
@@ -127,12 +126,12 @@ impl Control {
         project: Option<&ProjectId>,
         address: Option<&str>,
     ) -> Result<Vec<StateEntry>, ControlError> {
-        let project = Self::project_of(p, project)?;
+        let project = access::project_of(p, project)?;
         let rows = self.listed_rows(p, &project).await?;
         let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
         let listed @ (stack, row) = find_row(name, &rows)?;
         let object = row.current.as_ref();
-        let may_plan = Self::may(p, &stack_request(PLAN, &project, stack));
+        let may_plan = access::may(p, &stack_request(PLAN, &project, stack));
         Ok(vec![StateEntry {
             properties: object.map(|object| object.sent.masked()),
             attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
@@ -166,25 +165,27 @@ impl Control {
             )
         };
         let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-        let mut ready = self.teardown(&project, &planned_from, &going).await?;
-        for step in &mut Arc::make_mut(&mut ready.plan).steps {
+        let mut prepared = self.teardown(&project, &planned_from, &going).await?;
+        for step in &mut Arc::make_mut(&mut prepared.plan).steps {
             step.cause =
                 Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
         }
         // The engine gets the rows as they are.
-        ready.rows.retain(|row| !going.contains(&row.id));
-        ready.rows.extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
-        let ready = PreparedPlan { hash: ready.plan.hash(), ..ready };
+        prepared.rows.retain(|row| !going.contains(&row.id));
+        prepared
+            .rows
+            .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+        let prepared = PreparedPlan { hash: prepared.plan.hash(), ..prepared };
 
         let decisions = Decisions::new();
-        let permitted = self.permit_plan(p, permits, "", &project, &ready, &decisions).await?;
-        let planned = self.shown(p, &project, &ready, Vec::new()).await?;
+        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
         if request.simulate {
             return Ok(AppliedForma { operation: None, planned });
         }
-        self.demand_hash(&ready, request.plan_hash).await?;
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let (kind, records) = (OperationKind::Delete, Vec::new());
-        let work = StartForma { project: &project, kind, prepared: ready, planned, records, permitted };
+        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
         self.start_forma(p, work, &Decisions::new()).await
     }
 }

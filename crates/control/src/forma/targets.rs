@@ -1,32 +1,17 @@
-//! The targets of a project: what makes one another target, what lives there, and what is kept beside its row.
+//! Finds the shared targets that a forma replaces.
 
-use crate::background::{discovery, health};
 use crate::deploy::target_replacement::changed_keys;
-use crate::query::Query;
 use crate::{Control, ControlError};
-use formwork_engine::Ending;
-use formwork_forma::{Forma, Target, is_forma_stack};
+use formwork_forma::{Forma, Target};
 use formwork_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, OperationStatus, Path,
-    ProjectId, Row, RowRef, Stored, is_target_stack, target_stack,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Row, Stored, is_target_stack,
 };
-use formwork_store_core::{ObjectWrite, Reader, StoreError};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The targets to replace, by label, each with the properties that force the replacement.
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
 impl Control {
-    /// The rows that live at a target, in whichever stack.
-    pub(crate) async fn rows_at(&self, project: &ProjectId, target: &Row) -> Result<Vec<Row>, ControlError> {
-        let is_there = |row: &Row| row.target().is_some_and(|name| name.as_str() == target.label.as_str());
-        let mut rows = Vec::new();
-        for stack in self.stack_records(project, &Query::default(), "stack").await? {
-            rows.extend(self.reader.rows(&stack.id).await?.into_iter().filter(is_there));
-        }
-        Ok(rows)
-    }
-
     /// The declared targets that are to become others: a key of their configuration changes whose hint does not say that
     /// it may (seed 1, "ConfigFieldHint").
     ///
@@ -66,37 +51,6 @@ impl Control {
             None => self.catalog.config_may_change(&target.namespace, key),
         }
     }
-}
-
-/// What an operation's end makes of the records beside targets: those of a target that was deleted go with it, and an
-/// outage is over where objects were written.
-pub(crate) async fn target_records(
-    reader: &dyn Reader,
-    ending: &Ending<'_>,
-) -> Result<Vec<ObjectWrite>, StoreError> {
-    let (mut writes, mut written) = (Vec::new(), BTreeSet::new());
-    let has_succeeded = ending.status == OperationStatus::Succeeded;
-    for step in ending.plan.steps.iter().filter(|step| is_forma_stack(&step.stack)) {
-        match (&step.action, &step.row) {
-            (Action::Delete { .. }, RowRef::Existing(id)) if is_target_stack(&step.stack) => {
-                writes.push(health::forgotten(id));
-                writes.extend(discovery::forgotten(reader, &ending.plan.project, step.label.as_str()).await?);
-            }
-            (Action::Create | Action::Update | Action::Delete { .. }, _) if has_succeeded => {
-                written.insert(step.target.name.as_str());
-            }
-            _ => {}
-        }
-    }
-    if written.is_empty() {
-        return Ok(writes);
-    }
-    for target in reader.rows(&target_stack(&ending.plan.project)).await? {
-        if written.contains(target.label.as_str()) && health::has_outage(reader, &target.id).await? {
-            writes.push(health::forgotten(&target.id));
-        }
-    }
-    Ok(writes)
 }
 
 /// Notes which of the declared targets become others.

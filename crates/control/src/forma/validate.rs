@@ -57,7 +57,7 @@ impl Control {
             stack.resources.iter().filter(|it| it.handling.follows.is_none()).filter(is_sent)
         });
         let asked: Vec<&ResourceDesired> = asked.collect();
-        let found = self.ask_handlers_of(p, desired, asked.into_iter()).await?;
+        let found = self.deployer.ask_handlers_of(p, desired, asked.into_iter()).await?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

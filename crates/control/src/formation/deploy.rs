@@ -1,27 +1,20 @@
 //! Deploys: create and update.
 
 use super::ObservePolicy;
-use super::plan::{FormationPlanInput, PreparedPlan, UNNAMED, rebind};
-use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy, seal_template};
+use super::plan::{FormationPlanInput, UNNAMED, rebind};
+use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
 use crate::access::authorise::AccessRequest;
-use crate::deploy::authorise::PermittedPlan;
-use crate::deploy::decisions::decided_steps;
+use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::deploy::{Decisions, PreparedPlan, StartOperation, outdated, retry_if_outdated};
 use crate::input::{check_metadata, check_name, supplied};
 use crate::{Control, ControlError, Parameters, Principal, TemplateInput, ids};
-use formwork_engine::{BeginError, BeginRequest};
-use formwork_forma::is_forma_stack;
 use formwork_formation::resolved_parameters;
 use formwork_iam::Srn;
 use formwork_model::{
-    Json, NativeId, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, StackKey,
-    WireCode,
+    Json, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, StackId, StackKey, WireCode,
 };
-use formwork_store_core::{DomainError, ObjectWrite, StoreError, UniqueKey};
-use indexmap::IndexMap;
+use formwork_store_core::{DomainError, UniqueKey};
 use std::sync::Arc;
-
-/// How often a deploy is planned again because somebody else's was quicker.
-const ATTEMPTS: u32 = 4;
 
 /// A formation to be made.
 #[derive(Clone, Debug)]
@@ -61,10 +54,6 @@ pub struct UpdateFormation {
     pub decisions: Decisions,
 }
 
-/// For each resource whose create has no known outcome: the object that it made, or `None` if it made none. A
-/// resource is named by `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
-pub type Decisions = IndexMap<String, Option<NativeId>>;
-
 /// A deploy that has begun: durable, and running whatever the caller does.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deploy {
@@ -72,18 +61,6 @@ pub struct Deploy {
     pub formation: StackId,
     /// The operation to follow.
     pub operation: OperationId,
-}
-
-/// Inputs for starting an operation, other than its plan.
-pub(crate) struct StartOperation<'a> {
-    pub(crate) principal: &'a Principal,
-    pub(crate) project: &'a ProjectId,
-    pub(crate) stack: StackId,
-    pub(crate) operation: OperationId,
-    pub(crate) kind: OperationKind,
-    pub(crate) records: Vec<ObjectWrite>,
-    pub(crate) permitted: PermittedPlan,
-    pub(crate) decisions: &'a Decisions,
 }
 
 impl Control {
@@ -118,8 +95,9 @@ impl Control {
         let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         check_metadata(request.metadata.as_ref())?;
         let decisions = Decisions::new();
-        let permitted = self.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
-        self.demand_hash(&prepared, request.plan_hash).await?;
+        let permitted =
+            self.deployer.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         self.demand_free_name(&project, &request.name).await?;
         let stack = StackId::from(ids::mint("form"));
         let operation = OperationId::from(ids::mint("form_op"));
@@ -147,7 +125,7 @@ impl Control {
             permitted,
             decisions: &decisions,
         };
-        self.begin(prepared, start).await
+        self.start_formation(prepared, start).await
     }
 
     /// Begins a further deploy.
@@ -161,16 +139,7 @@ impl Control {
         id: &StackId,
         request: UpdateFormation,
     ) -> Result<Deploy, ControlError> {
-        // Nobody approved a plan: one that a short operation of somebody else outran is made again.
-        if request.plan_hash.is_none() {
-            for _ in 1..ATTEMPTS {
-                match self.update_once(p, id, request.clone()).await {
-                    Err(error) if error.code == WireCode::PlanOutdated => {}
-                    done => return done,
-                }
-            }
-        }
-        self.update_once(p, id, request).await
+        retry_if_outdated(request.plan_hash, || self.update_once(p, id, request.clone())).await
     }
 
     async fn update_once(
@@ -182,7 +151,7 @@ impl Control {
         let existing = self.formation_record(p, id).await?;
         let permit = self.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
-        self.demand_idle(&existing).await?;
+        self.deployer.demand_idle(&existing.id).await?;
         let input = self.template_of(request.template, request.revision, Some(&existing)).await?;
         let mut checked = self.prepare(&input).await?;
         let supplied = supplied(request.parameters.as_ref(), true);
@@ -198,9 +167,11 @@ impl Control {
         };
         let prepared = self.prepare_formation(&mut checked, &plan_input).await?;
         let decisions = &request.decisions;
-        let permitted =
-            self.permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions).await?;
-        self.demand_hash(&prepared, request.plan_hash).await?;
+        let permitted = self
+            .deployer
+            .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
+            .await?;
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
             status: FormationStatus::Updating,
@@ -223,102 +194,23 @@ impl Control {
             permitted,
             decisions: &request.decisions,
         };
-        self.begin(prepared, start).await
+        self.start_formation(prepared, start).await
     }
 
-    /// Begins an operation: from here on it is durable and goes on by itself.
-    pub(crate) async fn begin(
+    /// Starts the operation of a formation.
+    pub(super) async fn start_formation(
         &self,
         prepared: PreparedPlan,
         start: StartOperation<'_>,
     ) -> Result<Deploy, ControlError> {
-        let StartOperation { principal, project, stack, operation, kind, records, permitted, decisions } =
-            start;
-        let of_forma = is_forma_stack(&stack);
-        let plan = prepared.plan;
-        let decided = decided_steps(&plan, &prepared.rows, decisions)?;
-        let new_rows = plan.steps.iter().filter_map(|step| match step.row {
-            RowRef::New(number) => Some(number + 1),
-            RowRef::Existing(_) => None,
-        });
-        let mut minted: Vec<_> =
-            (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
-        // Rows that are written together are then neighbours in each index, and a commit touches few pages.
-        minted.sort_unstable();
-        let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
-        if !decisions.is_empty() {
-            detail["unknown_outcomes"] = serde_json::json!(decisions);
-        }
-        let elsewhere = self.owners_elsewhere(&plan, &minted, &decided).await?;
-        let request = BeginRequest {
-            id: operation.clone(),
-            kind,
-            project: project.clone(),
-            actor: principal.actor.clone(),
-            trace: principal.trace.clone(),
-            plan: plan.clone(),
-            secrets: prepared.secrets,
-            rows: prepared.rows,
-            minted,
-            objects: records,
-            requires: vec![project.to_string()],
-            audit: permitted.records(stack.as_str(), &detail),
-            decisions: decided,
-            elsewhere,
-        };
-        match self.engine.begin(request).await {
-            Ok(_) => Ok(Deploy { formation: stack, operation }),
-            Err(BeginError::Held(holder)) => Err(ControlError::held(&holder)),
-            Err(BeginError::MayLand { step, until }) => {
-                Err(ControlError::may_land(step, &plan, until.since(self.clock.now())))
-            }
-            Err(BeginError::NotAdoptable { step, failure }) => {
-                Err(ControlError::not_adoptable(step, &plan, failure.as_ref()))
-            }
-            Err(BeginError::Moved(step)) => Err(ControlError::moved(step, &plan)),
-            Err(BeginError::TooMany { running }) => Err(ControlError::new(
-                WireCode::OperationInProgress,
-                format!("{running} operations are in progress, which is the most at once. Try again later."),
-            )),
-            Err(BeginError::ShuttingDown) => Err(ControlError::new(
-                WireCode::ShuttingDown,
-                "The server is shutting down; nothing was begun. Try again later.",
-            )),
-            // The project was deleted meanwhile, which it could be while it was empty.
-            Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
-                if id == project.as_str() =>
-            {
-                Err(ControlError::not_found("Project", &id))
-            }
-            // What a forma's plan was to make is there by now, or what it was to change is gone.
-            Err(BeginError::Store(StoreError::Object(
-                DomainError::KeyTaken { .. } | DomainError::NotFound { .. },
-            ))) if of_forma => Err(outdated(of_forma)),
-            Err(BeginError::Store(StoreError::Object(DomainError::KeyTaken { value, .. }))) => {
-                Err(name_conflict(&value))
-            }
-            // The record changed under us: somebody else began between our read and our write.
-            Err(BeginError::Store(StoreError::Object(DomainError::VersionConflict { .. }))) => {
-                match self.reader.lease(&stack).await? {
-                    Some(holder) => Err(ControlError::held(&holder)),
-                    None => Err(outdated(of_forma)),
-                }
-            }
-            Err(BeginError::Store(error)) => Err(error.into()),
-        }
-    }
-
-    /// Refuses early what `begin` would refuse anyway, before anything is observed.
-    pub(crate) async fn demand_idle(&self, record: &FormationRecord) -> Result<(), ControlError> {
-        match self.reader.lease(&record.id).await? {
-            Some(holder) => Err(ControlError::held(&holder)),
-            None => Ok(()),
-        }
+        let deploy = Deploy { formation: start.stack.clone(), operation: start.operation.clone() };
+        self.deployer.start(prepared, start, record_conflict).await?;
+        Ok(deploy)
     }
 
     /// Whether a formation may be made in a project.
     pub(crate) fn creating(project: &ProjectId) -> AccessRequest<'_> {
-        AccessRequest::new("formations:CreateFormation", project, Srn::any(project, super::SRN_TYPE))
+        AccessRequest::new("formations:CreateFormation", project, Srn::any(project, FORMATION_SRN_TYPE))
     }
 
     pub(super) async fn demand_free_name(&self, project: &ProjectId, name: &str) -> Result<(), ControlError> {
@@ -330,15 +222,15 @@ impl Control {
     }
 }
 
-/// The records are not any more what the plan was made with.
-fn outdated(of_forma: bool) -> ControlError {
-    let what = if of_forma { "A stack" } else { "The formation" };
-    ControlError::new(
-        WireCode::PlanOutdated,
-        format!("{what} changed while the deploy was being prepared. Try again."),
-    )
-}
-
 fn name_conflict(name: &str) -> ControlError {
     ControlError::new(WireCode::NameConflict, format!("A formation with the name '{name}' already exists."))
+}
+
+/// The error for a write to a formation's record that the store rejected.
+fn record_conflict(error: DomainError) -> ControlError {
+    match error {
+        DomainError::KeyTaken { value, .. } => name_conflict(&value),
+        DomainError::VersionConflict { .. } => outdated("The formation"),
+        error => error.into(),
+    }
 }

@@ -1,15 +1,15 @@
 //! Teardown: everything the ledger stands for goes; the template is not needed.
 
-use super::deploy::{Decisions, Deploy, StartOperation};
-use super::plan::PreparedPlan;
+use super::deploy::Deploy;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
+use crate::deploy::{Decisions, PreparedPlan, StartOperation};
 use crate::operations::name_failures;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
-use formwork_planner::{PlanRequest, Planning, plan};
+use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,7 +31,7 @@ impl Control {
     ) -> Result<Deploy, ControlError> {
         let existing = self.formation_record(p, id).await?;
         let permit = self.permit(p, &existing.question("formations:DeleteFormation"), id.as_str()).await?;
-        self.demand_idle(&existing).await?;
+        self.deployer.demand_idle(&existing.id).await?;
         let rows = self.reader.rows(id).await?;
         let desired = nothing_desired(&existing);
         let planning = plan(&PlanRequest {
@@ -47,15 +47,13 @@ impl Control {
             key: &self.key,
             incomplete: false,
         });
-        let Planning { plan, secrets, warnings } =
-            planning.map_err(|found| refused(&existing, &rows, &found))?;
-        let hash = plan.hash();
-        let warnings = warnings.iter().cloned().collect();
-        let prepared =
-            PreparedPlan { plan: plan.into(), hash, secrets, rows, observed: BTreeMap::new(), warnings };
+        let output = planning.map_err(|found| refused(&existing, &rows, &found))?;
+        let prepared = PreparedPlan::new(output, rows, BTreeMap::new());
         // What may not be done at all comes before what can't be done just now.
-        let permitted =
-            self.permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions).await?;
+        let permitted = self
+            .deployer
+            .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
+            .await?;
         self.preflight(p, &existing, &prepared.rows).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
@@ -78,7 +76,7 @@ impl Control {
             permitted,
             decisions,
         };
-        self.begin(prepared, start).await
+        self.start_formation(prepared, start).await
     }
 
     async fn preflight(

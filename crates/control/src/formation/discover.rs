@@ -1,8 +1,8 @@
 //! What there is at the targets of a formation. Nothing is changed and nothing stored.
 
-use crate::{Control, ControlError, Principal};
+use crate::{Control, ControlError, Principal, access};
 use formwork_engine::{DiscoverRequest, Discoveries};
-use formwork_model::{Catalog as _, Json, Path, Row, StackId, Stored, TARGET_TYPE, TypeName};
+use formwork_model::{Row, StackId, TARGET_TYPE};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which objects discovery reports.
@@ -28,7 +28,7 @@ impl Control {
         scope: DiscoveryScope,
     ) -> Result<Discoveries, ControlError> {
         let record = self.formation_record(p, id).await?;
-        Self::demand(p, &record.question("formations:PlanFormation"))?;
+        access::demand(p, &record.question("formations:PlanFormation"))?;
         let rows = self.reader.rows(id).await?;
         let managed: BTreeSet<_> = match scope {
             DiscoveryScope::Others => {
@@ -44,7 +44,7 @@ impl Control {
                 actor: p.actor.clone(),
                 trace: p.trace.clone(),
                 target: Some(target.clone()),
-                types: self.discovered_at(target),
+                types: self.catalog.discovered_at(target),
                 catalog: self.catalog.clone(),
                 managed: managed.clone(),
                 labels: BTreeMap::new(),
@@ -54,18 +54,5 @@ impl Control {
             all.left_out.extend(found.left_out);
         }
         Ok(all)
-    }
-
-    /// The types that live at a target and are discovered.
-    pub(crate) fn discovered_at(&self, target: &Row) -> Vec<TypeName> {
-        let namespace = target.current.as_ref().and_then(|object| object.sent.at(&Path::of(["namespace"])));
-        let Some(Stored::Plain(Json::String(namespace))) = namespace else { return Vec::new() };
-        let lives_there = |name: &TypeName| {
-            self.catalog.get(name).is_some_and(|rules| {
-                rules.discovery().is_some()
-                    && rules.target_namespace().is_some_and(|own| own.eq_ignore_ascii_case(&namespace))
-            })
-        };
-        self.catalog.names().into_iter().filter(lives_there).collect()
     }
 }

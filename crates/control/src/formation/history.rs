@@ -3,7 +3,7 @@
 //! deploy without its own.
 
 use super::record::{FormationDoc, FormationRecord, open_template};
-use crate::{Control, ControlError, Principal, TemplateInput};
+use crate::{Control, ControlError, Principal, TemplateInput, access};
 use formwork_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
 use formwork_store_core::{NewObject, ObjectWrite, Page, StoredObject};
 use serde::{Deserialize, Serialize};
@@ -111,7 +111,7 @@ impl Control {
         offset: usize,
     ) -> Result<Page<RevisionView>, ControlError> {
         let record = self.formation_record(p, id).await?;
-        Self::demand(p, &record.question("formations:GetFormation"))?;
+        access::demand(p, &record.question("formations:GetFormation"))?;
         let numbers = kept(&record.doc);
         let total = numbers.clone().count();
         let mut items = Vec::new();
@@ -135,7 +135,7 @@ impl Control {
         number: u64,
     ) -> Result<RevisionView, ControlError> {
         let record = self.formation_record(p, id).await?;
-        Self::demand(p, &record.question("formations:GetFormation"))?;
+        access::demand(p, &record.question("formations:GetFormation"))?;
         let doc = self.revision(&record, number).await?;
         let template = self.masked(open_template(&self.key, id, &doc.template)?);
         Ok(RevisionView { template: Some(template), ..view(id, doc) })

@@ -5,7 +5,8 @@
 
 use super::record::{FormationDoc, FormationRecord, TYPE};
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, Principal, TemplateInput};
+use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::{Control, ControlError, Principal, TemplateInput, access};
 use formwork_iam::Srn;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
 use formwork_store_core::{DomainError, DomainTx, ListQuery};
@@ -45,9 +46,9 @@ impl Control {
     /// `FORBIDDEN`, `SECRET_NOT_DECRYPTABLE`.
     pub async fn purge_secret_outputs(&self, p: &Principal, dry_run: bool) -> Result<Purge, ControlError> {
         let question =
-            AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(super::SRN_TYPE));
+            AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
         if dry_run {
-            Self::demand(p, &question)?;
+            access::demand(p, &question)?;
             return Ok(Purge { dry_run, formations: self.exposing().await? });
         }
         let permit = self.permit(p, &question, "").await?;

@@ -3,6 +3,7 @@
 
 use crate::ControlError;
 use crate::access::authorise::AccessRequest;
+use crate::access::stacks::FORMATION_SRN_TYPE;
 use formwork_iam::Srn;
 use formwork_model::{
     Failure, InstanceKey, Json, OperationId, OperationKind, ProjectId, Sealed, StackId, WireCode,
@@ -118,7 +119,11 @@ impl FormationRecord {
 
     /// Whether an action may be done on it.
     pub(crate) fn question<'a>(&'a self, action: &'a str) -> AccessRequest<'a> {
-        AccessRequest::new(action, &self.project, Srn::new(&self.project, super::SRN_TYPE, self.id.as_str()))
+        AccessRequest::new(
+            action,
+            &self.project,
+            Srn::new(&self.project, FORMATION_SRN_TYPE, self.id.as_str()),
+        )
     }
 
     /// The last applied template.

@@ -1,13 +1,14 @@
 //! Plans that are kept: shown without their source, and carried out by their hash.
 
-use super::deploy::{Decisions, Deploy, StartOperation};
-use super::plan::{PreparedPlan, UNBORN, rebind};
+use super::deploy::Deploy;
+use super::plan::{UNBORN, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
 use crate::access::authorise::Permit;
+use crate::deploy::{Decisions, PreparedPlan, StartOperation};
 use crate::input::check_name;
-use crate::{Control, ControlError, Principal, ids};
+use crate::{Control, ControlError, Principal, access, ids};
 use formwork_model::{
     Digest, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed, Secret, SecretSlots, SlotId,
     StackId, StackKey, Timestamp, WireCode, digest_of,
@@ -80,7 +81,7 @@ impl Control {
 
     async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<(SavedPlan, Request), ControlError> {
         let missing = || ControlError::not_found("Plan", &hash.to_string());
-        let saved = self.reader.saved_plan(&hash).await?.filter(|saved| Self::sees(p, &saved.project));
+        let saved = self.reader.saved_plan(&hash).await?.filter(|saved| access::sees(p, &saved.project));
         let saved = saved.ok_or_else(missing)?;
         let request = serde_json::from_value(saved.request.clone()).map_err(|_| missing())?;
         Ok((saved, request))
@@ -92,7 +93,7 @@ impl Control {
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
     pub async fn saved_plan(&self, p: &Principal, hash: PlanHash) -> Result<SavedPlanView, ControlError> {
         let (saved, request) = self.saved(p, hash).await?;
-        if !Self::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
+        if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
             return Err(ControlError::not_found("Plan", &hash.to_string()));
         }
         Ok(SavedPlanView {
@@ -138,8 +139,10 @@ impl Control {
             warnings: Vec::new(),
         };
         let decisions = Decisions::new();
-        let permitted =
-            self.permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions).await?;
+        let permitted = self
+            .deployer
+            .permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions)
+            .await?;
         if let (OperationKind::Create, Some(name)) = (kind, name) {
             self.demand_free_name(&saved.project, name).await?;
         }
@@ -153,7 +156,7 @@ impl Control {
             permitted,
             decisions: &decisions,
         };
-        self.begin(prepared, start).await
+        self.start_formation(prepared, start).await
     }
 
     /// Demands what carrying a kept plan out takes, before anything is said of the request's body.
@@ -189,7 +192,7 @@ impl Control {
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
         let existing = self.formation_record(p, &stack).await?;
-        self.demand_idle(&existing).await?;
+        self.deployer.demand_idle(&existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?
         {
@@ -250,24 +253,6 @@ impl Control {
         };
         let opened = self.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;
         serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
-    }
-
-    /// The first step in which a plan differs from the kept one that was approved, in words.
-    pub(super) async fn first_difference(&self, approved: PlanHash, planned: &Plan) -> Option<String> {
-        let saved = self.reader.saved_plan(&approved).await.ok()??;
-        let (old, new) = (&saved.plan.steps, &planned.steps);
-        let position = (0..old.len().max(new.len())).find(|index| old.get(*index) != new.get(*index))?;
-        let words = |step: Option<&formwork_model::Step>| {
-            step.map_or_else(
-                || "nothing".to_owned(),
-                |step| format!("{} `{}`", step.action.name(), step.label),
-            )
-        };
-        Some(format!(
-            "The first step that differs: approved was {}, now it would be {}.",
-            words(old.get(position)),
-            words(new.get(position))
-        ))
     }
 }
 

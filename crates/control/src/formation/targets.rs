@@ -2,15 +2,11 @@
 
 use super::plan::{FormationPlanInput, ObservePolicy};
 use crate::deploy::relocation::Relocations;
-use crate::deploy::target_replacement::{cannot_move, changed_keys, last_key, leaving};
-use crate::forma::stack_request;
-use crate::{Control, ControlError, Principal};
+use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
+use crate::{Control, ControlError, access};
 use formwork_engine::Share;
 use formwork_formation::Template;
-use formwork_model::{
-    Catalog as _, Desired, Diagnostics, Expr, ExprLeaf, Json, Observation, Path, Plan, ResourceDesired, Row,
-    RowId, TARGET_TYPE, is_target_stack, target_stack,
-};
+use formwork_model::{Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, Row, RowId};
 use formwork_planner::{KnownStacks, MoveFacts};
 use std::collections::BTreeMap;
 
@@ -38,7 +34,7 @@ impl Control {
     /// Reads a formation's objects, each at the address that it will have, and finds out which only change that.
     ///
     /// # Errors
-    /// As [`relocate`](Self::relocate); `RATE_LIMITED`.
+    /// As [`relocate`](crate::deploy::Deployer::relocate); `RATE_LIMITED`.
     pub(super) async fn observe_formation(
         &self,
         plan_input: &FormationPlanInput<'_>,
@@ -49,40 +45,14 @@ impl Control {
         let (Some(record), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((MoveFacts::default(), observed));
         };
-        let may_connect = Self::may(p, &record.question("formations:UpdateFormation"));
+        let may_connect = access::may(p, &record.question("formations:UpdateFormation"));
         let mut relocations = Relocations { may_connect, ..Relocations::default() };
-        self.relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed).await?;
+        self.deployer
+            .relocate(p, desired, (rows, &KnownStacks::new()), &mut relocations, &mut observed)
+            .await?;
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
-        observed.extend(self.observe_with(p, plan_input.project, unseen, rows, Share::Whole).await?);
+        observed.extend(self.deployer.observe_with(p, plan_input.project, unseen, rows, Share::Whole).await?);
         Ok((relocations.facts, observed))
-    }
-
-    /// The project's targets that a template declares too, under the same name and with the same configuration. What
-    /// it imports is read there as long as its own target is not made, by whoever may see what discovery finds there.
-    ///
-    /// # Errors
-    /// Faults of the store.
-    pub(crate) async fn twins_of_targets(
-        &self,
-        p: &Principal,
-        desired: &Desired,
-    ) -> Result<Vec<Row>, ControlError> {
-        let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
-        let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
-        if declared.is_empty() || !Self::may(p, &stack_request("stacks:ListStacks", &desired.project, "*")) {
-            return Ok(Vec::new());
-        }
-        let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
-        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.is_twin(it, row)));
-        Ok(rows)
-    }
-
-    fn is_twin(&self, target: &ResourceDesired, row: &Row) -> bool {
-        let Some(object) = &row.current else { return false };
-        let mut is_known = true;
-        target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
-        let changed = changed_keys(&target.properties, &object.sent, &self.key);
-        is_known && !changed.iter().any(|key| key == "namespace" || key == "config")
     }
 
     /// Refuses to make a target another one while something lives there that may not be created anew elsewhere.
@@ -103,7 +73,7 @@ impl Control {
                 continue;
             }
             let standing = rows.iter().filter_map(|row| {
-                let why = self.why_stuck(row, target.label.as_str(), leaving.contains(&row.id))?;
+                let why = self.deployer.why_stuck(row, target.label.as_str(), leaving.contains(&row.id))?;
                 Some(format!("`{}` ({}) {why}", row.label, row.type_name))
             });
             let mut standing: Vec<String> = standing.collect();
@@ -117,10 +87,6 @@ impl Control {
         }
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
-}
-
-fn is_target(resource: &ResourceDesired) -> bool {
-    resource.type_name.as_str() == TARGET_TYPE
 }
 
 fn config_path() -> Path {

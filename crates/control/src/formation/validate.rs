@@ -3,7 +3,9 @@
 use super::plan::{UNBORN, UNNAMED};
 use super::prepare::CheckedTemplate;
 use super::project_defaults::taken_from_the_project;
-use crate::{Control, ControlError, Parameters, Principal, TemplateInput, input::supplied};
+use crate::access::stacks::FORMATION_SRN_TYPE;
+use crate::input::supplied;
+use crate::{Control, ControlError, Parameters, Principal, TemplateInput};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
 use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey};
 
@@ -91,14 +93,14 @@ impl Control {
             found.push(Diagnostic::warning(DiagnosticCode::HandlerNotAsked, Path::root(), NOT_ASKED));
             return Ok(());
         }
-        found.extend(self.ask_handlers(p, &desired).await?.iter().cloned());
+        found.extend(self.deployer.ask_handlers(p, &desired).await?.iter().cloned());
         Ok(())
     }
 
     /// Whether the principal may validate, or do what begins with it, in any project.
     async fn may_call_handlers(&self, p: &Principal) -> Result<bool, ControlError> {
         for action in VALIDATING {
-            let reach = self.reach(p, p.scope.as_ref(), action, super::SRN_TYPE).await?;
+            let reach = self.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;
             if reach.is_none_or(|projects| !projects.is_empty()) {
                 return Ok(true);
             }

@@ -5,8 +5,9 @@ use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
 use super::record::{FormationRecord, FormationStatus, TYPE, live_link};
 use crate::access::authorise::AccessRequest;
+use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::operations::OperationView;
-use crate::{Control, ControlError, Principal, TemplateInput};
+use crate::{Control, ControlError, Principal, TemplateInput, access};
 use formwork_iam::Srn;
 use formwork_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
@@ -74,7 +75,7 @@ impl Control {
         let missing = || ControlError::not_found("Formation", id.as_str());
         let object = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
         let record = FormationRecord::from_object(object.ok_or_else(missing)?)?;
-        if record.doc.status == FormationStatus::Deleted || !Self::sees(p, &record.project) {
+        if record.doc.status == FormationStatus::Deleted || !access::sees(p, &record.project) {
             return Err(missing());
         }
         Ok(record)
@@ -88,7 +89,7 @@ impl Control {
         let record = self.formation_record(p, id).await?;
         let question = record.question("formations:GetFormation");
         self.audit_read(p, &question, id.as_str()).await?;
-        Self::demand(p, &question)?;
+        access::demand(p, &question)?;
         let rows = self.reader.rows(id).await?;
         self.view(record, Some(rows))
     }
@@ -116,8 +117,8 @@ impl Control {
         limit: usize,
         offset: usize,
     ) -> Result<Page<FormationView>, ControlError> {
-        let projects = self.reach(p, project, "formations:ListFormations", super::SRN_TYPE).await?;
-        self.audit_list(p, projects.as_deref(), "formations:ListFormations", super::SRN_TYPE).await?;
+        let projects = self.reach(p, project, "formations:ListFormations", FORMATION_SRN_TYPE).await?;
+        self.audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
         if projects.as_ref().is_some_and(Vec::is_empty) {
             return Ok(Page { items: Vec::new(), total: 0 });
         }
@@ -130,8 +131,8 @@ impl Control {
         };
         let may_get = |object: &StoredObject| {
             object.project.as_ref().is_some_and(|project| {
-                let srn = Srn::new(project, super::SRN_TYPE, &object.id);
-                Self::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
+                let srn = Srn::new(project, FORMATION_SRN_TYPE, &object.id);
+                access::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
             })
         };
         let page = if p.is_unlimited() {
@@ -156,7 +157,7 @@ impl Control {
         offset: usize,
     ) -> Result<Page<OperationView>, ControlError> {
         let record = self.formation_record(p, id).await?;
-        Self::demand(p, &record.question("formations:ListFormationEvents"))?;
+        access::demand(p, &record.question("formations:ListFormationEvents"))?;
         let page = self.reader.operations(id, limit, offset).await?;
         let mut items = Vec::with_capacity(page.items.len());
         for record in page.items {

@@ -1,7 +1,9 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
+use crate::access::stacks::{PLAN, stack_request};
+use crate::deploy::DriftFound;
 use crate::query::Query;
-use crate::{Control, ControlError, Principal, ResourceDrift, StackDrift};
+use crate::{Control, ControlError, Principal, ResourceDrift, access};
 use formwork_forma::is_forma_stack;
 use formwork_model::{Action, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
 use std::collections::BTreeMap;
@@ -18,7 +20,79 @@ pub struct ProjectDrift {
     pub busy: Vec<String>,
 }
 
+/// The drift of a formation since its last deploy.
+#[derive(Clone, Debug)]
+pub struct FormationDrift {
+    /// The formation.
+    pub formation: StackId,
+    /// How many objects were compared.
+    pub checked: usize,
+    /// Those that differ or could not be compared, in the order of the template.
+    pub resources: Vec<ResourceDrift>,
+}
+
+impl FormationDrift {
+    /// Whether anything is known to differ.
+    pub fn has_drifted(&self) -> bool {
+        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
+    }
+}
+
+/// The drift of a stack since its last apply.
+#[derive(Clone, Debug)]
+pub struct StackDrift {
+    /// The stack, by name.
+    pub stack: String,
+    /// Its id, if it is a formation.
+    pub formation: Option<StackId>,
+    /// How many objects were compared.
+    pub checked: usize,
+    /// Those that differ or could not be compared, by type and label.
+    pub resources: Vec<ResourceDrift>,
+}
+
+impl StackDrift {
+    /// Whether anything is known to differ.
+    pub fn has_drifted(&self) -> bool {
+        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
+    }
+}
+
 impl Control {
+    /// Reads the objects of a stack and reports their drift, by the rule that plans use. Requires permission to
+    /// plan, which shows the same data.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where something changes what is looked at.
+    pub async fn stack_drift(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        label: &str,
+    ) -> Result<StackDrift, ControlError> {
+        let project = access::project_of(p, project)?;
+        access::demand(p, &stack_request(PLAN, &project, label))?;
+        let stack = self.known_stack(&project, label).await?;
+        if stack.record.is_none() {
+            return Err(ControlError::not_found("Stack", label));
+        }
+        self.drift_of(p, &project, &stack.id, label).await
+    }
+
+    /// Reads the objects of a formation and reports their drift, by the rule that plans use. Requires
+    /// permission to plan, which shows the same data.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where a deploy changes what
+    /// is looked at.
+    pub async fn formation_drift(&self, p: &Principal, id: &StackId) -> Result<FormationDrift, ControlError> {
+        let record = self.formation_record(p, id).await?;
+        access::demand(p, &record.question("formations:PlanFormation"))?;
+        self.deployer.demand_idle(&record.id).await?;
+        let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
+        Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
+    }
+
     /// Looks at all stacks and formations of a project that the principal may plan.
     ///
     /// # Errors
@@ -28,11 +102,11 @@ impl Control {
         p: &Principal,
         project: Option<&ProjectId>,
     ) -> Result<ProjectDrift, ControlError> {
-        let project = Self::project_of(p, project)?;
+        let project = access::project_of(p, project)?;
         let mut stacks = self.looked_at(p, &project, &Query::default()).await?;
         if stacks.is_empty() {
             // Somebody who may see nothing is not told that all is well.
-            Self::demand(p, &Self::planning_formae(&project))?;
+            access::demand(p, &Self::planning_formae(&project))?;
             self.demand_project(&project).await?;
         }
         stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
@@ -48,7 +122,7 @@ impl Control {
     }
 
     /// Looks at the objects of a stack or a formation, for somebody who may.
-    pub(crate) async fn drift_of(
+    async fn drift_of(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -64,7 +138,7 @@ impl Control {
         if is_forma_stack(id) {
             all.extend(self.reader.rows(&target_stack(project)).await?);
         }
-        let observed = self.observe(p, project, &rows, &all).await?;
+        let observed = self.deployer.observe(p, project, &rows, &all).await?;
         // Our own changes are no drift. What was only observed meanwhile raises no revision.
         if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
             let message = format!("'{name}' was changed while it was looked at. Look again.");
@@ -74,17 +148,15 @@ impl Control {
             rows.sort_by(|left, right| (&left.type_name, &left.label).cmp(&(&right.type_name, &right.label)));
         }
         let mut resources: Vec<_> =
-            rows.iter().filter_map(|row| self.row_drift(row, observed.get(&row.id)?)).collect();
+            rows.iter().filter_map(|row| self.deployer.row_drift(row, observed.get(&row.id)?)).collect();
         self.add_history(id, &mut resources).await?;
         let formation = (!is_forma_stack(id)).then(|| id.clone());
         Ok(StackDrift { stack: name.to_owned(), formation, checked: observed.len(), resources })
     }
 
     async fn idle_rows(&self, stack: &StackId) -> Result<Vec<Row>, ControlError> {
-        match self.reader.lease(stack).await? {
-            Some(holder) => Err(ControlError::held(&holder)),
-            None => Ok(self.reader.rows(stack).await?),
-        }
+        self.deployer.demand_idle(stack).await?;
+        Ok(self.reader.rows(stack).await?)
     }
 
     /// Adds when each resource was last applied, and where it was declared then.

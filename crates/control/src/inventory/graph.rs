@@ -1,7 +1,8 @@
 //! The dependency graph of a forma.
 
-use crate::forma::plan::{FormaPlanInput, PLAN, referred, stack_labels, stack_request};
-use crate::{Control, ControlError, Principal};
+use crate::access::stacks::{PLAN, stack_request};
+use crate::forma::plan::{FormaPlanInput, referred, stack_labels};
+use crate::{Control, ControlError, Principal, access};
 use formwork_forma::{DesireRequest, Forma, desired};
 use formwork_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, Row, RowRef,
@@ -86,9 +87,9 @@ impl Control {
         project: Option<&ProjectId>,
         forma: &Forma,
     ) -> Result<FormaGraph, ControlError> {
-        let project = Self::project_of(p, project)?;
+        let project = access::project_of(p, project)?;
         for label in stack_labels(forma) {
-            Self::demand(p, &stack_request(PLAN, &project, &label))?;
+            access::demand(p, &stack_request(PLAN, &project, &label))?;
         }
         self.demand_project(&project).await?;
         let desired = desired(

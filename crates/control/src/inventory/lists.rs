@@ -1,14 +1,14 @@
 //! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
 
-use crate::background::discovery::{UnmanagedDoc, found_id};
-use crate::background::health::TargetHealth;
+use crate::access::stacks::stack_request;
+use crate::background::TargetHealth;
 use crate::deploy::scopes::{ScopeSource, Scopes};
-use crate::forma::plan::stack_request;
 use crate::forma::stacks::StackRecord;
-use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, TARGETS, truth};
-use crate::{Control, ControlError, Principal};
+use crate::forma::unmanaged::{UnmanagedDoc, found_id};
+use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};
+use crate::{Control, ControlError, Principal, access};
 use formwork_forma::extract::write::UNMANAGED;
-use formwork_model::{Json, NativeId, Path, ProjectId, Row, TargetName, Timestamp, TypeName, target_stack};
+use formwork_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -122,28 +122,6 @@ pub struct InventoryPolicy {
     pub stacks: Vec<String>,
 }
 
-/// A row and the label of its stack, as a query sees them.
-pub(crate) struct SearchableRow<'a> {
-    pub(crate) stack: &'a str,
-    pub(crate) row: &'a Row,
-}
-
-impl Searchable for SearchableRow<'_> {
-    fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
-        let object = self.row.current.as_ref();
-        let value = match field {
-            "stack" => Some(self.stack),
-            "type" => return formwork_forma::platform::spellings(self.row.type_name.as_str()),
-            "label" => Some(self.row.label.as_str()),
-            "target" => self.row.target().map(TargetName::as_str),
-            "native_id" => object.map(|object| object.native_id.as_str()),
-            "managed" => return vec![truth(true)],
-            _ => None,
-        };
-        value.into_iter().map(Cow::Borrowed).collect()
-    }
-}
-
 impl Searchable for InventoryTarget {
     fn values(&self, field: &str) -> Vec<Cow<'_, str>> {
         match field {
@@ -196,7 +174,7 @@ impl Control {
         p: &Principal,
         asked: &InventoryQuery,
     ) -> Result<Vec<InventoryStack>, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
         let reaped = self.reaped(&project).await?;
         let mut stacks = Vec::new();
@@ -221,19 +199,6 @@ impl Control {
         Ok(stacks)
     }
 
-    pub(crate) async fn visible_stacks(
-        &self,
-        p: &Principal,
-        project: &ProjectId,
-        query: &Query,
-        field: &str,
-    ) -> Result<Vec<StackRecord>, ControlError> {
-        let mut stacks = self.stack_records(project, query, field).await?;
-        let may = |label: &str| Self::may(p, &stack_request("stacks:ListStacks", project, label));
-        stacks.retain(|stack| may(&stack.doc.label));
-        Ok(stacks)
-    }
-
     /// The resources of a project's stacks that the principal may see, by stack, label and type; then, for who may
     /// list all stacks, what was discovered. Nothing at a reaped target is among them.
     ///
@@ -244,7 +209,7 @@ impl Control {
         p: &Principal,
         asked: &InventoryQuery,
     ) -> Result<Vec<InventoryResource>, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
         let reaped = self.reaped(&project).await?;
         let mut resources = Vec::new();
@@ -257,7 +222,7 @@ impl Control {
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
             resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
         }
-        if Self::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+        if access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
             let found = self.unmanaged(&project, &query).await?;
             resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
         }
@@ -290,7 +255,7 @@ impl Control {
         if !query.allows("managed", "false") || !query.allows("stack", UNMANAGED) {
             return Ok(unmanaged);
         }
-        let mut scopes = Scopes::new(self, ScopeSource::Records);
+        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
         for doc in self.found_docs(project).await? {
             if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 unmanaged.push(doc);
@@ -308,9 +273,9 @@ impl Control {
         p: &Principal,
         asked: &InventoryQuery,
     ) -> Result<Vec<InventoryTarget>, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
-        Self::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+        access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
         let mut targets = Vec::new();
         for row in self.reader.rows(&target_stack(&project)).await? {
             let Some(object) = &row.current else { continue };
@@ -339,13 +304,13 @@ impl Control {
         p: &Principal,
         asked: &InventoryQuery,
     ) -> Result<Vec<InventoryPolicy>, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
         // A policy that is asked for by one stack is shown with all that have it.
         let stacks = self.visible_stacks(p, &project, &Query::default(), "stack").await?;
         // One that no stack has is shown to who may list them all.
         let mut named = self.named_policies(&project).await?;
-        if !Self::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+        if !access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
             let has = |label: &str| {
                 stacks
                     .iter()

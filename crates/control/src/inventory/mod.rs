@@ -3,10 +3,10 @@
 mod drift;
 mod extract;
 mod graph;
-pub(crate) mod lists;
+mod lists;
 mod stats;
 
-pub use drift::ProjectDrift;
+pub use drift::{FormationDrift, ProjectDrift, StackDrift};
 pub use extract::{ExtractForma, ExtractFormat, ExtractedForma};
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaNode};
 pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};

@@ -1,8 +1,8 @@
 //! Counts of the stacks, resources and targets of a project.
 
-use crate::forma::plan::stack_request;
+use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{Control, ControlError, InventoryQuery, Principal};
+use crate::{Control, ControlError, InventoryQuery, Principal, access};
 use formwork_model::{ProjectId, TypeName};
 use std::collections::BTreeMap;
 
@@ -27,8 +27,8 @@ impl Control {
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
     pub async fn stats(&self, p: &Principal, project_id: Option<ProjectId>) -> Result<Stats, ControlError> {
-        let project = Self::project_of(p, project_id.as_ref())?;
-        Self::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+        let project = access::project_of(p, project_id.as_ref())?;
+        access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
         let (mut stats, all) = (Stats::default(), Query::default());
         for target in self.forma_targets(p, &InventoryQuery { project_id, query: None }).await? {
             *stats.targets.entry(target.health.state.name()).or_default() += 1;

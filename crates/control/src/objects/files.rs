@@ -2,7 +2,7 @@
 
 use super::resources::{caller, named_project, within};
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, JsonMap, Principal};
+use crate::{Control, ControlError, JsonMap, Principal, access};
 use formwork_iam::{Context, Srn};
 use formwork_model::{Json, ProjectId, TypeName};
 use formwork_platform::FileBytes;
@@ -40,7 +40,7 @@ impl Control {
         let object = self.resource(p, &type_name, id).await?;
         let question = access.doing(p, "DownloadFile", &object);
         self.audit_read(p, &question, id).await?;
-        if !Self::may(p, &question) {
+        if !access::may(p, &question) {
             return Err(self.resource_missing(&type_name, id).await);
         }
         Ok(self.platform.rest_download(within(&object).as_deref(), id).await?)

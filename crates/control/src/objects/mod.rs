@@ -3,8 +3,7 @@
 mod files;
 mod orchestrations;
 mod owners;
-pub(crate) mod projects;
+mod projects;
 mod resources;
 
 pub use owners::Owner;
-pub use projects::Project;

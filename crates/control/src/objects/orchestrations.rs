@@ -2,7 +2,7 @@
 
 use super::resources::named_project;
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, JsonMap, Principal, Validation};
+use crate::{Control, ControlError, JsonMap, Principal, Validation, access};
 use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId};
 use formwork_platform::Platform;
@@ -25,8 +25,8 @@ impl Control {
 
     /// Whether the caller may check orchestrations in a project.
     pub(crate) fn demand_validating(p: &Principal, project: Option<&ProjectId>) -> Result<(), ControlError> {
-        let project = Self::project_of(p, project)?;
+        let project = access::project_of(p, project)?;
         let srn = Srn::any(&project, "orchestration");
-        Self::demand(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
+        access::demand(p, &AccessRequest::new("orchestrations:ValidateOrchestration", &project, srn))
     }
 }

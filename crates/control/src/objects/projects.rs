@@ -1,45 +1,16 @@
-//! Projects: the boundary of names, references and authorisation.
+//! Creating, listing, changing and deleting projects.
 
 use crate::access::authorise::AccessRequest;
+use crate::access::projects::{Project, TYPE, all, missing};
 use crate::input::check_name;
-use crate::{Control, ControlError, Principal, ids};
+use crate::{Control, ControlError, Principal, access, ids};
 use formwork_iam::Srn;
-use formwork_model::{Catalog as _, Json, ProjectId, Timestamp, WireCode};
-use formwork_platform::{ProjectChange, ProjectSettings};
-use formwork_store_core::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, StoredObject, UniqueKey,
-};
-use std::collections::BTreeSet;
+use formwork_model::{Catalog as _, Json, ProjectId, WireCode};
+use formwork_platform::ProjectChange;
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, UniqueKey};
 
-pub(crate) const TYPE: &str = "project";
 /// The name of the project that requests mean which name none.
 const DEFAULT: &str = "default";
-/// How many projects are read in one go.
-const BATCH: usize = 500;
-
-/// A project.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Project {
-    /// Its id (`proj_…`).
-    pub id: ProjectId,
-    /// Its name, unique.
-    pub name: String,
-    /// What is set of it.
-    pub settings: ProjectSettings,
-    /// When it was made.
-    pub created_at: Timestamp,
-    /// When it last changed.
-    pub updated_at: Timestamp,
-}
-
-impl Project {
-    fn of(object: StoredObject) -> Result<Self, ControlError> {
-        let settings = ProjectSettings::of(&object)?;
-        let name = object.doc["name"].as_str().unwrap_or_default().to_owned();
-        let (created_at, updated_at) = (object.created_at, object.updated_at);
-        Ok(Self { id: object.id.into(), name, settings, created_at, updated_at })
-    }
-}
 
 impl Control {
     /// The project `default`, made if there is none.
@@ -111,7 +82,7 @@ impl Control {
         let sees = |id: &ProjectId| {
             ["projects:ListProjects", "projects:GetProject"]
                 .iter()
-                .all(|action| Self::may(p, &looking(action, id)))
+                .all(|action| access::may(p, &looking(action, id)))
         };
         let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
         let mut items = Vec::new();
@@ -121,19 +92,6 @@ impl Control {
         Ok(Page { items, total: seen.len() })
     }
 
-    /// The ids of all projects, oldest first.
-    pub(crate) async fn project_ids(&self) -> Result<Vec<ProjectId>, ControlError> {
-        let mut ids = Vec::new();
-        loop {
-            let page = self.reader.objects(&all(BATCH, ids.len())).await?;
-            let last = page.items.len() < BATCH;
-            ids.extend(page.items.into_iter().map(|object| ProjectId::from(object.id)));
-            if last {
-                return Ok(ids);
-            }
-        }
-    }
-
     /// One project.
     ///
     /// # Errors
@@ -141,7 +99,7 @@ impl Control {
     pub async fn get_project(&self, p: &Principal, id: &ProjectId) -> Result<Project, ControlError> {
         let question = looking("projects:GetProject", id);
         self.audit_read(p, &question, id.as_str()).await?;
-        if Self::may(p, &question) { self.project(id).await } else { Err(missing(id)) }
+        if access::may(p, &question) { self.project(id).await } else { Err(missing(id)) }
     }
 
     /// Changes a project's name and settings: those that the body does not name stay.
@@ -189,90 +147,6 @@ impl Control {
     /// Faults of the store.
     pub async fn purge_expired_content(&self) -> Result<usize, ControlError> {
         Ok(self.platform.purge_expired_content(self.clock.now()).await?)
-    }
-
-    /// Writes down a read, in a project whose audit has them.
-    ///
-    /// # Errors
-    /// Faults of the store: what must be in the audit is not answered without.
-    pub(crate) async fn audit_read(
-        &self,
-        p: &Principal,
-        question: &AccessRequest<'_>,
-        subject: &str,
-    ) -> Result<(), ControlError> {
-        let Some(project) = question.project else { return Ok(()) };
-        if self.project_settings(project).await?.audit_reads_enabled {
-            self.store.audit(self.judged(p, question, subject)).await?;
-        }
-        Ok(())
-    }
-
-    /// What is set of a project; of one that is not there, nothing.
-    pub(crate) async fn project_settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
-        let found = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
-        Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
-    }
-
-    /// Writes down a read of a list, in each project that it was of and whose audit has reads.
-    ///
-    /// # Errors
-    /// As [`audit_read`](Self::audit_read).
-    pub(crate) async fn audit_list(
-        &self,
-        p: &Principal,
-        projects: Option<&[ProjectId]>,
-        action: &str,
-        srn_type: &str,
-    ) -> Result<(), ControlError> {
-        for project in &self.reads_audited(projects).await? {
-            let question = AccessRequest::new(action, project, Srn::any(project, srn_type));
-            self.store.audit(self.judged(p, &question, "")).await?;
-        }
-        Ok(())
-    }
-
-    /// Of these projects, or of all, those whose audit has reads.
-    async fn reads_audited(&self, among: Option<&[ProjectId]>) -> Result<Vec<ProjectId>, ControlError> {
-        match among {
-            Some([]) => return Ok(Vec::new()),
-            Some([one]) => {
-                let audited = self.project_settings(one).await?.audit_reads_enabled;
-                return Ok(if audited { vec![one.clone()] } else { Vec::new() });
-            }
-            _ => {}
-        }
-        let among: Option<BTreeSet<&str>> = among.map(|ids| ids.iter().map(ProjectId::as_str).collect());
-        let is_asked = |id: &str| among.as_ref().is_none_or(|ids| ids.contains(id));
-        let mut audited = Vec::new();
-        let mut offset = 0;
-        loop {
-            let page = self.reader.objects(&all(BATCH, offset)).await?;
-            offset += page.items.len();
-            let last = page.items.len() < BATCH;
-            for object in page.items.into_iter().filter(|object| is_asked(&object.id)) {
-                if ProjectSettings::of(&object)?.audit_reads_enabled {
-                    audited.push(ProjectId::from(object.id));
-                }
-            }
-            if last {
-                return Ok(audited);
-            }
-        }
-    }
-
-    async fn project(&self, id: &ProjectId) -> Result<Project, ControlError> {
-        let found = self.reader.object(id.as_str()).await?;
-        found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
-    }
-
-    /// Demands that a project is there, before anything is done for it. Whether it still is when
-    /// something is made in it is asked again then.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`.
-    pub(crate) async fn demand_project(&self, id: &ProjectId) -> Result<(), ControlError> {
-        self.project(id).await.map(drop)
     }
 
     /// Deletes an empty project, and the tokens that are confined to it. Admins only.
@@ -328,14 +202,6 @@ fn demand_none(tx: &mut dyn DomainTx, project: &ProjectId, type_name: &str) -> R
 
 fn looking<'a>(action: &'a str, id: &'a ProjectId) -> AccessRequest<'a> {
     AccessRequest::new(action, id, Srn::new(id, TYPE, id.as_str()))
-}
-
-fn missing(id: &ProjectId) -> ControlError {
-    ControlError::not_found("Project", id.as_str())
-}
-
-fn all(limit: usize, offset: usize) -> ListQuery {
-    ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
 }
 
 /// A project to be made.

@@ -3,8 +3,8 @@
 use crate::access::actions::{Access, Target, Verb};
 use crate::access::authorise::{Permit, forbidden};
 use crate::access::write_check::{CheckedObject, WriteCheck};
-use crate::{Control, ControlError, JsonMap, Principal};
-use formwork_model::{Json, NativeId, ProjectId, TypeName, WireCode};
+use crate::{Control, ControlError, JsonMap, Principal, access};
+use formwork_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
     RestParent, RestRoute, shown_properties,
@@ -48,7 +48,7 @@ impl Control {
             // Making one does not show what is there already to whoever may not read it.
             let id = made.shown["id"].as_str().unwrap_or_default();
             let object = self.resource(p, type_name, id).await?;
-            Self::demand(p, &access.getting(p, &object))?;
+            access::demand(p, &access.getting(p, &object))?;
         }
         Ok(made)
     }
@@ -104,7 +104,7 @@ impl Control {
     ) -> Result<(), ControlError> {
         let type_name: TypeName = parent.type_name.into();
         let found = self.resource(p, &type_name, parent_id).await?;
-        if Self::may(p, &self.access(&type_name)?.getting(p, &found)) {
+        if access::may(p, &self.access(&type_name)?.getting(p, &found)) {
             return Ok(());
         }
         Err(self.resource_missing(&type_name, parent_id).await)
@@ -143,13 +143,13 @@ impl Control {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
         let question = access.doing(p, action.operation, &object);
-        if action.reads && !Self::may(p, &access.getting(p, &object)) {
+        if action.reads && !access::may(p, &access.getting(p, &object)) {
             return Err(self.resource_missing(type_name, id).await);
         }
         let (caller, within) = (caller(p), within(&object));
         if action.method == ActionMethod::Get {
             self.audit_read(p, &question, id).await?;
-            if !Self::may(p, &question) {
+            if !access::may(p, &question) {
                 return Err(self.resource_missing(type_name, id).await);
             }
             return Ok(self
@@ -181,13 +181,13 @@ impl Control {
         let object = self.resource(p, type_name, id).await?;
         let question = access.doing(p, action.operation, &object);
         self.audit_read(p, &question, id).await?;
-        if !Self::may(p, &question) {
+        if !access::may(p, &question) {
             return Err(self.resource_missing(type_name, id).await);
         }
         let items = self.access(&listed.type_name.into())?;
         let reads_all =
-            object.project.as_ref().is_some_and(|project| Self::may(p, &items.getting_any(project)));
-        let may_see = |item: &StoredObject| Self::may(p, &items.getting(p, item));
+            object.project.as_ref().is_some_and(|project| access::may(p, &items.getting_any(project)));
+        let may_see = |item: &StoredObject| access::may(p, &items.getting(p, item));
         let may_see: Option<MaySee<'_>> = if reads_all { None } else { Some(&may_see) };
         Ok(self.platform.rest_related(listed, &object, slice, may_see).await?)
     }
@@ -210,7 +210,7 @@ impl Control {
         let object = self.resource(p, type_name, id).await?;
         let question = access.getting(p, &object);
         self.audit_read(p, &question, id).await?;
-        if !Self::may(p, &question) {
+        if !access::may(p, &question) {
             return Err(self.resource_missing(type_name, id).await);
         }
         Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
@@ -240,7 +240,7 @@ impl Control {
         }
         // Who may read whatever is there need not be asked for each.
         let reads_all = |projects: &Vec<ProjectId>| {
-            projects.iter().all(|project| Self::may(p, &access.getting_any(project)))
+            projects.iter().all(|project| access::may(p, &access.getting_any(project)))
         };
         let reads_all = match &projects {
             None => true,
@@ -252,7 +252,7 @@ impl Control {
         if reads_all {
             return Ok(self.platform.rest_list(query).await?);
         }
-        let may_see = |object: &StoredObject| Self::may(p, &access.getting(p, object));
+        let may_see = |object: &StoredObject| access::may(p, &access.getting(p, object));
         Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
     }
 
@@ -344,24 +344,11 @@ impl Control {
         let found = self.reader.object(id).await?;
         let in_reach = found
             .filter(|object| object.type_name == type_name.as_str())
-            .filter(|object| object.project.as_ref().is_none_or(|project| Self::sees(p, project)));
+            .filter(|object| object.project.as_ref().is_none_or(|project| access::sees(p, project)));
         match in_reach {
             Some(object) => Ok(object),
             None => Err(self.resource_missing(type_name, id).await),
         }
-    }
-
-    /// The object of a type that a formation of a project can have: one of the project's, or one that
-    /// is in none.
-    pub(crate) async fn object_of(
-        &self,
-        project: &ProjectId,
-        type_name: &TypeName,
-        native_id: &NativeId,
-    ) -> Result<Option<StoredObject>, ControlError> {
-        let found = self.reader.object(native_id.as_str()).await?;
-        let home = (!Platform::is_global(type_name)).then_some(project);
-        Ok(found.filter(|object| object.type_name == type_name.as_str() && object.project.as_ref() == home))
     }
 
     /// What the platform says of an id that is not there: the same for one that may not be seen.

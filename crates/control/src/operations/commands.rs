@@ -1,10 +1,10 @@
 //! Commands: operations under the names that the forma side uses. Operations on formations are included, since
 //! all operations share one table.
 
-use crate::background::stack_policies::source;
-use crate::operations::{follows, stacks_of};
+use super::{follows, stacks_of};
+use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
-use crate::{Control, ControlError, Principal};
+use crate::{Control, ControlError, Principal, access};
 use formwork_model::{
     Action, Entry, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind, OperationRecord,
     OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
@@ -203,7 +203,7 @@ impl Control {
         asked: &CommandQuery,
         limit: usize,
     ) -> Result<CommandList, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Self::command_query(p, asked)?;
         let mut found = match query.only("id") {
             Some(ids) => self.operations_named(ids).await?,
@@ -287,7 +287,7 @@ impl Control {
         p: &Principal,
         asked: &CommandQuery,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let project = Self::project_of(p, asked.project_id.as_ref())?;
+        let project = access::project_of(p, asked.project_id.as_ref())?;
         let query = Self::command_query(p, asked)?;
         let open = self.reader.open_operations().await?;
         let mut running: Vec<OperationRecord> =

@@ -7,8 +7,8 @@ pub use commands::{
 };
 
 use crate::access::authorise::AccessRequest;
-use crate::forma::{self, stack_request};
-use crate::{Control, ControlError, Principal};
+use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, stack_request};
+use crate::{Control, ControlError, Principal, access};
 use formwork_engine::{CancelOutcome, Waiting};
 use formwork_forma::is_forma_stack;
 use formwork_iam::Srn;
@@ -153,9 +153,8 @@ impl Control {
 
 /// Who started an operation may follow it, and so may whoever could have, or may read what it is on.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |asked| about(record, asked).iter().all(|question| Control::may(p, question));
-    Control::sees(p, &record.project)
-        && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
+    let may = |asked| about(record, asked).iter().all(|question| access::may(p, question));
+    access::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
 /// What a caller wants to do with an operation.
@@ -184,8 +183,8 @@ fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
         let action = match (asked, record.kind) {
             (Intent::Follow, _) => "stacks:ListStacks",
-            (Intent::Start, OperationKind::Delete) => forma::DESTROY,
-            (Intent::Start, OperationKind::Create | OperationKind::Update) => forma::APPLY,
+            (Intent::Start, OperationKind::Delete) => DESTROY,
+            (Intent::Start, OperationKind::Create | OperationKind::Update) => APPLY,
         };
         let of = |label: &str| stack_request(action, &record.project, label);
         let named: Vec<_> = stacks_of(record).map(of).collect();
@@ -196,7 +195,7 @@ fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
         Intent::Start => starting(record.kind),
     };
     let formation = record.stacks.first().map_or("*", StackId::as_str);
-    let srn = Srn::new(&record.project, crate::formation::SRN_TYPE, formation);
+    let srn = Srn::new(&record.project, FORMATION_SRN_TYPE, formation);
     vec![AccessRequest::new(action, &record.project, srn)]
 }
 

@@ -15,11 +15,13 @@
 mod fields;
 mod parse;
 mod pattern;
+mod rows;
 
 #[cfg(test)]
 mod tests;
 
 pub(crate) use fields::{COMMANDS, DESTROYABLE, POLICIES, RESOURCES, STACKS, TARGETS};
+pub(crate) use rows::SearchableRow;
 
 use crate::ControlError;
 use fields::Vocabulary;

@@ -209,7 +209,7 @@ proptest! {
 
     #[test]
     fn what_looks_like_a_query_is_one_or_a_mistake(text in r#"([+-]?(stack|type|managed|x):?["\\*?a: ]{0,4} ?){0,5}"#) {
-        for vocabulary in [&RESOURCES, &DOOMED, &COMMANDS, &TARGETS, &STACKS, &POLICIES] {
+        for vocabulary in [&RESOURCES, &DESTROYABLE, &COMMANDS, &TARGETS, &STACKS, &POLICIES] {
             let _ = Query::parse(&text, vocabulary);
         }
     }

@@ -4,6 +4,7 @@ mod properties;
 
 pub use properties::PropertyChange;
 
+use super::StackConventions;
 use formwork_model::{
     Action, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Step, StepId, TargetName,
 };
@@ -32,6 +33,7 @@ pub struct ChangeDetails {
 impl ChangeDetails {
     /// The details of a step. `rows` finds the label of a row that it refers to.
     pub(crate) fn of(
+        conventions: &dyn StackConventions,
         plan: &Plan,
         step: &Step,
         (row, observed): (Option<&Row>, Option<&Observation>),
@@ -46,7 +48,7 @@ impl ChangeDetails {
             steps: vec![step.id],
             target: Some(target.name.clone()).filter(|name| !name.as_str().is_empty()),
             properties: properties::changes(plan, step, object, observed),
-            settings: settings(step, row, label_of),
+            settings: settings(conventions, step, row, label_of),
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(step),
             warnings: Vec::new(),
@@ -69,7 +71,12 @@ fn moved_from(step: &Step) -> BTreeMap<&'static str, String> {
 }
 
 /// The settings of a resource that a step changes.
-fn settings(step: &Step, row: Option<&Row>, label_of: &dyn Fn(&RowRef) -> String) -> Vec<PropertyChange> {
+fn settings(
+    conventions: &dyn StackConventions,
+    step: &Step,
+    row: Option<&Row>,
+    label_of: &dyn Fn(&RowRef) -> String,
+) -> Vec<PropertyChange> {
     let declares = matches!(
         step.action,
         Action::Create | Action::Adopt { .. } | Action::Update | Action::Replace | Action::Record
@@ -86,7 +93,8 @@ fn settings(step: &Step, row: Option<&Row>, label_of: &dyn Fn(&RowRef) -> String
     let [before, after] =
         [object.deletion_policy, step.deletion_policy].map(|it| Some(serde_json::json!(it)));
     changes.extend(PropertyChange::between("deletion policy", before, after));
-    let [before, after] = [&row.declared_metadata(), &step.metadata].map(|it| metadata(step, it.as_ref()));
+    let [before, after] =
+        [&row.declared_metadata(), &step.metadata].map(|it| conventions.shown_metadata(step, it.as_ref()?));
     changes.extend(PropertyChange::between("metadata", before, after));
     // Where properties change too, they show the references.
     if step.action == Action::Record {
@@ -102,15 +110,4 @@ fn settings(step: &Step, row: Option<&Row>, label_of: &dyn Fn(&RowRef) -> String
         }
     }
     changes
-}
-
-/// A row's metadata. How a forma wrote its values is left out where the values themselves are shown.
-fn metadata(step: &Step, metadata: Option<&Json>) -> Option<Json> {
-    let mut metadata = metadata?.clone();
-    if formwork_forma::is_forma_stack(&step.stack) && step.action != Action::Record {
-        let members = metadata.as_object_mut()?;
-        members.shift_remove("Values");
-        return (!members.is_empty()).then_some(metadata);
-    }
-    Some(metadata)
 }

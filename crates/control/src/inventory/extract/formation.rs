@@ -4,14 +4,14 @@ use super::output::one_file;
 use super::template::{Names, secret_parameter};
 use super::{ExtractForma, ExtractFormat, ExtractedForma};
 use crate::formation::{FORMATION, FormationRecord, live_link};
-use crate::inventory::lists::SearchableRow;
-use crate::query::Query;
-use crate::{Control, ControlError, Principal};
+use crate::query::{Query, SearchableRow};
+use crate::{Control, ControlError, Principal, access};
 use formwork_forma::extract::write::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_model::{Json, Path, ProjectId, Row};
 use formwork_store_core::ListQuery;
-use serde_json::{Map, json};
+use serde_json::Map;
+use serde_json::json;
 
 /// The most formations of a project that are looked through.
 const MOST: usize = 100_000;
@@ -62,7 +62,7 @@ impl Control {
             let record = FormationRecord::from_object(object)?;
             let passes =
                 |row: &Row| row.is_live() && query.passes(&SearchableRow { stack: &record.doc.name, row });
-            if Self::may(p, &record.question("formations:GetFormation"))
+            if access::may(p, &record.question("formations:GetFormation"))
                 && self.reader.rows(&record.id).await?.iter().any(passes)
             {
                 found.push(record);

@@ -4,14 +4,13 @@ mod formation;
 mod output;
 mod template;
 
-use super::lists::SearchableRow;
-use crate::background::discovery::UnmanagedDoc;
+use crate::access::stacks::stack_request;
 use crate::deploy::scopes::{ScopeSource, Scopes};
 use crate::forma::api_versions::of_row;
 use crate::forma::from_rows::{Rows, by_id};
-use crate::forma::plan::stack_request;
-use crate::query::{Query, RESOURCES, Searchable, truth};
-use crate::{Control, ControlError, Principal};
+use crate::forma::unmanaged::UnmanagedDoc;
+use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
+use crate::{Control, ControlError, Principal, access};
 use formwork_forma::Annotations;
 use formwork_forma::extract::write::{
     Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs, Split, UNMANAGED,
@@ -105,12 +104,12 @@ impl Control {
         p: &Principal,
         request: ExtractForma,
     ) -> Result<ExtractedForma, ControlError> {
-        let project = Self::project_of(p, request.project_id.as_ref())?;
+        let project = access::project_of(p, request.project_id.as_ref())?;
         let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
         request.demand_valid()?;
         let mut material = Material::default();
         self.add_managed(p, &project, &query, &mut material).await?;
-        let sees_all = Self::may(p, &stack_request("stacks:ListStacks", &project, "*"));
+        let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
         if sees_all {
             self.add_found(&project, &query, &mut material).await?;
         }
@@ -167,7 +166,7 @@ impl Control {
         query: &Query,
         material: &mut Material,
     ) -> Result<(), ControlError> {
-        let mut scopes = Scopes::new(self, ScopeSource::Records);
+        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
         for doc in self.found_docs(project).await? {
             if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 material.resources.push(FoundResource {

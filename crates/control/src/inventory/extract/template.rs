@@ -6,7 +6,8 @@ use formwork_forma::extract::write::{
 };
 use formwork_formation::{attributes, is_required, literal};
 use formwork_model::{Catalog, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree};
-use serde_json::{Map, json};
+use serde_json::Map;
+use serde_json::json;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
 

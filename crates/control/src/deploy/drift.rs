@@ -1,24 +1,13 @@
-//! Drift: what was changed at the provider behind our back. Nothing is changed and nothing stored.
+//! Compares an observed object with what was last applied.
 
-use crate::{Control, ControlError, Principal};
+use super::Deployer;
 use formwork_model::{
-    Catalog as _, Json, NativeId, Object, Observation, Path, Place, Row, StackId, Step, Stored, Timestamp,
-    TypeName, Unabsorbed,
+    Catalog as _, Json, NativeId, Object, Observation, Path, Place, Row, Step, Stored, Timestamp, TypeName,
+    Unabsorbed,
 };
 use formwork_planner::{drift, unabsorbed};
 
-/// What the objects of a formation differ in from what the last deploy left.
-#[derive(Clone, Debug)]
-pub struct FormationDrift {
-    /// The formation.
-    pub formation: StackId,
-    /// How many objects were compared.
-    pub checked: usize,
-    /// Those that differ or could not be compared, in the order of the template.
-    pub resources: Vec<ResourceDrift>,
-}
-
-/// One object that is not known to be as it was left.
+/// An object that drifted, or could not be read.
 #[derive(Clone, Debug)]
 pub struct ResourceDrift {
     /// The resource's logical id.
@@ -37,7 +26,7 @@ pub struct ResourceDrift {
     pub place: Option<Place>,
 }
 
-/// What was found of an object.
+/// The kind of drift.
 #[derive(Clone, Debug)]
 pub enum DriftFound {
     /// It has other properties.
@@ -59,29 +48,8 @@ pub struct DriftChange {
     pub is: Option<Json>,
 }
 
-impl FormationDrift {
-    /// Whether anything is known to differ.
-    pub fn has_drifted(&self) -> bool {
-        self.resources.iter().any(|resource| !matches!(resource.found, DriftFound::Unreadable(_)))
-    }
-}
-
-impl Control {
-    /// Looks at a formation's objects and says what was changed out of band, by the same rule that
-    /// plans and heals it. Who may plan may look: both show what is there.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where a deploy changes what
-    /// is looked at.
-    pub async fn formation_drift(&self, p: &Principal, id: &StackId) -> Result<FormationDrift, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        Self::demand(p, &record.question("formations:PlanFormation"))?;
-        self.demand_idle(&record).await?;
-        let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
-        Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
-    }
-
-    /// The drift of a step's object that its declaration does not say; `None`: there is none.
+impl Deployer {
+    /// The drift of a step's object that its declaration does not already contain, if any.
     pub(crate) fn unabsorbed(&self, step: &Step, row: &Row, seen: &Observation) -> Option<Unabsorbed> {
         let (object, declared) = (row.current.as_ref()?, step.after.as_ref()?);
         match seen {
@@ -96,7 +64,7 @@ impl Control {
         }
     }
 
-    /// What an object differs in from what was left; `None`: nothing.
+    /// The drift of a row's object, if any.
     pub(crate) fn row_drift(&self, row: &Row, observation: &Observation) -> Option<ResourceDrift> {
         let object = row.current.as_ref()?;
         let found = match observation {

@@ -1,0 +1,111 @@
+//! Reading projects. A project is the scope of names, references and permissions.
+
+use crate::{Control, ControlError};
+use formwork_model::{ProjectId, Timestamp};
+use formwork_platform::ProjectSettings;
+use formwork_store_core::{ListQuery, StoredObject};
+use std::collections::BTreeSet;
+
+pub(crate) const TYPE: &str = "project";
+
+/// How many projects are read in one go.
+const BATCH: usize = 500;
+
+/// A project.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Project {
+    /// Its id (`proj_…`).
+    pub id: ProjectId,
+    /// Its name, unique.
+    pub name: String,
+    /// What is set of it.
+    pub settings: ProjectSettings,
+    /// When it was made.
+    pub created_at: Timestamp,
+    /// When it last changed.
+    pub updated_at: Timestamp,
+}
+
+impl Project {
+    pub(crate) fn of(object: StoredObject) -> Result<Self, ControlError> {
+        let settings = ProjectSettings::of(&object)?;
+        let name = object.doc["name"].as_str().unwrap_or_default().to_owned();
+        let (created_at, updated_at) = (object.created_at, object.updated_at);
+        Ok(Self { id: object.id.into(), name, settings, created_at, updated_at })
+    }
+}
+
+impl Control {
+    /// The ids of all projects, oldest first.
+    pub(crate) async fn project_ids(&self) -> Result<Vec<ProjectId>, ControlError> {
+        let mut ids = Vec::new();
+        loop {
+            let page = self.reader.objects(&all(BATCH, ids.len())).await?;
+            let last = page.items.len() < BATCH;
+            ids.extend(page.items.into_iter().map(|object| ProjectId::from(object.id)));
+            if last {
+                return Ok(ids);
+            }
+        }
+    }
+
+    /// What is set of a project; of one that is not there, nothing.
+    pub(crate) async fn project_settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
+        let found = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
+        Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
+    }
+
+    pub(crate) async fn project(&self, id: &ProjectId) -> Result<Project, ControlError> {
+        let found = self.reader.object(id.as_str()).await?;
+        found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
+    }
+
+    /// Demands that a project is there, before anything is done for it. Whether it still is when
+    /// something is made in it is asked again then.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`.
+    pub(crate) async fn demand_project(&self, id: &ProjectId) -> Result<(), ControlError> {
+        self.project(id).await.map(drop)
+    }
+
+    /// Of these projects, or of all, those whose audit has reads.
+    pub(super) async fn reads_audited(
+        &self,
+        among: Option<&[ProjectId]>,
+    ) -> Result<Vec<ProjectId>, ControlError> {
+        match among {
+            Some([]) => return Ok(Vec::new()),
+            Some([one]) => {
+                let audited = self.project_settings(one).await?.audit_reads_enabled;
+                return Ok(if audited { vec![one.clone()] } else { Vec::new() });
+            }
+            _ => {}
+        }
+        let among: Option<BTreeSet<&str>> = among.map(|ids| ids.iter().map(ProjectId::as_str).collect());
+        let is_asked = |id: &str| among.as_ref().is_none_or(|ids| ids.contains(id));
+        let mut audited = Vec::new();
+        let mut offset = 0;
+        loop {
+            let page = self.reader.objects(&all(BATCH, offset)).await?;
+            offset += page.items.len();
+            let last = page.items.len() < BATCH;
+            for object in page.items.into_iter().filter(|object| is_asked(&object.id)) {
+                if ProjectSettings::of(&object)?.audit_reads_enabled {
+                    audited.push(ProjectId::from(object.id));
+                }
+            }
+            if last {
+                return Ok(audited);
+            }
+        }
+    }
+}
+
+pub(crate) fn missing(id: &ProjectId) -> ControlError {
+    ControlError::not_found("Project", id.as_str())
+}
+
+pub(crate) fn all(limit: usize, offset: usize) -> ListQuery {
+    ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
+}

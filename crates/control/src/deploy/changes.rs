@@ -1,0 +1,223 @@
+//! Turns the steps of a plan into the changes that users see, one for each resource.
+
+use super::{ChangeDetails, Deployer, PreparedPlan};
+use formwork_model::{
+    Action, Catalog as _, Cause, Condition, DeletionPolicy, Json, NativeId, Observation, Place, Plan, Row,
+    RowRef, StackId, Step, StepId, Stored, TARGET_TYPE, TypeName, Unabsorbed, WriteOnlyRule,
+};
+use std::collections::HashMap;
+
+/// The change to one resource.
+#[derive(Clone, Debug)]
+pub struct PlanChange {
+    /// Its stack.
+    pub stack: StackId,
+    /// Its logical id.
+    pub logical_id: String,
+    /// Its type.
+    pub resource_type: TypeName,
+    /// `create`, `update`, `delete`, `no-op`; ours: `replace`, `adopt`.
+    pub action: &'static str,
+    /// Its object, where there is one.
+    pub physical_resource_id: Option<NativeId>,
+    /// The properties compared; none for a delete.
+    pub diff: Option<PlanDiff>,
+    /// What was changed out of band that the declaration does not say.
+    pub drift: Option<Unabsorbed>,
+    /// Why.
+    pub cause: Option<Cause>,
+    /// Where it is declared.
+    pub place: Option<Place>,
+    /// What differs, and what its plugin warns of.
+    pub details: ChangeDetails,
+}
+
+/// The properties that a change compares, secrets masked.
+#[derive(Clone, Debug)]
+pub struct PlanDiff {
+    /// As declared.
+    pub desired: Json,
+    /// As they are; `None` where there is nothing to compare.
+    pub current: Option<Json>,
+}
+
+impl Deployer {
+    /// One change per resource, in the order of the plan.
+    pub(crate) fn changes(&self, prepared: &PreparedPlan) -> Vec<PlanChange> {
+        let rows: HashMap<_, _> = prepared.rows.iter().map(|row| (&row.id, row)).collect();
+        let mut changes: Vec<PlanChange> = Vec::with_capacity(prepared.plan.steps.len());
+        let new_labels: HashMap<_, _> = (prepared.plan.steps.iter())
+            .filter(|step| matches!(step.row, RowRef::New(_)))
+            .map(|step| (&step.row, &step.label))
+            .collect();
+        let label_of = |row: &RowRef| match row {
+            RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
+            RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
+        };
+        // What is only done where another step can't be is part of that one's change.
+        for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
+            let row = match &step.row {
+                RowRef::Existing(id) => rows.get(id).copied(),
+                RowRef::New(_) => None,
+            };
+            if let Some(adoption) = changes.last_mut().filter(|last| adopts(&prepared.plan, step, last)) {
+                adoption.follow(step);
+                adoption.details.follow(&prepared.plan, step);
+            } else if let Some(action) =
+                wire_action(&prepared.plan, step).filter(|_| !only_moves(&prepared.plan, step))
+            {
+                let observed = row.and_then(|row| prepared.observed.get(&row.id));
+                let details =
+                    ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of);
+                // Settings that are recorded ahead of an update are shown once, with the update.
+                let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
+                if let Some(last) =
+                    changes.last_mut().filter(|last| last.details.steps.iter().any(is_same_row))
+                    && !details.settings.is_empty()
+                {
+                    last.details.settings.clear();
+                }
+                changes.push(PlanChange { details, ..self.change(step, action, row, observed) });
+            }
+        }
+        changes
+    }
+
+    fn change(
+        &self,
+        step: &Step,
+        action: &'static str,
+        row: Option<&Row>,
+        observed: Option<&Observation>,
+    ) -> PlanChange {
+        let object = row.and_then(|row| row.current.as_ref());
+        let adopted = match (&step.action, &step.before) {
+            (Action::Adopt { native_id }, Some(seen)) => Some((native_id, seen)),
+            _ => None,
+        };
+        let current = if let Some((_, seen)) = adopted {
+            self.current(&step.type_name, seen, Some(seen))
+        } else {
+            let seen = match observed {
+                Some(Observation::Present { properties, .. }) => Some(properties),
+                _ => None,
+            };
+            object.and_then(|object| self.current(&object.type_name, &object.sent, seen))
+        };
+        let leftover = match &step.action {
+            Action::Cleanup { native_id } => native_id.as_ref(),
+            _ => None,
+        };
+        let diff = match action {
+            "delete" | "replace-cleanup" | "replace-retained" => None,
+            "create" => Some(PlanDiff { desired: desired(step, row), current: None }),
+            _ => Some(PlanDiff { desired: desired(step, row), current }),
+        };
+        PlanChange {
+            stack: step.stack.clone(),
+            logical_id: step.label.to_string(),
+            resource_type: step.type_name.clone(),
+            action,
+            physical_resource_id: adopted
+                .map(|(native_id, _)| native_id)
+                .or(leftover)
+                .or(object.filter(|_| action != "create").map(|object| &object.native_id))
+                .cloned(),
+            diff,
+            drift: row.zip(observed).and_then(|(row, seen)| self.unabsorbed(step, row, seen)),
+            cause: (!step.cause.0.is_empty()).then(|| step.cause.clone()),
+            place: step.place.clone(),
+            details: ChangeDetails::default(),
+        }
+    }
+
+    /// The properties that a resource is compared with: the live ones, or the last applied ones for a type with
+    /// write-only properties. Write-only values are left out.
+    fn current(&self, type_name: &TypeName, sent: &Stored, seen: Option<&Stored>) -> Option<Json> {
+        if type_name.as_str() == TARGET_TYPE {
+            // What a target is told is no provider's to answer.
+            return Some(sent.masked());
+        }
+        let rules = self.catalog.get(type_name)?;
+        let properties = &rules.schema().properties;
+        let write_only = properties.iter().filter(|(_, property)| property.hint.write_only);
+        let hidden: Vec<_> = write_only.map(|(name, _)| name.clone()).collect();
+        // What is always sent is not compared, so the rest is compared with what is there.
+        let always_sent = rules.capabilities().write_only == WriteOnlyRule::AlwaysSend;
+        let mut shown = match seen {
+            // What the platform keeps to itself is compared with what was applied; a plugin shows the rest as it is.
+            _ if !hidden.is_empty() && !always_sent && !self.catalog.is_outside(type_name) => sent.masked(),
+            Some(properties) => properties.masked(),
+            None if !hidden.is_empty() && !always_sent => sent.masked(),
+            None => return None,
+        };
+        if let Some(members) = shown.as_object_mut() {
+            let is_hidden = |name: &str| hidden.iter().any(|hidden| **hidden == *name);
+            members.retain(|name, _| properties.contains_key(name.as_str()) && !is_hidden(name));
+        }
+        Some(shown)
+    }
+}
+
+/// Whether a step is the no-op after its row's move: the move is the resource's one change.
+fn only_moves(plan: &Plan, step: &Step) -> bool {
+    let mut before = step.after_steps.iter().filter_map(|on| plan.step(*on));
+    step.action == Action::NoOp && before.any(|on| on.row == step.row && on.move_source().is_some())
+}
+
+/// Whether a step is what follows the adoption that a change shows: all of it is one change.
+fn adopts(plan: &Plan, step: &Step, last: &PlanChange) -> bool {
+    let before = step.id.0.checked_sub(1).and_then(|at| plan.step(StepId(at)));
+    let follows = |before: &Step| matches!(before.action, Action::Adopt { .. }) && before.row == step.row;
+    last.action == "adopt" && before.is_some_and(follows)
+}
+
+impl PlanChange {
+    /// Shows what an adopted object becomes.
+    fn follow(&mut self, step: &Step) {
+        if let (Some(diff), Some(after)) = (&mut self.diff, &step.after) {
+            diff.desired = after.masked();
+        }
+        if step.action == Action::Update
+            && let Some(cause) = &mut self.cause
+        {
+            cause.0.extend(step.cause.0.iter().cloned());
+        }
+    }
+}
+
+/// The declared properties, secrets masked; an unchanged resource's are those it has.
+fn desired(step: &Step, row: Option<&Row>) -> Json {
+    match (&step.after, row.and_then(|row| row.current.as_ref())) {
+        (Some(after), _) => after.masked(),
+        (None, Some(object)) => object.sent.masked(),
+        (None, None) => Json::Object(serde_json::Map::new()),
+    }
+}
+
+/// How a step shows in a plan on the wire; a step that is part of another one's change does not.
+fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
+    match &step.action {
+        Action::Create => Some("create"),
+        Action::Update | Action::Rename { .. } => Some("update"),
+        Action::Replace => Some("replace"),
+        Action::Delete { replacing: false } | Action::Forget => Some("delete"),
+        Action::Adopt { .. } => Some("adopt"),
+        Action::Record | Action::NoOp => Some("no-op"),
+        Action::Cleanup { .. } if is_left_over(plan, &step.when) => Some(match step.deletion_policy {
+            DeletionPolicy::Retain => "replace-retained",
+            DeletionPolicy::Delete | DeletionPolicy::Protect => "replace-cleanup",
+        }),
+        Action::Delete { replacing: true } | Action::Cleanup { .. } | Action::Read | Action::Resolve => None,
+    }
+}
+
+/// Whether the cleanup on this condition is of what an earlier operation replaced, or may have; that
+/// of what this plan replaces is part of the replacement.
+fn is_left_over(plan: &Plan, when: &Condition) -> bool {
+    match when {
+        Condition::Always => true,
+        Condition::Replaced(on) => plan.step(*on).is_some_and(|step| step.action == Action::Resolve),
+        _ => false,
+    }
+}

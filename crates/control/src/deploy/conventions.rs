@@ -1,0 +1,26 @@
+//! What the pipeline needs to know about stacks that differs between front ends.
+
+use crate::ControlError;
+use async_trait::async_trait;
+use formwork_model::{Json, ProjectId, StackId, Step};
+use formwork_store_core::Reader;
+
+/// Questions about any stack of a project, whichever front end created it.
+#[async_trait]
+pub(crate) trait StackConventions: Sync {
+    /// Whether a stack uses the shared targets of its project instead of declaring its own.
+    fn shares_targets(&self, stack: &StackId) -> bool;
+
+    /// The stacks of a project that use its shared targets.
+    async fn stacks_sharing_targets(
+        &self,
+        reader: &dyn Reader,
+        project: &ProjectId,
+    ) -> Result<Vec<StackId>, ControlError>;
+
+    /// The id of the stack that a reference from another stack names.
+    fn stack_id(&self, project: &ProjectId, name: &str) -> StackId;
+
+    /// The part of a row's metadata that a plan shows for a step.
+    fn shown_metadata(&self, step: &Step, metadata: &Json) -> Option<Json>;
+}

@@ -1,0 +1,139 @@
+//! A plan that is ready to start, and the check that it is the one that was approved.
+
+use super::Deployer;
+use crate::ControlError;
+use formwork_model::{
+    Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots,
+    SlotId, WireCode,
+};
+use formwork_planner::PlanOutput;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A plan with everything needed to start it: its hash, secrets, rows and observations.
+#[derive(Debug)]
+pub(crate) struct PreparedPlan {
+    pub(crate) plan: Arc<Plan>,
+    pub(crate) hash: PlanHash,
+    pub(crate) secrets: SecretSlots,
+    pub(crate) rows: Vec<Row>,
+    pub(crate) observed: BTreeMap<RowId, Observation>,
+    pub(crate) warnings: Vec<Diagnostic>,
+}
+
+impl PreparedPlan {
+    /// Wraps the output of the planner for a plan that sends no stored secret, such as a destroy.
+    pub(crate) fn new(output: PlanOutput, rows: Vec<Row>, observed: BTreeMap<RowId, Observation>) -> Self {
+        let PlanOutput { plan, secrets, warnings } = output;
+        let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
+        Self { plan: plan.into(), hash, secrets, rows, observed, warnings }
+    }
+}
+
+impl Deployer {
+    /// Completes the output of the planner with the stored secrets that the plan sends again.
+    ///
+    /// # Errors
+    /// `SECRET_NOT_DECRYPTABLE`.
+    pub(crate) async fn prepare(
+        &self,
+        mut output: PlanOutput,
+        rows: Vec<Row>,
+        observed: BTreeMap<RowId, Observation>,
+    ) -> Result<PreparedPlan, ControlError> {
+        self.add_row_secrets(&output.plan, &rows, &mut output.secrets).await?;
+        Ok(PreparedPlan::new(output, rows, observed))
+    }
+
+    /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first
+    /// difference.
+    pub(crate) async fn demand_hash(
+        &self,
+        prepared: &PreparedPlan,
+        approved: Option<PlanHash>,
+    ) -> Result<(), ControlError> {
+        let Some(approved) = approved.filter(|approved| *approved != prepared.hash) else { return Ok(()) };
+        let difference = self.first_difference(approved, &prepared.plan).await;
+        let difference = difference
+            .unwrap_or_else(|| "The template, its parameters, the ledger or reality changed.".to_owned());
+        Err(ControlError::new(
+            WireCode::PlanOutdated,
+            format!("The plan is not the one that was approved. {difference} Plan again."),
+        )
+        .with_meta(serde_json::json!({ "approved": approved, "planned": prepared.hash })))
+    }
+
+    /// Describes the first step in which a plan differs from the saved, approved one.
+    async fn first_difference(&self, approved: PlanHash, planned: &Plan) -> Option<String> {
+        let saved = self.reader.saved_plan(&approved).await.ok()??;
+        let (old, new) = (&saved.plan.steps, &planned.steps);
+        let position = (0..old.len().max(new.len())).find(|index| old.get(*index) != new.get(*index))?;
+        let words = |step: Option<&formwork_model::Step>| {
+            step.map_or_else(
+                || "nothing".to_owned(),
+                |step| format!("{} `{}`", step.action.name(), step.label),
+            )
+        };
+        Some(format!(
+            "The first step that differs: approved was {}, now it would be {}.",
+            words(old.get(position)),
+            words(new.get(position))
+        ))
+    }
+
+    /// Adds the plaintexts that rows keep sealed and that the plan sends again.
+    async fn add_row_secrets(
+        &self,
+        plan: &Plan,
+        rows: &[Row],
+        secrets: &mut SecretSlots,
+    ) -> Result<(), ControlError> {
+        let mut wanted = wanted_slots(plan);
+        wanted.retain(|slot| !secrets.contains_key(slot));
+        if wanted.is_empty() {
+            return Ok(());
+        }
+        for row in rows {
+            for (slot, sealed) in self.reader.row_slots(&row.id).await? {
+                if wanted.remove(&slot) {
+                    let aad = format!("row:{}:{slot}", row.id);
+                    secrets.insert(slot, open_json(&self.key, aad.as_bytes(), &sealed)?);
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn open_json(
+    key: &formwork_model::InstanceKey,
+    aad: &[u8],
+    sealed: &formwork_model::Sealed,
+) -> Result<Secret<Json>, ControlError> {
+    let refused = || {
+        ControlError::new(
+            WireCode::SecretNotDecryptable,
+            "A kept secret can't be opened with this instance key.",
+        )
+    };
+    let opened = key.open(aad, sealed).map_err(|_| refused())?;
+    serde_json::from_slice(opened.expose()).map(Secret::new).map_err(|_| refused())
+}
+
+/// The slots that a plan's inputs name.
+fn wanted_slots(plan: &Plan) -> BTreeSet<SlotId> {
+    let mut wanted = BTreeSet::new();
+    for inputs in plan.steps.iter().filter_map(|step| step.inputs.as_ref()) {
+        inputs.for_each_leaf(&mut |_, leaf| match leaf {
+            InputLeaf::Secret { slot, .. } => {
+                wanted.insert(slot.clone());
+            }
+            InputLeaf::Template(parts) => wanted.extend(parts.iter().filter_map(|part| match part {
+                InputPart::Secret { slot, .. } => Some(slot.clone()),
+                _ => None,
+            })),
+            InputLeaf::Ref(_) | InputLeaf::Kept(_) => {}
+        });
+    }
+    wanted
+}

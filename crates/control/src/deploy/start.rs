@@ -1,0 +1,165 @@
+//! Starts the operation for an authorised plan, and plans again if another operation got there first.
+
+use super::decisions::decided_steps;
+use super::{Decisions, Deployer, PermittedPlan, PreparedPlan};
+use crate::{ControlError, Principal, ids};
+use formwork_engine::{BeginError, BeginRequest};
+use formwork_model::{OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, WireCode};
+use formwork_store_core::{DomainError, ObjectWrite, StoreError};
+
+/// How often a plan is made before `PLAN_OUTDATED` is returned.
+const ATTEMPTS: u32 = 4;
+
+/// Inputs for starting an operation, other than its plan.
+pub(crate) struct StartOperation<'a> {
+    pub(crate) principal: &'a Principal,
+    pub(crate) project: &'a ProjectId,
+    pub(crate) stack: StackId,
+    pub(crate) operation: OperationId,
+    pub(crate) kind: OperationKind,
+    pub(crate) records: Vec<ObjectWrite>,
+    pub(crate) permitted: PermittedPlan,
+    pub(crate) decisions: &'a Decisions,
+}
+
+impl Deployer {
+    /// Starts an operation. Once this returns, the operation is durable and continues without the caller.
+    ///
+    /// `on_conflict` words the error for a write in `start.records` that the store rejects.
+    ///
+    /// # Errors
+    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used.
+    pub(crate) async fn start(
+        &self,
+        prepared: PreparedPlan,
+        start: StartOperation<'_>,
+        on_conflict: fn(DomainError) -> ControlError,
+    ) -> Result<(), ControlError> {
+        let StartOperation { principal, project, stack, operation, kind, records, permitted, decisions } =
+            start;
+        let plan = prepared.plan;
+        let decided = decided_steps(&plan, &prepared.rows, decisions)?;
+        let new_rows = plan.steps.iter().filter_map(|step| match step.row {
+            RowRef::New(number) => Some(number + 1),
+            RowRef::Existing(_) => None,
+        });
+        let mut minted: Vec<_> =
+            (0..new_rows.max().unwrap_or(0)).map(|_| ids::mint("form_res").into()).collect();
+        // Rows that are written together are then neighbours in each index, and a commit touches few pages.
+        minted.sort_unstable();
+        let mut detail = serde_json::json!({ "operation_id": operation, "plan_hash": prepared.hash });
+        if !decisions.is_empty() {
+            detail["unknown_outcomes"] = serde_json::json!(decisions);
+        }
+        let elsewhere = self.owners_elsewhere(&plan, &minted, &decided).await?;
+        let request = BeginRequest {
+            id: operation,
+            kind,
+            project: project.clone(),
+            actor: principal.actor.clone(),
+            trace: principal.trace.clone(),
+            plan: plan.clone(),
+            secrets: prepared.secrets,
+            rows: prepared.rows,
+            minted,
+            objects: records,
+            requires: vec![project.to_string()],
+            audit: permitted.records(stack.as_str(), &detail),
+            decisions: decided,
+            elsewhere,
+        };
+        match self.engine.begin(request).await {
+            Ok(_) => Ok(()),
+            Err(BeginError::Held(holder)) => Err(ControlError::held(&holder)),
+            Err(BeginError::MayLand { step, until }) => {
+                Err(ControlError::may_land(step, &plan, until.since(self.clock.now())))
+            }
+            Err(BeginError::NotAdoptable { step, failure }) => {
+                Err(ControlError::not_adoptable(step, &plan, failure.as_ref()))
+            }
+            Err(BeginError::Moved(step)) => Err(ControlError::moved(step, &plan)),
+            Err(BeginError::TooMany { running }) => Err(ControlError::new(
+                WireCode::OperationInProgress,
+                format!("{running} operations are in progress, which is the most at once. Try again later."),
+            )),
+            Err(BeginError::ShuttingDown) => Err(ControlError::new(
+                WireCode::ShuttingDown,
+                "The server is shutting down; nothing was begun. Try again later.",
+            )),
+            // The project was deleted meanwhile, which it could be while it was empty.
+            Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
+                if id == project.as_str() =>
+            {
+                Err(ControlError::not_found("Project", &id))
+            }
+            // Another operation started between our read of a record and our write.
+            Err(BeginError::Store(StoreError::Object(error @ DomainError::VersionConflict { .. }))) => {
+                self.demand_idle(&stack).await?;
+                Err(on_conflict(error))
+            }
+            Err(BeginError::Store(StoreError::Object(error))) => Err(on_conflict(error)),
+            Err(BeginError::Store(error)) => Err(error.into()),
+        }
+    }
+
+    /// Fails if an operation holds the stack. Callers use it to fail before they read anything from providers.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS`.
+    pub(crate) async fn demand_idle(&self, stack: &StackId) -> Result<(), ControlError> {
+        match self.reader.lease(stack).await? {
+            Some(holder) => Err(ControlError::held(&holder)),
+            None => Ok(()),
+        }
+    }
+}
+
+/// Runs `attempt`, which plans and starts, and repeats it while it fails with `PLAN_OUTDATED`.
+///
+/// With an `approved` hash it runs once: a new plan would not be the approved one.
+pub(crate) async fn retry_if_outdated<T, F: Future<Output = Result<T, ControlError>>>(
+    approved: Option<PlanHash>,
+    attempt: impl Fn() -> F,
+) -> Result<T, ControlError> {
+    if approved.is_none() {
+        for _ in 1..ATTEMPTS {
+            match attempt().await {
+                Err(error) if error.code == WireCode::PlanOutdated => {}
+                done => return done,
+            }
+        }
+    }
+    attempt().await
+}
+
+/// The error for a record that changed between planning and starting. `subject` begins the sentence.
+pub(crate) fn outdated(subject: &str) -> ControlError {
+    let message = format!("{subject} changed while the deploy was being prepared. Try again.");
+    ControlError::new(WireCode::PlanOutdated, message)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::Cell;
+
+    /// Fails with `code` the first `failures` times. Returns whether the result is a success, and the number of attempts.
+    async fn run(approved: Option<PlanHash>, code: WireCode, failures: u32) -> (bool, u32) {
+        let attempts = Cell::new(0);
+        let attempt = || {
+            attempts.set(attempts.get() + 1);
+            let fails = attempts.get() <= failures;
+            std::future::ready(if fails { Err(ControlError::new(code, "failed")) } else { Ok(()) })
+        };
+        (retry_if_outdated(approved, attempt).await.is_ok(), attempts.get())
+    }
+
+    #[tokio::test]
+    async fn only_an_outdated_plan_that_nobody_approved_is_made_again() {
+        assert_eq!(run(None, WireCode::PlanOutdated, 2).await, (true, 3));
+        assert_eq!(run(None, WireCode::PlanOutdated, 9).await, (false, ATTEMPTS));
+        assert_eq!(run(None, WireCode::Forbidden, 1).await, (false, 1));
+        let hash = "ab".repeat(32).parse().expect("a plan hash");
+        assert_eq!(run(Some(hash), WireCode::PlanOutdated, 1).await, (false, 1));
+    }
+}

@@ -1,0 +1,59 @@
+//! Reaped targets. Their rows stay in the state and are skipped until a forma declares the target again.
+
+use crate::{Control, ControlError};
+use formwork_forma::{Forma, is_forma_stack};
+use formwork_model::{ProjectId, Row, TargetName, WireCode, target_stack};
+use std::collections::BTreeSet;
+
+/// The names of the reaped targets of a project.
+#[derive(Debug, Default)]
+pub(crate) struct ReapedTargets(BTreeSet<TargetName>);
+
+impl ReapedTargets {
+    /// Those among some rows.
+    pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
+        Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
+    }
+
+    pub(crate) fn contains(&self, target: &TargetName) -> bool {
+        self.0.contains(target)
+    }
+
+    /// Whether a row lives at one of them. A formation's targets are its own, whatever they are called.
+    pub(crate) fn hides(&self, row: &Row) -> bool {
+        is_forma_stack(&row.stack) && row.target().is_some_and(|target| self.contains(target))
+    }
+
+    /// Refuses a forma that has resources at one of them and does not declare it.
+    pub(crate) fn demand_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
+        self.0.retain(|name| {
+            forma.targets.iter().all(|target| target.label != *name)
+                && forma.resources.iter().any(|resource| resource.target == *name)
+        });
+        self.demand_none()
+    }
+
+    /// Refuses unless none of them is among these.
+    pub(crate) fn demand_none_of<'t>(
+        self,
+        targets: impl IntoIterator<Item = &'t TargetName>,
+    ) -> Result<(), ControlError> {
+        Self(targets.into_iter().filter(|target| self.contains(target)).cloned().collect()).demand_none()
+    }
+
+    fn demand_none(self) -> Result<(), ControlError> {
+        let Some(first) = self.0.first() else { return Ok(()) };
+        let message = format!(
+            "The target '{first}' was reaped: it was out of reach for too long. Apply a forma that declares it to get its resources back."
+        );
+        Err(ControlError::new(WireCode::TargetReaped, message)
+            .with_meta(serde_json::json!({ "targets": self.0 })))
+    }
+}
+
+impl Control {
+    /// The reaped targets of a project.
+    pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
+        Ok(ReapedTargets::among(&self.reader.rows(&target_stack(project)).await?))
+    }
+}

@@ -1,0 +1,201 @@
+//! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
+
+use super::plan::FormaPlanInput;
+use crate::deploy::scopes::{Location, ScopeSource, Scopes};
+use crate::{Control, ControlError, Principal};
+use formwork_engine::Discovered;
+use formwork_model::{
+    Action, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored, TARGET_TYPE,
+    TargetName, TypeName, sha256_hex, target_stack,
+};
+use formwork_planner::{Import, ImportKey};
+use formwork_store_core::{
+    Link, ListQuery, NewObject, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
+};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// The object type of the records.
+const FOUND: &str = "forma_found";
+
+/// The most records of one target that are looked through.
+const MOST: usize = 1_000_000;
+
+/// The stored record of an unmanaged object that discovery found.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct UnmanagedDoc {
+    pub(crate) target: TargetName,
+    pub(crate) type_name: TypeName,
+    pub(crate) native_id: NativeId,
+    pub(crate) label: String,
+    /// As it was seen, secrets as digests.
+    pub(crate) properties: Stored,
+}
+
+impl Control {
+    /// Turns creates into imports where discovery found an object of that type on that target, under the
+    /// declared label or id. Returns whether there are any.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub(super) async fn adopt_found(
+        &self,
+        p: &Principal,
+        input: &mut FormaPlanInput,
+        plan: &Plan,
+    ) -> Result<bool, ControlError> {
+        let desired = &mut input.desired;
+        let project = desired.project.clone();
+        let created = created(plan);
+        if created.is_empty() || !self.has_found(&project).await? {
+            return Ok(false);
+        }
+        let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
+        for stack in &mut desired.stacks {
+            for resource in &mut stack.resources {
+                if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
+                    resource.import = self.found_as(&project, resource, &mut scopes).await?;
+                    resource.handling.found = resource.import.is_some();
+                }
+            }
+        }
+        input.imports = self.deployer.imports(p, desired, &input.rows).await?;
+        // What is gone since is not there to be adopted.
+        for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
+            let Some(key) = ImportKey::of(resource) else { continue };
+            if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
+                input.imports.remove(&key);
+                resource.import = None;
+                resource.handling.found = false;
+            }
+        }
+        Ok(!input.imports.is_empty())
+    }
+
+    /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
+    /// imported since.
+    pub(crate) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {
+        let reaped = self.reaped(project).await?;
+        let records = self.reader.objects(&records(project, None)).await?.items;
+        let mut docs: Vec<UnmanagedDoc> = records.iter().filter_map(UnmanagedDoc::read).collect();
+        docs.retain(|doc| !reaped.contains(&doc.target));
+        let key = |doc: &UnmanagedDoc| (doc.target.clone(), doc.type_name.clone(), doc.native_id.clone());
+        docs.sort_by_cached_key(key);
+        Ok(docs)
+    }
+
+    /// Whether anything is known to be found in a project.
+    async fn has_found(&self, project: &ProjectId) -> Result<bool, ControlError> {
+        let query = ListQuery { limit: 1, ..records(project, None) };
+        Ok(self.reader.objects(&query).await?.total > 0)
+    }
+
+    /// The object that a declaration means, if it was found and is nobody's.
+    async fn found_as(
+        &self,
+        project: &ProjectId,
+        resource: &ResourceDesired,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<Option<NativeId>, ControlError> {
+        let Some(target) = &resource.target else { return Ok(None) };
+        let names = std::iter::once(&resource.label).chain(&resource.alias);
+        for name in names {
+            for key in ["label", "native_id"] {
+                let key = key_at(key, target, &resource.type_name, name.as_str());
+                let record = self.reader.find_object(Some(project), FOUND, &key).await?;
+                let Some(doc) = record.as_ref().and_then(UnmanagedDoc::read) else { continue };
+                if doc.is_unmanaged(project, scopes).await? {
+                    return Ok(Some(doc.native_id));
+                }
+            }
+        }
+        Ok(None)
+    }
+}
+
+impl UnmanagedDoc {
+    pub(crate) fn of(target: &Row, found: Discovered) -> Self {
+        Self {
+            target: target.label.as_str().into(),
+            type_name: found.type_name,
+            native_id: found.native_id,
+            label: found.label,
+            properties: found.properties,
+        }
+    }
+
+    /// Whether no row has the object.
+    pub(crate) async fn is_unmanaged(
+        &self,
+        project: &ProjectId,
+        scopes: &mut Scopes<'_>,
+    ) -> Result<bool, ControlError> {
+        let location = Location { project, stack: &target_stack(project), target: &self.target };
+        Ok(scopes.owners(location, &self.type_name, &self.native_id).await?.is_empty())
+    }
+
+    /// The document of a record; `None` if it is of an unknown shape, as good as none.
+    pub(crate) fn read(record: &StoredObject) -> Option<Self> {
+        serde_json::from_value(record.doc.clone()).ok()
+    }
+
+    pub(crate) fn record(&self, project: &ProjectId) -> NewObject {
+        let key = |key, value| key_at(key, &self.target, &self.type_name, value);
+        NewObject {
+            id: found_id(project, &self.target, &self.type_name, &self.native_id),
+            type_name: FOUND.to_owned(),
+            project: Some(project.clone()),
+            doc: serde_json::to_value(self).unwrap_or_default(),
+            keys: vec![key("label", &self.label), key("native_id", self.native_id.as_str())],
+            links: vec![at_target(self.target.as_str())],
+        }
+    }
+}
+
+/// The id of the record of a found object.
+pub(crate) fn found_id(
+    project: &ProjectId,
+    target: &TargetName,
+    type_name: &TypeName,
+    native_id: &NativeId,
+) -> String {
+    let whose = serde_json::json!([project, target, type_name, native_id]);
+    format!("fnd_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
+}
+
+/// Asks for the records of a project, or of one of its targets.
+pub(crate) fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
+    let (type_name, projects) = (FOUND.to_owned(), vec![project.clone()]);
+    ListQuery { type_name, projects, linked: target.map(at_target), limit: MOST, offset: 0 }
+}
+
+/// The writes by which all is forgotten that was found at a target.
+pub(crate) async fn forgotten(
+    reader: &dyn Reader,
+    project: &ProjectId,
+    target: &str,
+) -> Result<Vec<ObjectWrite>, StoreError> {
+    let found = reader.objects(&records(project, Some(target))).await?.items;
+    Ok(found.into_iter().map(|record| ObjectWrite::Delete { id: record.id }).collect())
+}
+
+/// By which the records of a target are listed.
+fn at_target(name: &str) -> Link {
+    Link { field: "target".to_owned(), to: format!("forma_target:{name}") }
+}
+
+fn key_at(key: &str, target: &TargetName, type_name: &TypeName, value: &str) -> UniqueKey {
+    UniqueKey { key: key.to_owned(), value: serde_json::json!([target, type_name, value]).to_string() }
+}
+
+/// The resources that a plan creates, by stack, type and label.
+fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
+    let creations = plan.steps.iter().filter(|step| {
+        let is_new = match &step.row {
+            RowRef::New(_) => true,
+            RowRef::Existing(_) => step.before.is_none(),
+        };
+        step.action == Action::Create && is_new && step.type_name.as_str() != TARGET_TYPE
+    });
+    creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
+}
