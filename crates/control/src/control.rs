@@ -1,6 +1,6 @@
 //! The use cases' common ground: what they are made of, how they start and stop.
 
-use crate::access::logins::Logins;
+use crate::access::PlatformDirectory;
 use crate::blocking::BlockingPool;
 use crate::conventions::FrontEndConventions;
 use crate::deploy::{Deployer, DeployerParts};
@@ -12,6 +12,7 @@ use formwork_engine::{Clock, Engine, EngineOptions, Registry};
 use formwork_forma::Schemas;
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
+use formwork_identity::Authenticator;
 use formwork_model::{Catalog, InstanceKey, OperationId, OwnerId, ProjectId, TARGET_TYPE, TypeName};
 use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
@@ -42,7 +43,7 @@ pub struct Control {
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) limits: Limits,
     pub(crate) default_project: DefaultProject,
-    pub(crate) logins: Logins,
+    pub(crate) authenticator: Authenticator,
     pub(crate) masked_templates: MaskedTemplates,
     pub(crate) deployer: Deployer,
     pub(crate) blocking: BlockingPool,
@@ -113,7 +114,11 @@ impl Control {
         });
         let control = Self {
             store,
-            logins: Logins::new(&key),
+            authenticator: Authenticator::new(
+                reader.clone(),
+                key.clone(),
+                Arc::new(PlatformDirectory(platform.clone())),
+            ),
             reader,
             engine,
             registry,

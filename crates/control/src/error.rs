@@ -1,6 +1,7 @@
 //! How a use case fails.
 
 use formwork_forma::is_forma_stack;
+use formwork_identity::IdentityError;
 use formwork_model::{Diagnostic, Diagnostics, Json, StepId, WireCode};
 use formwork_platform::PlatformError;
 use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError};
@@ -157,6 +158,25 @@ impl From<DomainFailure> for ControlError {
             error @ DomainFailure::Fenced { .. } => {
                 Self::internal("a write without a lease was fenced", error)
             }
+        }
+    }
+}
+
+impl From<IdentityError> for ControlError {
+    fn from(error: IdentityError) -> Self {
+        let message = error.to_string();
+        match error {
+            IdentityError::InvalidToken => {
+                Self::new(WireCode::Unauthorized, message).with_meta(serde_json::json!({
+                    "hint": "The token is unknown, expired or revoked: log in again, or use another one",
+                }))
+            }
+            IdentityError::InvalidLogin => Self::new(WireCode::Unauthorized, message),
+            IdentityError::TooManyAttempts { seconds } => Self::new(WireCode::RateLimited, message)
+                .with_meta(serde_json::json!({ "retry_after_seconds": seconds })),
+            IdentityError::UnacceptablePassword { .. } => Self::validation(message),
+            IdentityError::Hashing => Self::new(WireCode::InternalError, message),
+            IdentityError::Store(error) => error.into(),
         }
     }
 }

@@ -44,7 +44,7 @@ mod operations;
 mod query;
 mod target_type;
 
-pub use access::{AuditEntry, Login, NewToken, NewUser, Principal, Project, Role, TokenRecord, UserView};
+pub use access::{AuditEntry, Project};
 pub use background::{
     Cadence, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, PolicyAction, PolicyTimers,
     ReapReport, SkipScope, SkippedObjects, SyncTimers, Synchronize, Synchronized, TargetHealth,
@@ -88,4 +88,5 @@ pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};
+pub use formwork_identity::{Login, NewToken, NewUser, Principal, Role, TokenRecord, UserView};
 pub use formwork_platform::{Made, UpdateMode};

@@ -1,95 +1,14 @@
-//! Bearer tokens: kept as keyed digests, found by them, shown once.
+//! Creating, listing and revoking bearer tokens.
 
 use super::authorise::{AccessRequest, Permit, demand_project};
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, ids};
 use formwork_iam::Srn;
-use formwork_model::{ActorId, Digest, Json, ProjectId, Secret, Timestamp};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, Page, StoredObject, UniqueKey};
-
-pub(crate) const TYPE: &str = "token";
-/// The token whose plaintext is in the data directory. Where several machines share a store, each has
-/// one: those of the others have a suffix.
-const ADMIN: &str = "token_local_admin";
-/// The field of such a token that tells whose it is.
-const HOME: &str = "home";
-/// The link of a token to the project that it is confined to.
-const SCOPE: &str = "scope";
-/// How many tokens of a project are revoked before it is looked for more.
-const REVOKED_AT_ONCE: usize = 500;
-
-/// A token to be made.
-#[derive(Clone, Debug)]
-pub struct NewToken {
-    /// What it is for.
-    pub name: String,
-    /// The one project it is confined to.
-    pub project_id: Option<ProjectId>,
-}
-
-/// A token, without its plaintext.
-#[derive(Clone, Debug, PartialEq)]
-pub struct TokenRecord {
-    /// Its id.
-    pub id: String,
-    /// What it is for.
-    pub name: String,
-    /// The one project it is confined to.
-    pub project_id: Option<ProjectId>,
-    /// Who made it (a user, a key, a token): without them it is void, and it can do no more than
-    /// they can. `None` for the data directory's.
-    pub made_by: Option<ActorId>,
-    /// When it was made.
-    pub created_at: Timestamp,
-}
-
-impl TokenRecord {
-    /// Whether it is the data directory's, which nobody made.
-    pub(crate) fn is_local_admin(&self) -> bool {
-        let suffix = self.id.strip_prefix(ADMIN);
-        self.made_by.is_none() && suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with('_'))
-    }
-}
-
-impl From<StoredObject> for TokenRecord {
-    fn from(object: StoredObject) -> Self {
-        Self {
-            name: object.doc["name"].as_str().unwrap_or_default().to_owned(),
-            project_id: object.doc["project_id"].as_str().map(ProjectId::from),
-            made_by: object.doc["made_by"].as_str().map(ActorId::from),
-            id: object.id,
-            created_at: object.created_at,
-        }
-    }
-}
+use formwork_identity::tokens::{ADMIN, HOME, NewToken, TYPE, TokenRecord, scope_link};
+use formwork_model::{Json, ProjectId, Secret};
+use formwork_store_core::{DomainTx, ListQuery, Page};
 
 impl Control {
-    pub(crate) fn token_key(&self, token: &Secret<String>) -> (UniqueKey, Digest) {
-        let digest = self.key.digest(token.expose().as_bytes());
-        (UniqueKey { key: "digest".to_owned(), value: digest.hex() }, digest)
-    }
-
-    fn new_token(
-        &self,
-        id: String,
-        name: &str,
-        project_id: Option<&ProjectId>,
-        made_by: Option<&ActorId>,
-        token: &Secret<String>,
-    ) -> NewObject {
-        let (key, digest) = self.token_key(token);
-        NewObject {
-            id,
-            type_name: TYPE.to_owned(),
-            project: None,
-            doc: serde_json::json!({
-                "name": name, "project_id": project_id, "made_by": made_by, "digest": digest,
-            }),
-            keys: vec![key],
-            links: project_id.map(scope_link).into_iter().collect(),
-        }
-    }
-
     /// Makes a data directory's token the admin's. Doing it again with the same token changes nothing;
     /// with another one, the directory's old one stops working. `home` tells the directory from those of
     /// other machines, which may share the store.
@@ -98,10 +17,10 @@ impl Control {
     /// Faults of the store.
     pub async fn admin_token(&self, token: &Secret<String>, home: &str) -> Result<(), ControlError> {
         let home = self.key.digest(home.as_bytes()).short();
-        let mut object = self.new_token(ADMIN.to_owned(), "local admin", None, None, token);
+        let mut object = self.authenticator.new_token(ADMIN.to_owned(), "local admin", None, None, token);
         object.doc[HOME] = home.as_str().into();
         let other = format!("{ADMIN}_{}", &home[..16]);
-        if self.token_of(token).await?.is_some_and(|known| known.is_local_admin()) {
+        if self.authenticator.token_of(token).await?.is_some_and(|known| known.is_local_admin()) {
             return Ok(());
         }
         let job = Box::new(move |tx: &mut dyn DomainTx| {
@@ -158,7 +77,8 @@ impl Control {
         let token =
             Secret::new(format!("fw_{}", formwork_secret::hex(&formwork_secret::random_bytes::<32>())));
         let id = ids::mint("token");
-        let object = self.new_token(id.clone(), &new.name, project.as_ref(), Some(&p.actor), &token);
+        let object =
+            self.authenticator.new_token(id.clone(), &new.name, project.as_ref(), Some(&p.actor), &token);
         let record = permit.record(&id, serde_json::json!({ "project_id": project }));
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             project.as_ref().map_or(Ok(()), |project| demand_project(tx, project))?;
@@ -214,28 +134,5 @@ impl Control {
         });
         self.store.domain(None, None, job).await?;
         Ok(())
-    }
-}
-
-/// By which the tokens of a project are found.
-fn scope_link(project: &ProjectId) -> Link {
-    Link { field: SCOPE.to_owned(), to: project.to_string() }
-}
-
-/// Revokes the tokens of a project that goes: what they are confined to is no more.
-///
-/// # Errors
-/// A fault of the store.
-pub(crate) fn revoke_all_of(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<(), DomainError> {
-    loop {
-        let linked = tx.links_to(project.as_str(), REVOKED_AT_ONCE)?;
-        let tokens: Vec<_> =
-            linked.into_iter().filter(|(_, kind, field)| kind == TYPE && field == SCOPE).collect();
-        if tokens.is_empty() {
-            return Ok(());
-        }
-        for (id, ..) in tokens {
-            tx.delete(&id)?;
-        }
     }
 }

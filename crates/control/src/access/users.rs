@@ -1,110 +1,23 @@
-//! Users: who logs in, and what policies let them do (`formations-behaviour.md` §6.1).
+//! Creating, listing and deleting users, attaching their policies, and logging in.
 
 use super::authorise::AccessRequest;
-use super::passwords;
 use crate::input::check_text;
 use crate::{Control, ControlError, Principal, Role, access, ids};
 use formwork_iam::Srn;
-use formwork_model::{ActorId, Json, Secret, Timestamp, WireCode};
-use formwork_store_core::{
-    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, ObjectChange, Page, StoredObject, UniqueKey,
-};
-use serde::{Deserialize, Serialize};
-use std::sync::Arc;
+use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
+use formwork_model::{Json, Secret, WireCode};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page};
 
-const TYPE: &str = "user";
 /// The most characters of a name to log in with.
 const LONGEST_USERNAME: usize = 64;
 /// The most policies of one user: each request looks at all of them.
 const MOST_POLICIES: usize = 100;
 
-/// A user to be made.
-#[derive(Clone, Debug)]
-pub struct NewUser {
-    /// The name to log in with, unique.
-    pub username: String,
-    /// The password.
-    pub password: Secret<String>,
-    /// The role.
-    pub role: Role,
-}
-
-/// A user, without the password.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct UserView {
-    /// The id (`user_…`).
-    pub id: ActorId,
-    /// The name to log in with.
-    pub username: String,
-    /// The role.
-    pub role: Role,
-    /// The policies that say what a user who is no admin may do.
-    pub policy_ids: Vec<String>,
-    /// When it was made.
-    pub created_at: Timestamp,
-    /// When it last changed.
-    pub updated_at: Timestamp,
-}
-
-/// Somebody who logged in.
-#[derive(Debug)]
-pub struct Login {
-    /// Who it is.
-    pub user: UserView,
-    /// The bearer token.
-    pub token: Secret<String>,
-}
-
-/// The document of a user's record.
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct UserDoc {
-    pub(crate) username: String,
-    pub(crate) role: Role,
-    /// Only its hash.
-    password: Arc<str>,
-    #[serde(default)]
-    pub(crate) policy_ids: Vec<String>,
-}
-
-/// A record with its identity.
-pub(crate) struct UserRecord {
-    pub(crate) doc: UserDoc,
-    id: ActorId,
-    version: u64,
-    created_at: Timestamp,
-    updated_at: Timestamp,
-}
-
-impl UserRecord {
-    /// The user of an object; `None` if it is none.
-    pub(crate) fn from_object(object: StoredObject) -> Option<Self> {
-        let doc = serde_json::from_value(object.doc).ok().filter(|_| object.type_name == TYPE)?;
-        Some(Self {
-            doc,
-            id: object.id.into(),
-            version: object.version,
-            created_at: object.created_at,
-            updated_at: object.updated_at,
-        })
-    }
-
-    fn view(self) -> UserView {
-        UserView {
-            id: self.id,
-            username: self.doc.username,
-            role: self.doc.role,
-            policy_ids: self.doc.policy_ids,
-            created_at: self.created_at,
-            updated_at: self.updated_at,
-        }
-    }
-}
-
 impl Control {
     /// Signs logins with this key instead of one drawn from the instance key: the one that other
     /// processes of the deployment have (`JWT_SECRET`).
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
-        self.logins.sign_with(key);
+        self.authenticator.sign_logins_with(key);
     }
 
     /// Whether there are users.
@@ -200,7 +113,7 @@ impl Control {
         let permit =
             self.permit(p, &AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id)), id).await?;
         let user = self.user(id).await?;
-        let record = permit.record(id, serde_json::json!({ "username": user.doc.username }));
+        let record = permit.record(id, serde_json::json!({ "username": user.username() }));
         let doomed = id.to_owned();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             if !tx.delete(&doomed)? {
@@ -229,16 +142,9 @@ impl Control {
         }
         let user = self.user(id).await?;
         let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
-        let doc = UserDoc { policy_ids, ..user.doc };
-        let change = ObjectChange {
-            id: id.to_owned(),
-            expected_version: Some(user.version),
-            keys: vec![name_key(&doc.username)],
-            doc: serde_json::to_value(&doc).unwrap_or_default(),
-            links: Vec::new(),
-        };
+        let change = user.with_policies(policy_ids.clone());
         let job = Box::new(move |tx: &mut dyn DomainTx| {
-            doc.policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
+            policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
             tx.update(change)?;
             tx.audit(record).map(|()| Json::Null)
         });
@@ -257,18 +163,7 @@ impl Control {
         password: Secret<String>,
         source: &str,
     ) -> Result<Login, ControlError> {
-        self.logins.attempt(username, source, self.clock.now())?;
-        let found = self.reader.find_object(None, TYPE, &name_key(username)).await?;
-        let user = found.and_then(UserRecord::from_object);
-        let kept = user.as_ref().map(|user| user.doc.password.clone());
-        let same = self.logins.passwords.verify(password, kept).await?;
-        let Some(user) = user.filter(|_| same) else {
-            tracing::info!(source, "a login was refused");
-            return Err(ControlError::new(WireCode::Unauthorized, "Invalid username or password"));
-        };
-        self.logins.succeeded(username, source, self.clock.now());
-        let token = self.logins.token(&user.id, user.doc.role, self.clock.now());
-        Ok(Login { user: user.view(), token })
+        Ok(self.authenticator.login(username, password, source, self.clock.now()).await?)
     }
 
     /// Whether policies may be attached to a user.
@@ -283,17 +178,7 @@ impl Control {
 
     async fn new_user(&self, new: NewUser) -> Result<NewObject, ControlError> {
         check_text("username", &new.username, LONGEST_USERNAME)?;
-        passwords::check(&new.username, &new.password)?;
-        let password = self.logins.passwords.hash(new.password).await?.into();
-        let doc = UserDoc { username: new.username, role: new.role, password, policy_ids: Vec::new() };
-        Ok(NewObject {
-            id: ids::mint("user"),
-            type_name: TYPE.to_owned(),
-            project: None,
-            keys: vec![name_key(&doc.username)],
-            doc: serde_json::to_value(&doc).unwrap_or_default(),
-            links: Vec::new(),
-        })
+        Ok(self.authenticator.new_user(ids::mint("user"), new).await?)
     }
 
     async fn insert_user(
@@ -315,10 +200,6 @@ impl Control {
 
 fn all(limit: usize, offset: usize) -> ListQuery {
     ListQuery { type_name: TYPE.to_owned(), projects: Vec::new(), linked: None, limit, offset }
-}
-
-fn name_key(username: &str) -> UniqueKey {
-    UniqueKey { key: "username".to_owned(), value: username.to_owned() }
 }
 
 fn missing(id: &str) -> DomainError {

@@ -171,7 +171,7 @@ impl Control {
             for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
                 demand_none(tx, &project, type_name)?;
             }
-            crate::access::tokens::revoke_all_of(tx, &project)?;
+            formwork_identity::tokens::revoke_all_of(tx, &project)?;
             tx.delete(project.as_str())?;
             tx.audit(record).map(|()| Json::Null)
         });

@@ -1,5 +1,5 @@
-//! JSON Web Tokens of exactly one kind: signed with HMAC-SHA-256, with the claims below. What says
-//! of itself that it is anything else is no token of ours.
+//! JSON Web Tokens for logins, signed with HMAC-SHA-256. A token with another algorithm or other claims is
+//! rejected.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD as BASE64;

@@ -1,9 +1,8 @@
-//! Logging in: how often it may be tried, and what a login's token is signed with.
+//! Rate limits for login attempts, and the signing of login tokens.
 
-use super::jwt;
-use super::passwords::Passwords;
-use crate::{ControlError, Role};
-use formwork_model::{ActorId, InstanceKey, Secret, Timestamp, WireCode};
+use crate::passwords::Passwords;
+use crate::{IdentityError, Role, jwt};
+use formwork_model::{ActorId, InstanceKey, Secret, Timestamp};
 use std::collections::HashMap;
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -75,17 +74,12 @@ impl Logins {
     /// count against them, not what others at the same source do with other accounts.
     ///
     /// # Errors
-    /// `RATE_LIMITED` if there were too many already.
-    pub(crate) fn attempt(&self, username: &str, source: &str, now: Timestamp) -> Result<(), ControlError> {
+    /// There were too many already.
+    pub(crate) fn attempt(&self, username: &str, source: &str, now: Timestamp) -> Result<(), IdentityError> {
         let (pair, source) = self.places(username, source);
         let wait = self.locked(|limiter| limiter.attempt(pair, source, now));
         let Some(millis) = wait else { return Ok(()) };
-        let seconds = millis.div_euclid(1_000) + 1;
-        Err(ControlError::new(
-            WireCode::RateLimited,
-            format!("Too many attempts to log in. Try again in {seconds} seconds."),
-        )
-        .with_meta(serde_json::json!({ "retry_after_seconds": seconds })))
+        Err(IdentityError::TooManyAttempts { seconds: millis.div_euclid(1_000) + 1 })
     }
 
     /// Takes an attempt that succeeded back, with the failures of that source with that account, and
@@ -223,8 +217,7 @@ mod tests {
             logins.attempt("ada", "10.0.0.1", NOW).expect("one of ten");
         }
         let error = logins.attempt("ada", "10.0.0.1", NOW.plus(60_000)).expect_err("one too many");
-        assert_eq!(error.to_string(), "RATE_LIMITED: Too many attempts to log in. Try again in 841 seconds.");
-        assert_eq!(error.meta, Some(serde_json::json!({ "retry_after_seconds": 841 })));
+        assert_eq!(error.to_string(), "Too many attempts to log in. Try again in 841 seconds.");
         logins.attempt("bob", "10.0.0.1", NOW).expect("somebody else");
         logins.attempt("ada", "10.0.0.1", NOW.plus(15 * 60_000)).expect("the window is over");
     }

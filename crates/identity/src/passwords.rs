@@ -1,11 +1,10 @@
-//! Passwords: kept as Argon2id hashes, and compared at the same cost whether or not there is
-//! something to compare with.
+//! Passwords, stored as Argon2id hashes. Checking one takes the same time whether or not the user exists.
 
-use crate::ControlError;
+use crate::IdentityError;
 use argon2::Argon2;
 use argon2::password_hash::phc::PasswordHash;
 use argon2::password_hash::{PasswordHasher as _, PasswordVerifier as _};
-use formwork_model::{Secret, WireCode};
+use formwork_model::Secret;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::Semaphore;
 
@@ -36,10 +35,10 @@ impl Default for Passwords {
 /// people choose the same few patterns.
 ///
 /// # Errors
-/// `VALIDATION_FAILED`; the password is not quoted.
-pub(crate) fn check(username: &str, password: &Secret<String>) -> Result<(), ControlError> {
+/// The rule that it breaks; the password is not quoted.
+pub(crate) fn check(username: &str, password: &Secret<String>) -> Result<(), IdentityError> {
     let password = password.expose();
-    let problem = if password.chars().count() < LEAST {
+    let rule = if password.chars().count() < LEAST {
         format!("must have at least {LEAST} characters")
     } else if password.len() > MOST {
         format!("must have at most {MOST} bytes")
@@ -50,16 +49,16 @@ pub(crate) fn check(username: &str, password: &Secret<String>) -> Result<(), Con
     } else {
         return Ok(());
     };
-    Err(ControlError::new(WireCode::ValidationFailed, format!("`password` {problem}")))
+    Err(IdentityError::UnacceptablePassword { rule })
 }
 
 impl Passwords {
     /// The hash to keep of a password.
     ///
     /// # Errors
-    /// `INTERNAL_ERROR` if the operating system has no random source.
-    pub(crate) async fn hash(&self, password: Secret<String>) -> Result<String, ControlError> {
-        self.work(move || hash(&password)).await?.ok_or_else(cannot_hash)
+    /// The operating system has no random source.
+    pub(crate) async fn hash(&self, password: Secret<String>) -> Result<String, IdentityError> {
+        self.work(move || hash(&password)).await?.ok_or(IdentityError::Hashing)
     }
 
     /// Whether this is the password of a hash; `None`: of nobody's, which takes as long to tell.
@@ -70,7 +69,7 @@ impl Passwords {
         &self,
         password: Secret<String>,
         kept: Option<Arc<str>>,
-    ) -> Result<bool, ControlError> {
+    ) -> Result<bool, IdentityError> {
         let known = kept.is_some();
         let kept = match kept {
             Some(kept) => kept,
@@ -80,7 +79,7 @@ impl Passwords {
         Ok(known && same)
     }
 
-    async fn dummy(&self) -> Result<Arc<str>, ControlError> {
+    async fn dummy(&self) -> Result<Arc<str>, IdentityError> {
         if let Some(dummy) = self.dummy.get() {
             return Ok(dummy.clone());
         }
@@ -93,7 +92,7 @@ impl Passwords {
     async fn work<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, ControlError> {
+    ) -> Result<T, IdentityError> {
         // The semaphore is never closed. The place is the job's: it goes on when whoever waits for
         // it goes away, and holds its memory and its core until it is done.
         let place = self.places.clone().acquire_owned().await;
@@ -102,12 +101,8 @@ impl Passwords {
             drop(place);
             done
         };
-        tokio::task::spawn_blocking(job).await.map_err(|_| cannot_hash())
+        tokio::task::spawn_blocking(job).await.map_err(|_| IdentityError::Hashing)
     }
-}
-
-fn cannot_hash() -> ControlError {
-    ControlError::new(WireCode::InternalError, "a password could not be hashed")
 }
 
 fn hash(password: &Secret<String>) -> Option<String> {
@@ -132,7 +127,7 @@ mod tests {
     #[test]
     fn a_password_is_long_enough_and_not_the_name() {
         let problem =
-            |password: &str| check("Ada-Lovelace", &secret(password)).err().map(|error| error.message);
+            |password: &str| check("Ada-Lovelace", &secret(password)).err().map(|error| error.to_string());
         assert_eq!(problem("correct horse"), None);
         assert_eq!(problem("ünïcödé€"), None, "characters are counted, not bytes");
         assert_eq!(problem("short").as_deref(), Some("`password` must have at least 8 characters"));

@@ -1,11 +1,11 @@
-//! Who asks.
+//! The authenticated caller and its role.
 
 use formwork_iam::Subject;
 use formwork_model::{ActorId, ProjectId};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// What somebody is, before any policy.
+/// A user's role, which applies before any policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
@@ -46,12 +46,12 @@ pub struct Principal {
 
 impl Principal {
     /// Whether nothing but `scope` limits what they may do.
-    pub(crate) fn is_unlimited(&self) -> bool {
+    pub fn is_unlimited(&self) -> bool {
         self.role == Role::Admin && self.subject.is_unlimited()
     }
 
     /// Whether they have the admin role beyond one project.
-    pub(crate) fn is_admin(&self) -> bool {
+    pub fn is_admin(&self) -> bool {
         self.role == Role::Admin && self.scope.is_none()
     }
 }

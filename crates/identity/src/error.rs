@@ -1,0 +1,32 @@
+//! How authentication fails.
+
+use formwork_store_core::StoreError;
+
+/// A rejected credential, or a fault while checking or storing one.
+#[derive(Debug, thiserror::Error)]
+pub enum IdentityError {
+    /// The bearer token is unknown, expired or revoked.
+    #[error("Unauthorized")]
+    InvalidToken,
+    /// The user does not exist or has another password. The two cases are not told apart.
+    #[error("Invalid username or password")]
+    InvalidLogin,
+    /// Too many logins failed.
+    #[error("Too many attempts to log in. Try again in {seconds} seconds.")]
+    TooManyAttempts {
+        /// How long to wait.
+        seconds: i64,
+    },
+    /// A new password breaks a rule.
+    #[error("`password` {rule}")]
+    UnacceptablePassword {
+        /// The rule, such as "must have at least 8 characters".
+        rule: String,
+    },
+    /// Hashing failed.
+    #[error("a password could not be hashed")]
+    Hashing,
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+}

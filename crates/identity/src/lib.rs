@@ -1,0 +1,20 @@
+//! Who the caller is: users, passwords, logins and tokens, and the [`Authenticator`] that turns a bearer token into a
+//! [`Principal`].
+//!
+//! **Architecture invariant:** nothing here decides what a caller may do. `formwork-iam` evaluates policies, and the use
+//! cases of `formwork-control` check permissions before they write the records that this crate builds.
+
+mod authenticate;
+mod error;
+mod jwt;
+mod logins;
+mod passwords;
+mod principal;
+pub mod tokens;
+pub mod users;
+
+pub use authenticate::{ApiKey, Authenticator, Directory};
+pub use error::IdentityError;
+pub use principal::{Principal, Role};
+pub use tokens::{NewToken, TokenRecord};
+pub use users::{Login, NewUser, UserView};
