@@ -10,7 +10,7 @@ use crate::session::Session;
 use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, say};
 use formwork_api::FormaCommand;
-use formwork_model::{OperationStatus, SourceMap};
+use formwork_model::{OperationStatus, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
@@ -57,26 +57,15 @@ impl Work<'_> {
             // Within the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
-        let machine = self.output.output_consumer == Consumer::Machine;
+        if self.yes
+            && !self.simulate
+            && let Some(begun) = self.start_at_once(session, &mut request, &drawn).await?
+        {
+            return self.finish(session, &request, &begun).await;
+        }
         let mut planned = self.submit(session, &request, &drawn).await?;
         demand_only_was_read(&request, &planned)?;
-        error::print_details_in(&planned["plan"]["warnings"], "warning", &drawn);
-        let changed = if machine {
-            planned["changes_required"] == true
-        } else {
-            if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
-                say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
-            }
-            let changed = plan::print(&planned["plan"], self.shown);
-            shown::print_drift(&planned["drift"]);
-            let drifted = planned["drift"].as_array().is_some_and(|drift| !drift.is_empty());
-            if drifted && self.simulate && self.verb == "apply" && !request.force {
-                say(format_args!(
-                    "apply: would be refused, with exit code 3: take the changes into the forma, or overwrite them with `--force`"
-                ));
-            }
-            changed
-        };
+        let changed = self.show(&request, &planned, &drawn);
         if let Some(path) = self.plan_out {
             let text = planned.as_object_mut().and_then(|members| members.shift_remove("plan_file"));
             plan_file::write(path, text.as_ref().and_then(Value::as_str).unwrap_or_default())?;
@@ -88,7 +77,7 @@ impl Work<'_> {
             ));
         }
         if self.simulate {
-            if machine {
+            if self.is_machine() {
                 print(&planned, self.output.output_schema)?;
             }
             return Ok(if changed { Exit::Changes } else { Exit::Done });
@@ -101,13 +90,76 @@ impl Work<'_> {
         request.simulate = false;
         request.plan_hash = planned["plan"]["plan_hash"].as_str().map(str::to_owned);
         let begun = self.submit(session, &request, &drawn).await?;
+        self.finish(session, &request, &begun).await
+    }
+
+    /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
+    ///
+    /// Returns `None` if the agent is too old for the request. It has done nothing then.
+    async fn start_at_once(
+        &self,
+        session: &Session,
+        request: &mut FormaCommand,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Option<Value>, CommandError> {
+        request.simulate = false;
+        let answer = self.submit(session, request, drawn).await;
+        request.simulate = true;
+        let refusal = match &answer {
+            Ok(begun) => {
+                self.show(request, begun, drawn);
+                return answer.map(Some);
+            }
+            Err(CommandError::Refused { error, .. }) if error.status < 500 => &error.body,
+            Err(_) => return answer.map(Some),
+        };
+        if refusal.meta.as_ref().is_some_and(|meta| meta.get("unknownFields").is_some()) {
+            return Ok(None);
+        }
+        // A refusal has no plan, and the user needs it to see the drift or the dependents. Only a request that is
+        // invalid in itself cannot be planned at all.
+        let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
+        if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
+            self.show(request, &self.submit(session, request, drawn).await?, drawn);
+        }
+        answer.map(Some)
+    }
+
+    /// Prints a plan with its warnings and drift. Returns whether it changes anything.
+    fn show(&self, request: &FormaCommand, planned: &Value, drawn: &Arc<SourceMap>) -> bool {
+        error::print_details_in(&planned["plan"]["warnings"], "warning", drawn);
+        if self.is_machine() {
+            return planned["changes_required"] == true;
+        }
+        if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
+            say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
+        }
+        let changed = plan::print(&planned["plan"], self.shown);
+        shown::print_drift(&planned["drift"]);
+        let drifted = planned["drift"].as_array().is_some_and(|drift| !drift.is_empty());
+        if drifted && self.simulate && self.verb == "apply" && !request.force {
+            say(format_args!(
+                "apply: would be refused, with exit code 3: take the changes into the forma, or overwrite them with `--force`"
+            ));
+        }
+        changed
+    }
+
+    /// Follows the operation that a request started, if any, and prints the result.
+    async fn finish(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        begun: &Value,
+    ) -> Result<Exit, CommandError> {
+        let machine = self.is_machine();
         let Some(operation) = begun["command_id"].as_str() else {
             if machine {
-                print(&begun, self.output.output_schema)?;
+                print(begun, self.output.output_schema)?;
             }
             return Ok(Exit::Done);
         };
-        if let Some(exit) = follow(session, operation, Some(self.next(&request))).await? {
+        if let Some(exit) = follow(session, operation, Some(self.next(request))).await? {
             return Ok(exit);
         }
         if !machine && self.layout == Layout::Detailed {
@@ -137,14 +189,21 @@ impl Work<'_> {
         }
         let FormaDecisions { adopt, discard } = self.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
+        // An agent that would ignore `--only` and apply everything does not know `take_over` either, and so rejects
+        // the request before it does anything.
+        let guards_only = has_only(request) && !request.simulate && request.plan_hash.is_none();
         let query = [
             ("unknown_outcomes", outcomes.as_deref()),
             ("source_project", self.source.project.as_deref()),
-            ("take_over", self.take_over.then_some("true")),
+            ("take_over", self.take_over.then_some("true").or(guards_only.then_some("false"))),
         ];
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         let client = session.client().clone().with_timeout(None);
         answered(client.submit_command_with_query(request, &query).await, drawn)
+    }
+
+    fn is_machine(&self) -> bool {
+        self.output.output_consumer == Consumer::Machine
     }
 
     fn next(&self, request: &FormaCommand) -> Next<'_> {
@@ -170,11 +229,14 @@ impl Work<'_> {
     }
 }
 
+fn has_only(request: &FormaCommand) -> bool {
+    request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some())
+}
+
 /// An older agent ignores `--only` and would apply everything. A current one answers with a warning about it.
 fn demand_only_was_read(request: &FormaCommand, planned: &Value) -> Result<(), CommandError> {
-    let has_only = request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some());
     let mut warnings = planned["plan"]["warnings"].as_array().into_iter().flatten();
-    if has_only && !warnings.any(|warning| warning["path"] == "Selection") {
+    if has_only(request) && !warnings.any(|warning| warning["path"] == "Selection") {
         return Err(CommandError::Agent(
             "the agent is too old for `--only`; upgrade and restart it".to_owned(),
         ));

@@ -32,6 +32,7 @@ mod secrets;
 mod storm;
 mod talkative;
 mod tried;
+mod unattended;
 mod unruly;
 mod upkeep;
 mod versioned;
