@@ -50,8 +50,7 @@ pub struct InstalledPlugin {
     pub types: Vec<TypeName>,
 }
 
-/// All types of an instance. Fixed from the start to the end of a process, so that no deploy can
-/// see two sets (seed 4, "Configuration").
+/// All types of an instance. They are fixed for the life of the process, so a deploy never sees two different sets.
 pub(crate) struct TypeCatalog {
     platform: Arc<PlatformCatalog>,
     custom: CustomTypes,

@@ -1,5 +1,5 @@
-//! What must be permitted before a request is looked at any closer: a permission failure on a write
-//! is answered before what is wrong with the body (`formations-behaviour.md` §1.1).
+//! Permission checks that run before a request's body is validated, so that a forbidden write gets a permission error
+//! even if its body is invalid.
 //!
 //! A use case decides for itself first of all; this is for requests that do not get that far.
 

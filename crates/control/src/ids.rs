@@ -1,4 +1,4 @@
-//! Public ids: a prefix and 16 random base-62 characters (`formations-behaviour.md` §1.4).
+//! Public ids: a prefix and 16 random base-62 characters.
 
 use rand::RngExt as _;
 

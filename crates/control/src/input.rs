@@ -63,8 +63,7 @@ pub(crate) fn supplied(parameters: Option<&Parameters>, is_update: bool) -> Supp
     Supplied { values, is_update }
 }
 
-/// Static metadata must be an object without expressions (seed 4, "The template metadata block is
-/// the only metadata substitution site").
+/// Checks that static metadata is an object without expressions. Only a template's `metadata` block is substituted.
 pub(crate) fn check_metadata(metadata: Option<&Json>) -> Result<(), ControlError> {
     let Some(metadata) = metadata else { return Ok(()) };
     if !metadata.is_object() {

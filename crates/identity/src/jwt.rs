@@ -8,7 +8,7 @@ use hmac::{Hmac, KeyInit as _, Mac as _};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;
 
-/// What a login's token says (`formations-behaviour.md` §6.1).
+/// The claims of a login token.
 ///
 /// A token with a claim that a login does not have is no login: whoever signs others with the same
 /// key confines them by such claims (`prj`, to one project), which must not be passed over.

@@ -20,8 +20,8 @@ pub(crate) enum Verb {
     Delete,
 }
 
-/// What a write of a type takes (seed 4, "A Formation Only Does What the Caller Could Do
-/// Directly"): the one place where a route and a formation both ask.
+/// The action that a write of a type requires. Routes and formations both use this, so a formation can do only what its
+/// caller could do directly.
 fn required(iam: &IamActions, verb: Verb) -> Option<&Arc<str>> {
     match verb {
         Verb::Create => Some(&iam.create),

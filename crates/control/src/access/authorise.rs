@@ -219,8 +219,7 @@ pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Resu
     })
 }
 
-/// The project a request is for: the one it names, else the credential's own, else the default
-/// one (`formations-behaviour.md` §1.2, notes).
+/// The project of a request: the one that it names, else the credential's, else the default project.
 pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
     match (named, &p.scope) {
         (Some(named), Some(scope)) if named != scope => Err(ControlError::new(

@@ -36,7 +36,7 @@ const LOOKER: &str = "agent:sync";
 pub struct Synchronize {
     /// In which project.
     pub project_id: Option<ProjectId>,
-    /// Which resources (`forma-behaviour.md` §7.1); all if nothing is said.
+    /// A query that selects the resources. By default, all of them.
     pub query: Option<String>,
 }
 

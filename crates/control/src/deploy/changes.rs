@@ -16,7 +16,7 @@ pub struct PlanChange {
     pub logical_id: String,
     /// Its type.
     pub resource_type: TypeName,
-    /// `create`, `update`, `delete`, `no-op`; ours: `replace`, `adopt`.
+    /// `create`, `update`, `delete`, `no-op`, `replace` or `adopt`.
     pub action: &'static str,
     /// Its object, where there is one.
     pub physical_resource_id: Option<NativeId>,

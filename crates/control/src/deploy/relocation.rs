@@ -56,7 +56,7 @@ struct Check<'a> {
 
 impl Deployer {
     /// Finds out which rows move to another target and which targets only change their address; the latter lose their
-    /// [`fixed`](formwork_model::Handling::fixed) paths. Objects that were read at their new address are added to
+    /// [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are added to
     /// `observed`, since the old one may no longer answer.
     ///
     /// # Errors

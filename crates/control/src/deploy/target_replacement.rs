@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Deployer {
-    /// Why a row keeps its target from becoming another one (seed 1, "portable"): it may not be created anew elsewhere,
-    /// or it isn't known what there is of it. `leaves`: its object goes away or elsewhere before that.
+    /// Why a row blocks the replacement of its target: its type is not portable, or its state is unknown. `leaves`
+    /// means that its object is deleted or moved first.
     pub(crate) fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {
         let is_there = |at: &TargetRev| at.name.as_str() == target;
         if row.intent.as_ref().is_some_and(|intent| is_there(&intent.target)) {

@@ -157,8 +157,8 @@ impl Control {
         Ok(reached.into_values().map(|row| Dependent { goes: goes(&row), row }).collect())
     }
 
-    /// Refuses to make a target another one while something lives there that may not be created anew elsewhere, in
-    /// whichever stack (seed 1, "portable"), or of which it isn't known what there is of it.
+    /// Rejects the replacement of a target if any stack has a resource there that is not portable or whose state is
+    /// unknown.
     ///
     /// # Errors
     /// All that stands in the way, at the place of what changes.

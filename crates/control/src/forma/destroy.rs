@@ -40,7 +40,7 @@ pub struct DestroyForma {
 pub enum DestroySelector {
     /// Those that a forma declares.
     Declared(Arc<Forma>),
-    /// Those that a query finds (`forma-behaviour.md` §7.1).
+    /// The resources that match a query.
     Found(String),
     /// All of a stack.
     Stack(String),

@@ -7,8 +7,8 @@ use crate::{Control, ControlError};
 use formwork_forma::extract::write::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma::{Annotations, stack_id};
 use formwork_model::{
-    Expr, ExprLeaf, Handling, Json, Part, Path, ProjectId, Ref, RefPath, RefTarget, ResourceDesired, Row,
-    RowId, StackKey, TargetRev, Visibility,
+    Expr, ExprLeaf, Json, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired,
+    Row, RowId, StackKey, TargetRev, Visibility,
 };
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -57,7 +57,7 @@ impl Control {
             metadata: row.declared_metadata(),
             properties_path: path.key("properties"),
             path,
-            handling: Handling { follows: Some(row.id.clone()), ..Handling::default() },
+            handling: PlanOverrides { follows: Some(row.id.clone()), ..PlanOverrides::default() },
         }))
     }
 

@@ -1,5 +1,5 @@
-//! A patch names only what it changes, and a provider is sent the whole object: what a patch leaves out of a resource is
-//! filled in from what is there, so that nothing is taken away (`forma-behaviour.md` §4.4).
+//! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
+//! therefore filled in from the live state, so that nothing is removed.
 
 use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;

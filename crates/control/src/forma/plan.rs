@@ -20,7 +20,7 @@ use formwork_model::{
     OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId, StackId, StackKey,
     TARGET_STACK, is_target_stack, target_stack,
 };
-use formwork_planner::{Imports, KnownStacks, PlanRequest, Planning, plan};
+use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use formwork_store_core::ObjectWrite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -253,9 +253,9 @@ impl Control {
         &self,
         p: &Principal,
         input: &mut FormaPlanInput,
-        mut planning: Planning,
+        mut planning: PlanOutput,
         on_failure: OnFailure,
-    ) -> Result<Planning, ControlError> {
+    ) -> Result<PlanOutput, ControlError> {
         while self.extend(input, &planning.plan, on_failure).await? {
             self.load(p, input).await?;
             planning = self.forma_plan(input)?;
@@ -263,7 +263,7 @@ impl Control {
         Ok(planning)
     }
 
-    pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<Planning, ControlError> {
+    pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<PlanOutput, ControlError> {
         plan(&PlanRequest {
             kind: OperationKind::Update,
             desired: &input.desired,

@@ -375,7 +375,6 @@ mod tests {
         }
     }
 
-    /// Defect 4 of `forma-behaviour.md` §12.1.
     #[test]
     fn a_description_that_is_not_given_stays() {
         for mode in [Mode::Reconcile, Mode::Patch] {
@@ -388,7 +387,6 @@ mod tests {
         }
     }
 
-    /// Defect 3 of `forma-behaviour.md` §12.1.
     #[test]
     fn policies_that_are_as_declared_are_no_change() {
         let declared = stack(None, Some(before().policies));
@@ -397,7 +395,6 @@ mod tests {
         }
     }
 
-    /// Defect 5 of `forma-behaviour.md` §12.1.
     #[test]
     fn a_patch_detaches_no_policy() {
         let declared = stack(None, Some(vec![ttl(5), json!({ "Type": "auto-reconcile" })]));

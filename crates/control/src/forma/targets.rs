@@ -12,8 +12,7 @@ use std::collections::BTreeMap;
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
 impl Control {
-    /// The declared targets that are to become others: a key of their configuration changes whose hint does not say that
-    /// it may (seed 1, "ConfigFieldHint").
+    /// The declared targets that must be replaced, because a create-only key of their configuration changes.
     ///
     /// # Errors
     /// Each target that would be of another namespace: what lives there is of the one that it has.

@@ -18,8 +18,7 @@ use std::sync::Arc;
 const PREFLIGHT_MILLIS: u64 = 30_000;
 
 impl Control {
-    /// Begins a formation's teardown. A blocker that can be foreseen is refused before anything is
-    /// deleted (seed 4, "Rollback on a Failed Deploy").
+    /// Starts to destroy a formation. If a blocker can be foreseen, the request fails before anything is deleted.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `OPERATION_IN_PROGRESS`, `FORMATION_DELETE_FAILED`.

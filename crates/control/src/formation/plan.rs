@@ -60,7 +60,7 @@ pub struct PlannedFormation {
     pub plan: Arc<Plan>,
     /// What a person approves.
     pub hash: PlanHash,
-    /// One change per resource (seed 4, "Plan Diff").
+    /// One change per resource.
     pub changes: Vec<PlanChange>,
     /// What is worth a look.
     pub warnings: Vec<Diagnostic>,
@@ -175,8 +175,8 @@ impl Control {
         AccessRequest::new("formations:PlanFormation", project, Srn::new(project, FORMATION_SRN_TYPE, id))
     }
 
-    /// The request's template, or the stored one where it has none: that is what makes "change
-    /// only the parameters" and "retry a failed deploy" work (seed 4, "Secrets in Templates").
+    /// The request's template, or the stored one if the request has none. This lets a caller change only the
+    /// parameters, or retry a failed deploy, without sending secrets again.
     pub(crate) fn template_or_stored(
         &self,
         input: Option<TemplateInput>,

@@ -71,7 +71,7 @@ impl Control {
     }
 }
 
-/// Every required parameter has a value (seed 4, "Providing Parameter Values").
+/// Checks that every required parameter has a value.
 fn demand_parameters(template: &Template, supplied: &Supplied) -> Result<(), ControlError> {
     let missing = missing_parameters(template, supplied);
     if missing.is_empty() {

@@ -1,7 +1,6 @@
-//! Credentials in the outputs of old records (seed 4, "A generated signing secret is not an
-//! output"): an output that names one is refused today, but a record can be older than the refusal,
-//! or than its type's word that the attribute is a credential. Such an output is shown to nobody;
-//! here it is removed from where it is kept.
+//! Removes credentials from stored outputs. An output that refers to a credential is rejected, but a record can predate
+//! that rule, or the marking of the attribute as a credential. Such outputs are never shown; this module deletes them
+//! from the store.
 
 use super::record::{FormationDoc, FormationRecord, TYPE};
 use crate::access::authorise::AccessRequest;

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 /// The object type of formation records.
 pub(crate) const TYPE: &str = "formation";
 
-/// How far a formation is (seed 4, "The formation stack itself has these statuses").
+/// The status of a formation as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FormationStatus {

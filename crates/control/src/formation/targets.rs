@@ -11,8 +11,8 @@ use formwork_planner::{KnownStacks, MoveFacts};
 use std::collections::BTreeMap;
 
 impl Control {
-    /// Notes of each declared target which keys of its configuration make it another one: those that change, and of
-    /// which its namespace's plugin doesn't say that they may (seed 1, "ConfigFieldHint").
+    /// Marks the configuration keys whose change replaces each declared target: every changed key that the plugin does
+    /// not declare as updatable.
     pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {
         for target in
             desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources).filter(|it| is_target(it))

@@ -25,8 +25,7 @@ const NOT_ASKED: &str =
 pub struct ValidateFormation {
     /// The template.
     pub template: TemplateInput,
-    /// The parameters; `None` leaves them unchecked, an empty object does not (seed 4, "Providing
-    /// Parameter Values").
+    /// The parameter values. `None` skips checking them; an empty object does not.
     pub parameters: Option<Parameters>,
 }
 

@@ -41,7 +41,7 @@ pub struct FormaEdge {
     pub kind: FormaEdgeKind,
 }
 
-/// How one waits for another (seed 1, "EdgeKind").
+/// The kind of a dependency between two resources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FormaEdgeKind {
     /// It refers to it.
@@ -231,7 +231,7 @@ mod tests {
         }
     }
 
-    /// Seed 1, "EdgeKind": the strongest kind is shown, and what is waited for without a reference is told, too.
+    /// The strongest kind of edge is shown, and so are dependencies without a reference.
     #[test]
     fn edges_say_how_one_waits_for_another() {
         let mut steps = vec![

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 pub struct InventoryQuery {
     /// In which project.
     pub project_id: Option<ProjectId>,
-    /// Which of them (`forma-behaviour.md` §7.1); all if nothing is said.
+    /// A query that selects the items. By default, all of them.
     pub query: Option<String>,
 }
 

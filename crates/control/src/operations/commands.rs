@@ -20,7 +20,7 @@ const BATCH: usize = 100;
 pub struct CommandQuery {
     /// In which project.
     pub project_id: Option<ProjectId>,
-    /// Which of them (`forma-behaviour.md` §7.1); all if nothing is said.
+    /// A query that selects the commands. By default, all of them.
     pub query: Option<String>,
 }
 

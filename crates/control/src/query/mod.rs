@@ -1,5 +1,4 @@
-//! The query language of inventories and commands: `stack:site -type:AWS::* label:"my bucket"`
-//! (`forma-behaviour.md` §7.1).
+//! The query language of inventories and commands, such as `stack:site -type:AWS::* label:"my bucket"`.
 //!
 //! Pure: a text becomes a [`Query`] or one error with its place, and a query says which records pass.
 //!

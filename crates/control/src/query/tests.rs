@@ -69,9 +69,9 @@ fn terms_name_fields_and_all_fields_must_pass() {
     }
 }
 
-/// `forma-behaviour.md` §12.1, defect 6: the `::` of a type needs no escaping, in no kind of query.
+/// The `::` in a type name needs no escaping in any kind of query.
 #[test]
-fn defect_6_colons_of_a_type_are_part_of_its_name() {
+fn colons_of_a_type_are_part_of_its_name() {
     for vocabulary in [&RESOURCES, &DESTROYABLE] {
         for text in ["type:AWS::S3::Bucket", r"type:AWS\:\:S3\:\:Bucket", r#"type:"AWS::S3::Bucket""#] {
             let query = Query::parse(text, vocabulary).expect(text);
@@ -83,18 +83,18 @@ fn defect_6_colons_of_a_type_are_part_of_its_name() {
     assert!(!query("type:AWS::EC2::*").passes(&bucket()));
 }
 
-/// Defect 6: a truth value that is none is refused, for commands too.
+/// A value that is not a boolean is rejected, also in a query of commands.
 #[test]
-fn defect_6_no_value_of_managed_panics() {
+fn no_value_of_managed_panics() {
     for text in ["managed:", "managed:maybe", "managed:\"\"", "-managed:1", "managed:TRUE"] {
         assert!(Query::parse(text, &COMMANDS).is_err(), "{text}");
     }
     assert!(Query::parse("managed:true", &COMMANDS).is_ok());
 }
 
-/// Defect 6: a term that a query of targets does not have is refused with those that it has.
+/// An unknown term in a query of targets is rejected, and the error lists the valid terms.
 #[test]
-fn defect_6_unknown_terms_are_refused_with_the_known_ones() {
+fn unknown_terms_are_refused_with_the_known_ones() {
     let (message, at, hint, note) = mistake("label:a discoverble:true", &TARGETS);
     assert_eq!(message, "there is no field `discoverble` of targets");
     assert_eq!((&*at, &*hint), ("discoverble", "did you mean `discoverable`?"));

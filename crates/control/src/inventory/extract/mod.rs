@@ -28,7 +28,7 @@ use std::sync::Arc;
 pub struct ExtractForma {
     /// Of which project.
     pub project_id: Option<ProjectId>,
-    /// Which resources (`forma-behaviour.md` §7.1); all if nothing is said.
+    /// A query that selects the resources. By default, all of them.
     pub query: Option<String>,
     /// In how many files.
     pub split: Split,

@@ -122,7 +122,7 @@ impl Output {
         parents
     }
 
-    /// Reads the schema packages of what was found, each as far as its modules count (seed 2).
+    /// Reads the schema packages of the selected resources, each narrowed to the API version in use.
     fn read<T>(
         &self,
         material: &Material,
