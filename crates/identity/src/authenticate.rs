@@ -129,7 +129,7 @@ impl Authenticator {
         Ok(known.map(TokenRecord::from))
     }
 
-    /// Follows a credential to who was there before any: a user, or the data directory's token.
+    /// Follows the creators of a credential to its owner: a user, or the data directory's token.
     async fn follow(&self, credential: Credential) -> Result<(ActorId, CredentialLimits), IdentityError> {
         let mut limits = CredentialLimits { layers: Vec::new(), scope: None };
         let mut credential = credential;
@@ -159,7 +159,7 @@ impl Authenticator {
         Err(InvalidToken)
     }
 
-    /// A user, or the data directory's token, under the limits of a trail.
+    /// The principal of a user or of the data directory's token, within the limits of the credential.
     async fn principal(&self, id: &ActorId, limits: CredentialLimits) -> Result<Principal, IdentityError> {
         let object = self.reader.object(id.as_str()).await?.ok_or(InvalidToken)?;
         let (role, own) = if object.type_name == tokens::TYPE {
@@ -205,7 +205,7 @@ impl Authenticator {
 }
 
 impl CredentialLimits {
-    /// Confines what follows to a project; one that is confined to two can do nothing.
+    /// Confines the credential to a project. One that is confined to two is invalid.
     fn confine(&mut self, project: ProjectId) -> Result<(), IdentityError> {
         match &self.scope {
             Some(scope) if *scope != project => Err(InvalidToken),

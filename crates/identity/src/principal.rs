@@ -28,29 +28,29 @@ impl Role {
 /// An authenticated caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Principal {
-    /// Who it is; stored on what they start, so that recovery runs as them.
+    /// The caller. It is stored on operations, so that recovery runs as the same actor.
     pub actor: ActorId,
-    /// Who stands behind the credential: the user, or the token that made a key.
+    /// The owner of the credential: the user, or the token that created a key.
     pub owner: ActorId,
-    /// The role of whoever stands behind the credential.
+    /// The owner's role.
     pub role: Role,
-    /// What the credential permits: the owner's permissions, and each limit of the keys between.
+    /// The owner's permissions, narrowed by each key in between.
     pub subject: Arc<Subject>,
     /// The one project the credential is confined to.
     pub scope: Option<ProjectId>,
-    /// The project that is meant where a request names none.
+    /// The project of a request that names none.
     pub default_project: Option<ProjectId>,
-    /// The W3C trace context (`traceparent`) of the request that they make; plugins are told it.
+    /// The W3C trace context (`traceparent`) of the request, which is passed to plugins.
     pub trace: Option<String>,
 }
 
 impl Principal {
-    /// Whether nothing but `scope` limits what they may do.
+    /// Whether only `scope` limits the caller.
     pub fn is_unlimited(&self) -> bool {
         self.role == Role::Admin && self.subject.is_unlimited()
     }
 
-    /// Whether they have the admin role beyond one project.
+    /// Whether the caller is an admin and not confined to a project.
     pub fn is_admin(&self) -> bool {
         self.role == Role::Admin && self.scope.is_none()
     }

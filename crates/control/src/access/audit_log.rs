@@ -104,7 +104,7 @@ impl Control {
         Ok(())
     }
 
-    /// Writes down a read of a list, in each project that it was of and whose audit has reads.
+    /// Audits a list request in each of its projects that audits reads.
     ///
     /// # Errors
     /// As [`audit_read`](Self::audit_read).

@@ -47,7 +47,7 @@ impl<'a> AccessRequest<'a> {
     }
 }
 
-/// A write that was allowed. Whoever carries it out writes this down in the same transaction.
+/// An allowed write. The code that performs the write must record this in the same transaction.
 #[derive(Debug)]
 #[must_use = "a decision on a write is audited with its effect"]
 pub(crate) struct Permit(AuditRecord);
@@ -219,7 +219,7 @@ pub(crate) fn demand_project(tx: &mut dyn DomainTx, project: &ProjectId) -> Resu
     })
 }
 
-/// The project of a request: the one that it names, else the credential's, else the default project.
+/// The project of a request: the one that it names, else the credential's, else the default.
 pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
     match (named, &p.scope) {
         (Some(named), Some(scope)) if named != scope => Err(ControlError::new(
@@ -238,7 +238,7 @@ pub(crate) fn project_of(p: &Principal, named: Option<&ProjectId>) -> Result<Pro
     }
 }
 
-/// Whether the credential reaches into a project at all.
+/// Whether the credential can access a project at all.
 pub(crate) fn sees(p: &Principal, project: &ProjectId) -> bool {
     p.scope.as_ref().is_none_or(|scope| scope == project)
 }
@@ -250,17 +250,17 @@ fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
     decision
 }
 
-/// Whether the principal may do something. For what only reads.
+/// Whether the principal is allowed an action. For reads; writes use [`Control::permit`].
 pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
     decision(p, question).allowed
 }
 
-/// Demands that the principal may read something; a refusal is not audited.
+/// Requires permission for a read. A denial is not audited.
 pub(crate) fn demand(p: &Principal, question: &AccessRequest<'_>) -> Result<(), ControlError> {
     if may(p, question) { Ok(()) } else { Err(forbidden()) }
 }
 
-/// Writes down that something which was permitted as such is refused for what it contains.
+/// Audits that a request which was allowed as such is denied because of its contents.
 pub(crate) async fn refuse(
     store: &dyn Store,
     permits: impl Into<Permits>,

@@ -49,7 +49,7 @@ impl Control {
         }
     }
 
-    /// What is set of a project; of one that is not there, nothing.
+    /// The settings of a project, or the defaults if it does not exist.
     pub(crate) async fn project_settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
         let found = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
         Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
@@ -60,8 +60,7 @@ impl Control {
         found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
     }
 
-    /// Demands that a project is there, before anything is done for it. Whether it still is when
-    /// something is made in it is asked again then.
+    /// Checks that a project exists. A write checks again in its own transaction.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
@@ -69,7 +68,7 @@ impl Control {
         self.project(id).await.map(drop)
     }
 
-    /// Of these projects, or of all, those whose audit has reads.
+    /// The projects that audit reads, among these or among all.
     pub(super) async fn reads_audited(
         &self,
         among: Option<&[ProjectId]>,

@@ -53,7 +53,7 @@ struct PermissionCheck<'a> {
 }
 
 impl Deployer {
-    /// What the principal needs, and lacks, to carry out a plan.
+    /// The actions that a plan requires, and those that the principal lacks.
     ///
     /// # Errors
     /// Faults of the store.
@@ -94,7 +94,7 @@ impl Deployer {
         Ok(required)
     }
 
-    /// Demands every action that a plan takes. `subject` is the formation, as far as it has an id.
+    /// Requires every action of a plan. `subject` is the id or name of the formation, for the audit log.
     ///
     /// # Errors
     /// `FORBIDDEN` with all of `meta.denied_actions`; nothing was changed, and the refusal is in the
@@ -120,7 +120,7 @@ impl Deployer {
     }
 }
 
-/// A plan that may be carried out.
+/// Proof that the caller may start a plan.
 #[derive(Debug)]
 #[must_use = "a decision on a write is audited with its effect"]
 pub(crate) struct PermittedPlan {

@@ -16,19 +16,19 @@ pub struct PlanChange {
     pub logical_id: String,
     /// Its type.
     pub resource_type: TypeName,
-    /// `create`, `update`, `delete`, `no-op`, `replace` or `adopt`.
+    /// `create`, `update`, `replace`, `adopt`, `delete`, `no-op`, `replace-cleanup` or `replace-retained`.
     pub action: &'static str,
     /// Its object, where there is one.
     pub physical_resource_id: Option<NativeId>,
     /// The properties compared; none for a delete.
     pub diff: Option<PlanDiff>,
-    /// What was changed out of band that the declaration does not say.
+    /// The drift that the declaration does not already contain.
     pub drift: Option<Unabsorbed>,
-    /// Why.
+    /// The reason for the change.
     pub cause: Option<Cause>,
     /// Where it is declared.
     pub place: Option<Place>,
-    /// What differs, and what its plugin warns of.
+    /// The properties that differ, and the plugin's warnings.
     pub details: ChangeDetails,
 }
 
@@ -165,7 +165,7 @@ fn only_moves(plan: &Plan, step: &Step) -> bool {
     step.action == Action::NoOp && before.any(|on| on.row == step.row && on.move_source().is_some())
 }
 
-/// Whether a step is what follows the adoption that a change shows: all of it is one change.
+/// Whether a step follows an import and belongs to the same change.
 fn adopts(plan: &Plan, step: &Step, last: &PlanChange) -> bool {
     let before = step.id.0.checked_sub(1).and_then(|at| plan.step(StepId(at)));
     let follows = |before: &Step| matches!(before.action, Action::Adopt { .. }) && before.row == step.row;
@@ -195,7 +195,7 @@ fn desired(step: &Step, row: Option<&Row>) -> Json {
     }
 }
 
-/// How a step shows in a plan on the wire; a step that is part of another one's change does not.
+/// The action that the API shows for a step. A step that is part of another change has none.
 fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
     match &step.action {
         Action::Create => Some("create"),
@@ -212,8 +212,8 @@ fn wire_action(plan: &Plan, step: &Step) -> Option<&'static str> {
     }
 }
 
-/// Whether the cleanup on this condition is of what an earlier operation replaced, or may have; that
-/// of what this plan replaces is part of the replacement.
+/// Whether a cleanup with this condition is left over from an earlier operation, not part of a replacement in
+/// this plan.
 fn is_left_over(plan: &Plan, when: &Condition) -> bool {
     match when {
         Condition::Always => true,

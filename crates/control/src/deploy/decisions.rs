@@ -6,8 +6,8 @@ use formwork_model::{Action, IntentKind, NativeId, Plan, Row, RowRef, Step, Step
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 
-/// For each resource whose create has no known outcome: the object that it made, or `None` if it made none. A
-/// resource is named by `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+/// For each resource whose create has an unknown outcome: the object that it created, or `None` if it created
+/// none. A key is `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 pub type Decisions = IndexMap<String, Option<NativeId>>;
 
 /// Checks that each decision names one unknown outcome of a plan, for a request that only simulates.

@@ -32,8 +32,8 @@ impl ImportRequest<'_> {
 }
 
 impl Deployer {
-    /// What there is of the objects that declarations import and that no row of theirs has yet: an
-    /// object of the project and of the type, which the caller may see and no other formation owns.
+    /// Reads the objects that declarations import and that have no row yet. Each must be of the project and the
+    /// declared type, visible to the caller, and not managed by another stack.
     ///
     /// # Errors
     /// `RATE_LIMITED`.

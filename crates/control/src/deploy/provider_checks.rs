@@ -20,9 +20,8 @@ const PARALLEL: usize = 8;
 const LONGEST_MESSAGE: usize = 2048;
 
 impl Deployer {
-    /// Asks the handlers of those types that have the capability `validate`, when it is the
-    /// principal's turn. Only for a declaration that is valid as far as it can be told here, and for
-    /// somebody who may have it checked. The first handler that can't say ends it.
+    /// Calls `validate` for each resource whose type supports it, within the limits of the caller. Call it only
+    /// for valid declarations and an authorised caller. It stops at the first handler that fails.
     ///
     /// # Errors
     /// `FORMATION_HANDLER_FAILED`: a handler could not say; `RATE_LIMITED`.

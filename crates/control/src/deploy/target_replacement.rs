@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 impl Deployer {
-    /// Why a row blocks the replacement of its target: its type is not portable, or its state is unknown. `leaves`
-    /// means that its object is deleted or moved first.
+    /// Why a row prevents the replacement of its target: its type is not portable, or its state is unknown.
+    /// `leaves` means that the plan deletes or moves its object first.
     pub(crate) fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {
         let is_there = |at: &TargetRev| at.name.as_str() == target;
         if row.intent.as_ref().is_some_and(|intent| is_there(&intent.target)) {
@@ -66,7 +66,7 @@ pub(crate) fn cannot_move(
     error
 }
 
-/// The keys of a configuration that are certainly otherwise declared than they were.
+/// The keys of a configuration whose declared values are known to differ from the stored ones.
 pub(crate) fn changed_keys(config: &Expr, before: &Stored, key: &InstanceKey) -> Vec<String> {
     let now = config.members().unwrap_or_default();
     let was = before.members().unwrap_or_default();

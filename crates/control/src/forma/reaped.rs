@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 pub(crate) struct ReapedTargets(BTreeSet<TargetName>);
 
 impl ReapedTargets {
-    /// Those among some rows.
+    /// The reaped targets among these rows.
     pub(crate) fn among<'r>(rows: impl IntoIterator<Item = &'r Row>) -> Self {
         Self(rows.into_iter().filter(|row| row.is_reaped()).map(|row| row.label.as_str().into()).collect())
     }
@@ -19,12 +19,13 @@ impl ReapedTargets {
         self.0.contains(target)
     }
 
-    /// Whether a row lives at one of them. A formation's targets are its own, whatever they are called.
+    /// Whether a row is deployed to a reaped target. A formation has its own targets, even if their names are
+    /// the same.
     pub(crate) fn hides(&self, row: &Row) -> bool {
         is_forma_stack(&row.stack) && row.target().is_some_and(|target| self.contains(target))
     }
 
-    /// Refuses a forma that has resources at one of them and does not declare it.
+    /// Rejects a forma that has resources on a reaped target and does not declare that target.
     pub(crate) fn demand_declared(mut self, forma: &Forma) -> Result<(), ControlError> {
         self.0.retain(|name| {
             forma.targets.iter().all(|target| target.label != *name)
@@ -33,7 +34,7 @@ impl ReapedTargets {
         self.demand_none()
     }
 
-    /// Refuses unless none of them is among these.
+    /// Fails if any of these targets is reaped.
     pub(crate) fn demand_none_of<'t>(
         self,
         targets: impl IntoIterator<Item = &'t TargetName>,

@@ -323,7 +323,8 @@ pub(crate) async fn emptied(
     Ok(Some(ObjectWrite::Delete { id: stack.to_string() }))
 }
 
-/// All of them in one look: between pages a stack that goes would move another one to where it was looked already.
+/// The records of all stacks, in one query. With pages, a stack deleted in between would cause another to be
+/// skipped.
 async fn all_stacks(reader: &dyn Reader, project: &ProjectId) -> Result<Vec<StoredObject>, ControlError> {
     let query = ListQuery {
         type_name: STACK.to_owned(),

@@ -22,7 +22,7 @@ pub(crate) struct StartForma<'a> {
 }
 
 impl Control {
-    /// Asks for an action on each of these stacks, or on any where there is none. Each decision is written down.
+    /// Requires an action on each of these stacks, or on `*` if there are none. Each decision is audited.
     ///
     /// # Errors
     /// `FORBIDDEN`; that is in the audit by then.
@@ -45,7 +45,7 @@ impl Control {
         Ok(Permits::of_named(first, permits.collect()))
     }
 
-    /// Carries a plan out, if it does anything.
+    /// Starts a plan, unless it changes nothing.
     ///
     /// # Errors
     /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.

@@ -18,7 +18,7 @@ use std::collections::BTreeSet;
 /// The object type of the records.
 const FOUND: &str = "forma_found";
 
-/// The most records of one target that are looked through.
+/// The maximum number of records that one query lists.
 const MOST: usize = 1_000_000;
 
 /// The stored record of an unmanaged object that discovery found.
@@ -84,13 +84,13 @@ impl Control {
         Ok(docs)
     }
 
-    /// Whether anything is known to be found in a project.
+    /// Whether the project has any records.
     async fn has_found(&self, project: &ProjectId) -> Result<bool, ControlError> {
         let query = ListQuery { limit: 1, ..records(project, None) };
         Ok(self.reader.objects(&query).await?.total > 0)
     }
 
-    /// The object that a declaration means, if it was found and is nobody's.
+    /// The id of the unmanaged object that a declaration names, if discovery found one.
     async fn found_as(
         &self,
         project: &ProjectId,
@@ -134,7 +134,7 @@ impl UnmanagedDoc {
         Ok(scopes.owners(location, &self.type_name, &self.native_id).await?.is_empty())
     }
 
-    /// The document of a record; `None` if it is of an unknown shape, as good as none.
+    /// Parses a record. One of an unknown shape is ignored.
     pub(crate) fn read(record: &StoredObject) -> Option<Self> {
         serde_json::from_value(record.doc.clone()).ok()
     }
@@ -163,13 +163,13 @@ pub(crate) fn found_id(
     format!("fnd_{}", &sha256_hex(whose.to_string().as_bytes())[..24])
 }
 
-/// Asks for the records of a project, or of one of its targets.
+/// The query for the records of a project, or of one of its targets.
 pub(crate) fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
     let (type_name, projects) = (FOUND.to_owned(), vec![project.clone()]);
     ListQuery { type_name, projects, linked: target.map(at_target), limit: MOST, offset: 0 }
 }
 
-/// The writes by which all is forgotten that was found at a target.
+/// The writes that delete the records of a target.
 pub(crate) async fn forgotten(
     reader: &dyn Reader,
     project: &ProjectId,
@@ -179,7 +179,7 @@ pub(crate) async fn forgotten(
     Ok(found.into_iter().map(|record| ObjectWrite::Delete { id: record.id }).collect())
 }
 
-/// By which the records of a target are listed.
+/// The link that lists the records of a target.
 fn at_target(name: &str) -> Link {
     Link { field: "target".to_owned(), to: format!("forma_target:{name}") }
 }
