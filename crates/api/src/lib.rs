@@ -31,7 +31,7 @@ mod validation;
 
 pub use client::{
     Answer, ApiError, Client, ClientError, Endpoint, EndpointError, HttpMethod, Locate, Located,
-    OperationStream, StreamItem, TransportError,
+    OperationStream, ServerUrl, StreamItem, TransportError,
 };
 pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};
 pub use drift::{
@@ -48,6 +48,7 @@ pub use forma::{
 pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
 };
+pub use formwork_http::Proxies;
 pub use inventory::{InstalledPlugin, Stats, TargetsReaped};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};

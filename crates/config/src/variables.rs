@@ -61,7 +61,7 @@ variables! {
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
         "The reverse proxies in front, as addresses or networks with commas between (`10.0.0.5, fd00::/8`): for requests from these, and no others, `Forwarded` and `X-Forwarded-For` say who the client is, which counts failed logins.";
     URL = "FORMWORK_URL", default "the agent of the data directory", Public,
-        "The server to talk to; wins over `SOAT_BASE_URL`.";
+        "The server to talk to: `http://…`, `https://…` or `unix:/path`; wins over `SOAT_BASE_URL`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
         "The bearer token to send; wins over `SOAT_TOKEN`.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
@@ -88,6 +88,18 @@ variables! {
         "How often the agent looks at each object: `5m`, `off`, and after commas the intervals of some types, as `5m, AWS::S3::*=1h, ACME::Lock=off`. Units are `s`, `m`, `h` and `d`.";
     DISCOVERY_INTERVAL = "FORMWORK_DISCOVERY_INTERVAL", default "`10m`", Public,
         "How often the agent looks for what nobody declares at targets: `10m`, `off`.";
+    HTTPS_PROXY = "HTTPS_PROXY", default "`ALL_PROXY`", Public,
+        "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. Like the next three, it may be in lower case, which wins.";
+    HTTP_PROXY = "HTTP_PROXY", default "`ALL_PROXY`", Public,
+        "The proxy for `http:` requests.";
+    ALL_PROXY = "ALL_PROXY", default "no proxy", Public,
+        "The proxy for both.";
+    NO_PROXY = "NO_PROXY", default "none", Public,
+        "Hosts to reach without a proxy, separated by commas: domains, addresses, networks, or `*`.";
+    SSL_CERT_FILE = "SSL_CERT_FILE", default "the system's authorities", Public,
+        "A PEM file of the certificate authorities to trust instead of the system's.";
+    SSL_CERT_DIR = "SSL_CERT_DIR", default "the system's authorities", Public,
+        "Directories of such files, separated by colons.";
     PURGE_DRY_RUN = "PURGE_DRY_RUN", default "`false`", Public,
         "`1` or `true`: `admin purge-secret-outputs` only says what it would remove, as with `--dry-run`.";
     LOG = "FORMWORK_LOG", default "`warn`", Public,

@@ -1,84 +1,34 @@
-//! Where a handler is reached.
+//! The URL of a handler.
 
-use hyper::Uri;
+use formwork_http::{Url, parse_url};
 use std::fmt;
 
-/// How the connection is made.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Scheme {
-    Http,
-    Https,
-}
-
-/// An http(s) URL, taken apart.
+/// An `http:` or `https:` URL without a login.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct Endpoint {
-    pub(crate) scheme: Scheme,
-    /// Without the brackets of an IPv6 address.
-    pub(crate) host: String,
-    pub(crate) port: u16,
-    /// What the `Host` header says.
-    pub(crate) authority: String,
-    /// What the request line says.
-    pub(crate) path_and_query: String,
-}
+pub(crate) struct Endpoint(Url);
 
 impl Endpoint {
-    /// Takes a URL apart; `None` if it is not an http(s) URL. Credentials in a URL would be sent
-    /// nowhere, so a URL with some is refused too.
+    /// `None` for any other text. A login would never be sent, so a URL with one is rejected too.
     pub(crate) fn parse(url: &str) -> Option<Self> {
-        if url.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
-            return None;
-        }
-        let uri: Uri = url.parse().ok()?;
-        let scheme = match uri.scheme_str()? {
-            "http" => Scheme::Http,
-            "https" => Scheme::Https,
-            _ => return None,
-        };
-        let authority = uri.authority()?;
-        let host = authority.host();
-        let (_, after_host) = authority.as_str().split_once(host)?;
-        let usual = match scheme {
-            Scheme::Http => 80,
-            Scheme::Https => 443,
-        };
-        let port = match after_host.strip_prefix(':') {
-            Some(port) => port.parse().ok()?,
-            None => usual,
-        };
-        let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
-        if host.is_empty() || authority.as_str().contains('@') {
-            return None;
-        }
-        let rest = uri.path_and_query().map_or("", |rest| rest.as_str());
-        let slash = if rest.starts_with('/') { "" } else { "/" };
-        Some(Self {
-            scheme,
-            host,
-            port,
-            authority: authority.as_str().to_owned(),
-            path_and_query: format!("{slash}{rest}"),
-        })
+        parse_url(url).filter(|url| url.username().is_empty() && url.password().is_none()).map(Self)
+    }
+
+    pub(crate) fn url(&self) -> Url {
+        self.0.clone()
     }
 }
 
-/// The address as messages give it: without the query, in which people put what should not be printed.
+/// Without the query, which may hold a secret.
 impl fmt::Display for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let scheme = match self.scheme {
-            Scheme::Http => "http",
-            Scheme::Https => "https",
-        };
-        let path = self.path_and_query.split('?').next().unwrap_or_default();
-        write!(f, "{scheme}://{}{path}", self.authority)
+        write!(f, "{self:?}{}", self.0.path())
     }
 }
 
-/// Without the path and the query, in which people put what should not be printed.
+/// Without the path and the query, which may hold a secret.
 impl fmt::Debug for Endpoint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?} {}", self.scheme, self.authority)
+        f.write_str(&self.0.origin().ascii_serialization())
     }
 }
 
@@ -97,29 +47,8 @@ mod tests {
     }
 
     #[test]
-    fn a_url_is_taken_apart() {
-        let endpoint = Endpoint::parse("https://platform.internal/v1/formation-resources").expect("a URL");
-        assert_eq!(endpoint.scheme, Scheme::Https);
-        assert_eq!((endpoint.host.as_str(), endpoint.port), ("platform.internal", 443));
-        assert_eq!(endpoint.path_and_query, "/v1/formation-resources");
-        let endpoint = Endpoint::parse("http://[::1]:8080?a=b").expect("a URL");
-        assert_eq!((endpoint.host.as_str(), endpoint.port), ("::1", 8080));
-        assert_eq!((endpoint.authority.as_str(), endpoint.path_and_query.as_str()), ("[::1]:8080", "/?a=b"));
-    }
-
-    #[test]
-    fn what_is_no_http_url_is_refused() {
-        for url in [
-            "",
-            "ftp://h/",
-            "h:80/x",
-            "/x",
-            "http://",
-            "http:// h/",
-            "http://u:p@h/",
-            "http://h:x/",
-            "https:h",
-        ] {
+    fn a_url_with_a_login_or_another_scheme_is_rejected() {
+        for url in ["", "ftp://h/", "http://u:p@h/", "http://u@h/", "http://:p@h/"] {
             assert_eq!(Endpoint::parse(url), None, "{url}");
         }
     }

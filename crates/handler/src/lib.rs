@@ -31,7 +31,6 @@ pub use signature::{IDEMPOTENCY_HEADER, SIGNATURE_HEADER, signature};
 pub use transport::LARGEST_ANSWER;
 
 use custom_type::CustomType;
-use endpoint::Scheme;
 use formwork_model::{Catalog, TypeName, TypeRules};
 use formwork_plugin::ResourcePlugin;
 use plugin::HandlerPlugin;
@@ -42,11 +41,12 @@ use transport::Transport;
 #[derive(Clone, Debug, Default)]
 pub struct CustomTypes {
     types: Arc<[Arc<CustomType>]>,
+    transport: Transport,
 }
 
 impl CustomTypes {
-    fn of(types: Vec<CustomType>) -> Self {
-        Self { types: types.into_iter().map(Arc::new).collect() }
+    fn of(types: Vec<CustomType>, transport: Transport) -> Self {
+        Self { types: types.into_iter().map(Arc::new).collect(), transport }
     }
 
     /// Whether there are none.
@@ -56,13 +56,8 @@ impl CustomTypes {
 
     /// A plugin for each type. `now` gives the time that signatures carry.
     pub fn plugins(&self, now: &Now) -> Vec<(TypeName, Arc<dyn ResourcePlugin>)> {
-        if self.is_empty() {
-            return Vec::new();
-        }
-        let needs_tls = self.types.iter().any(|custom| custom.handler.endpoint.scheme == Scheme::Https);
-        let transport = if needs_tls { Transport::new() } else { Transport::trusting([]) };
         let plugin = |custom: &Arc<CustomType>| {
-            let (transport, now) = (transport.clone(), Arc::clone(now));
+            let (transport, now) = (self.transport.clone(), Arc::clone(now));
             let plugin = HandlerPlugin { custom: Arc::clone(custom), transport, now };
             (custom.name.clone(), Arc::new(plugin) as Arc<dyn ResourcePlugin>)
         };

@@ -5,6 +5,8 @@ use crate::CustomTypes;
 use crate::custom_type::{Capability, CustomType, Handler};
 use crate::endpoint::Endpoint;
 use crate::shape::Shape;
+use crate::transport::Transport;
+use formwork_http::Proxies;
 use formwork_model::{Json, Secret, TypeName};
 use serde_json::Map;
 use std::collections::BTreeSet;
@@ -90,7 +92,7 @@ impl fmt::Display for InLines<'_> {
 pub struct Surroundings<'a> {
     /// The types that exist already.
     pub built_in: &'a [TypeName],
-    /// The value of an environment variable; `None` if it is not set.
+    /// Looks up an environment variable: the secret of a handler, or a proxy variable.
     pub variable: &'a dyn Fn(&str) -> Option<Secret<String>>,
 }
 
@@ -125,7 +127,8 @@ impl CustomTypes {
         let mut reading = Reading { surroundings, entry: None, problems: Vec::new() };
         let types = reading.file(value);
         if reading.problems.is_empty() {
-            return Ok(Self::of(types));
+            let variable = |name: &str| (surroundings.variable)(name).map(|value| value.expose().clone());
+            return Ok(Self::of(types, Transport::new(Proxies::from_variables(variable))));
         }
         Err(RegistrationError::Invalid { file: file.to_owned(), problems: reading.problems })
     }

@@ -361,6 +361,7 @@ impl Evaluator {
         });
         let (limits, stack_size) = (self.limits.clone(), stack_size(&self.limits));
         let mut vm = Vm::new(&self.store, &self.readers, ahead, limits, stack_size, trace);
+        crate::host::DEADLINE.set(vm.deadline());
         vm.trace_mode = self.trace_mode;
         let loaded = match module {
             ModuleSource::Uri(uri) => vm.load_module(uri),

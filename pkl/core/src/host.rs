@@ -1,7 +1,8 @@
 //! What a host decides: where modules and resources come from, what is allowed, and the limits.
 
+use std::cell::Cell;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::error::ErrorCode;
 
@@ -147,6 +148,17 @@ pub enum TraceMode {
     Compact,
     /// With a line for each member.
     Pretty,
+}
+
+thread_local! {
+    /// Every evaluation has a thread of its own, which ends with it.
+    pub(crate) static DEADLINE: Cell<Option<Instant>> = const { Cell::new(None) };
+}
+
+/// When the evaluation on the calling thread runs out of [`Limits::time`]; `None` without a limit, or
+/// outside an evaluation. The evaluator cannot interrupt a reader, so one that waits must stop by then.
+pub fn deadline() -> Option<Instant> {
+    DEADLINE.get()
 }
 
 /// Bounds of one evaluation. Each that is reached is an error, never a crash.

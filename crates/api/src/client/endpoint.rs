@@ -4,7 +4,14 @@ use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 
-/// Where a server is: `http://host[:port][/prefix]` or `unix:/path/to/socket`.
+/// The URL of a server: an [`Endpoint`], or `https://host[:port][/prefix]`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerUrl {
+    pub(super) endpoint: Endpoint,
+    tls: bool,
+}
+
+/// A server without TLS: `http://host[:port][/prefix]` or `unix:/path/to/socket`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Endpoint {
     /// A host and port.
@@ -26,8 +33,8 @@ pub enum Endpoint {
 /// Why a text does not name a server.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EndpointError {
-    /// `https` is not spoken here.
-    #[error("`{url}`: Formwork's client speaks plain HTTP only")]
+    /// An [`Endpoint`] cannot hold an `https:` URL; a [`ServerUrl`] can.
+    #[error("`{url}`: an `Endpoint` is plain HTTP only")]
     Tls {
         /// The text.
         url: String,
@@ -47,9 +54,11 @@ impl EndpointError {
     /// What the person who sees the error can do, to print after `hint:`.
     pub fn hint(&self) -> &'static str {
         match self {
-            Self::Tls { .. } => "reach the server through a tunnel or a proxy on this machine",
+            Self::Tls { .. } => "parse it as a `ServerUrl` and call `Client::remote`",
             Self::Credentials => "put the token into `FORMWORK_TOKEN` or into a profile",
-            Self::Malformed { .. } => "write `http://host:port` or `unix:/path/to/agent.sock`",
+            Self::Malformed { .. } => {
+                "write `https://host`, `http://host:port` or `unix:/path/to/agent.sock`"
+            }
         }
     }
 }
@@ -77,14 +86,42 @@ impl Endpoint {
     }
 }
 
+impl ServerUrl {
+    /// The value of the `Host` header.
+    pub(super) fn authority(&self) -> String {
+        let authority = self.endpoint.authority();
+        authority.strip_suffix(":443").filter(|_| self.tls).unwrap_or(&authority).to_owned()
+    }
+
+    /// The scheme, host and port of requests.
+    pub(super) fn origin(&self) -> String {
+        format!("{}://{}", if self.tls { "https" } else { "http" }, self.authority())
+    }
+}
+
+impl From<Endpoint> for ServerUrl {
+    fn from(endpoint: Endpoint) -> Self {
+        Self { endpoint, tls: false }
+    }
+}
+
 impl FromStr for Endpoint {
+    type Err = EndpointError;
+
+    fn from_str(text: &str) -> Result<Self, EndpointError> {
+        let ServerUrl { endpoint, tls } = text.parse()?;
+        if tls { Err(EndpointError::Tls { url: text.to_owned() }) } else { Ok(endpoint) }
+    }
+}
+
+impl FromStr for ServerUrl {
     type Err = EndpointError;
 
     fn from_str(text: &str) -> Result<Self, EndpointError> {
         let malformed = || EndpointError::Malformed { url: text.to_owned() };
         if let Some(path) = text.strip_prefix("unix:") {
             let path = path.strip_prefix("//").unwrap_or(path);
-            return if path.is_empty() { Err(malformed()) } else { Ok(Self::unix(path)) };
+            return if path.is_empty() { Err(malformed()) } else { Ok(Endpoint::unix(path).into()) };
         }
         // Before anything quotes the text: what comes before the `@` may be a password.
         let after_scheme = text.split_once("://").map_or(text, |(_, rest)| rest);
@@ -92,17 +129,27 @@ impl FromStr for Endpoint {
             return Err(EndpointError::Credentials);
         }
         let uri: hyper::Uri = text.parse().map_err(|_| malformed())?;
-        match uri.scheme_str() {
-            Some("http") if uri.query().is_none() => {}
-            Some("https") => return Err(EndpointError::Tls { url: text.to_owned() }),
+        let (tls, default_port) = match (uri.scheme_str(), uri.query()) {
+            (Some("http"), None) => (false, 80),
+            (Some("https"), None) => (true, 443),
             _ => return Err(malformed()),
-        }
+        };
         let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(malformed)?;
-        Ok(Self::Tcp {
+        let endpoint = Endpoint::Tcp {
             host: host.trim_start_matches('[').trim_end_matches(']').to_owned(),
-            port: uri.port_u16().unwrap_or(80),
+            port: uri.port_u16().unwrap_or(default_port),
             prefix: uri.path().trim_end_matches('/').to_owned(),
-        })
+        };
+        Ok(Self { endpoint, tls })
+    }
+}
+
+impl fmt::Display for ServerUrl {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.endpoint {
+            Endpoint::Tcp { prefix, .. } => write!(formatter, "{}{prefix}", self.origin()),
+            Endpoint::Unix { .. } => self.endpoint.fmt(formatter),
+        }
     }
 }
 
@@ -120,7 +167,7 @@ mod tests {
     use super::*;
 
     fn shown(text: &str) -> String {
-        match text.parse::<Endpoint>() {
+        match text.parse::<ServerUrl>() {
             Ok(endpoint) => endpoint.to_string(),
             Err(error) => format!("{error} — {}", error.hint()),
         }
@@ -135,6 +182,7 @@ mod tests {
             "unix:/run/agent.sock",
             "unix:///run/agent.sock",
             "https://example.org",
+            "https://example.org:8443/base/",
             "http://ada:hunter2@example.org",
             "example.org:5047",
             "http://",
@@ -143,6 +191,11 @@ mod tests {
             "",
         ];
         insta::assert_snapshot!(texts.map(|text| format!("{text} → {}", shown(text))).join("\n"));
+    }
+
+    #[test]
+    fn an_endpoint_never_drops_tls_silently() {
+        assert!(matches!("https://example.org".parse::<Endpoint>(), Err(EndpointError::Tls { .. })));
     }
 
     #[test]

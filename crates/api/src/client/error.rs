@@ -77,7 +77,8 @@ pub enum TransportError {
         /// What is wrong with it, where anything is but the status.
         source: Option<serde_json::Error>,
     },
-    /// The request cannot be sent: a path or token with characters that HTTP does not have.
+    /// The request cannot be sent: a path or token with characters that HTTP does not have, or a
+    /// path with the segment `.` or `..`.
     #[error("the request cannot be written as HTTP")]
     Unsendable {
         /// Why.

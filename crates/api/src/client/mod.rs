@@ -1,5 +1,5 @@
 //! The typed client: one method per operation, over TCP, a Unix socket, or a service in this
-//! process. Plain HTTP/1.1; whoever needs TLS puts a proxy in front.
+//! process. The connections are those of `formwork-http`.
 
 mod call;
 mod encode;
@@ -11,12 +11,13 @@ mod stream;
 mod transport;
 
 pub use call::{Answer, HttpMethod};
-pub use endpoint::{Endpoint, EndpointError};
+pub use endpoint::{Endpoint, EndpointError, ServerUrl};
 pub use error::{ApiError, ClientError, TransportError};
 pub use located::{Locate, Located};
 pub use stream::{OperationStream, StreamItem};
 
 use bytes::Bytes;
+use formwork_http::Proxies;
 use formwork_secret::Secret;
 use http_body_util::Full;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -53,9 +54,16 @@ pub struct Client {
 }
 
 impl Client {
-    /// A client of a server at an endpoint.
+    /// A client that connects to an endpoint directly, without TLS.
     pub fn new(endpoint: &Endpoint) -> Self {
-        Self::over(transport::socket(endpoint), endpoint.authority(), endpoint.prefix())
+        Self::remote(&endpoint.clone().into(), Proxies::default())
+    }
+
+    /// A client of the server at a URL. A server on loopback or a Unix socket is never reached through
+    /// a proxy. For `https:`, the system's certificate authorities, or those in `SSL_CERT_FILE`, are read
+    /// at the first request.
+    pub fn remote(url: &ServerUrl, proxies: Proxies) -> Self {
+        Self::over(transport::socket(url, proxies), url.authority(), url.endpoint.prefix())
     }
 
     /// A client of a service in this process, such as the server's own router: the same requests

@@ -182,6 +182,27 @@ async fn what_may_have_an_effect_is_sent_once() {
 }
 
 #[tokio::test]
+async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
+    let ((proxy, proxied), (server, direct)) = (breaking(&[]).await, breaking(&[]).await);
+    let proxies = Proxies::fixed(&format!("http://{}", proxy.authority), &[]).expect("a proxy");
+    for (authority, expected) in [(server.authority.as_str(), (1, 0)), ("agent.invalid", (1, 1))] {
+        let url = format!("http://{authority}").parse().expect("a URL");
+        Client::remote(&url, proxies.clone()).health().await.expect("answered");
+        assert_eq!((*direct.lock().expect("no panic"), *proxied.lock().expect("no panic")), expected);
+    }
+}
+
+#[tokio::test]
+async fn an_id_of_dots_never_reaches_another_route() {
+    let (client, connections) = breaking(&[]).await;
+    for id in [".", ".."] {
+        let error = client.delete_resource("agents", id, false).await.expect_err("not sent");
+        assert!(matches!(error, ClientError::Transport(TransportError::Unsendable { .. })), "{error:?}");
+    }
+    assert_eq!(*connections.lock().expect("no panic"), 0);
+}
+
+#[tokio::test]
 async fn a_tcp_server_that_stays_silent_is_given_up() {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
     let endpoint: Endpoint =

@@ -1,69 +1,69 @@
 //! How a request gets to the server.
 
-use super::{AnswerBody, BoxError, Endpoint, Transport, TransportError};
+use super::{AnswerBody, BoxError, Endpoint, ServerUrl, Transport, TransportError};
 use bytes::Bytes;
+use formwork_http::{Error, Proxies, Roots, Url};
 use http_body_util::{BodyExt, Full};
 use hyper::body::Body;
-use hyper::client::conn::http1;
-use hyper::{Request, Response};
-use hyper_util::rt::TokioIo;
+use hyper::{Request, Response, Uri};
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpStream, UnixStream};
 use tower::util::BoxCloneSyncService;
 use tower::{Service, ServiceExt, service_fn};
 
-/// How long a connection may take to open.
+/// How long a connection may take to open, its TLS handshake included.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// One connection per request: opening one on this machine costs microseconds, and no request can
-/// meet a connection that the server has just closed.
-pub(super) fn socket(endpoint: &Endpoint) -> Transport {
-    let endpoint = endpoint.clone();
+/// One connection per request, so no request can meet a connection that the server has just closed,
+/// and [`TransportError::Connect`] always means that nothing was sent.
+pub(super) fn socket(server: &ServerUrl, proxies: Proxies) -> Transport {
+    let client = match &server.endpoint {
+        Endpoint::Tcp { .. } => formwork_http::Client::new(proxies.except_loopback(), Roots::default()),
+        Endpoint::Unix { path } => formwork_http::Client::unix(path.clone()),
+    };
+    let shared = Arc::new((client, server.clone()));
     BoxCloneSyncService::new(service_fn(move |request: Request<Full<Bytes>>| {
-        let endpoint = endpoint.clone();
-        async move {
-            match &endpoint {
-                Endpoint::Tcp { host, port, .. } => {
-                    let stream = connect(&endpoint, TcpStream::connect((host.as_str(), *port))).await?;
-                    // Requests are small and each is awaited: nothing is gained by gathering bytes.
-                    let _ = stream.set_nodelay(true);
-                    exchange(&endpoint, stream, request).await
-                }
-                Endpoint::Unix { path } => {
-                    let stream = connect(&endpoint, UnixStream::connect(path)).await?;
-                    exchange(&endpoint, stream, request).await
-                }
-            }
-        }
+        let shared = Arc::clone(&shared);
+        async move { send(&shared.0, &shared.1, request).await }
     }))
 }
 
-async fn connect<T>(
-    endpoint: &Endpoint,
-    opening: impl Future<Output = io::Result<T>>,
-) -> Result<T, TransportError> {
-    let opened = tokio::time::timeout(CONNECT_TIMEOUT, opening).await;
-    opened
-        .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
-        .map_err(|source| TransportError::Connect { endpoint: endpoint.to_string(), source })
-}
-
-async fn exchange(
-    endpoint: &Endpoint,
-    stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
+async fn send(
+    client: &formwork_http::Client,
+    server: &ServerUrl,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<AnswerBody>, TransportError> {
-    let broken = |source: hyper::Error| TransportError::Broken {
-        endpoint: endpoint.to_string(),
-        source: Box::new(source),
+    let (head, body) = request.into_parts();
+    let Ok(body) = body.collect().await;
+    let url = absolute(server, &head.uri)?;
+    let request =
+        formwork_http::Request { method: head.method, url, headers: head.headers, body: body.to_bytes() };
+    let unreachable = |source| TransportError::Connect { endpoint: server.to_string(), source };
+    match client.stream(request, CONNECT_TIMEOUT).await {
+        Ok(response) => Ok(response.map(|body| body.map_err(BoxError::from).boxed_unsync())),
+        Err(Error::Connect { proxy: None, source }) => Err(unreachable(source)),
+        Err(error) if !error.may_have_been_sent() => Err(unreachable(io::Error::other(error))),
+        Err(error) => Err(TransportError::Broken { endpoint: server.to_string(), source: error.into() }),
+    }
+}
+
+/// The URL of a path at the server.
+fn absolute(server: &ServerUrl, path: &Uri) -> Result<Url, TransportError> {
+    // `Url` resolves the segments `.` and `..` even if they are percent-encoded, so the request would
+    // reach another route, and perhaps delete another object.
+    let is_dots = |segment: &str| {
+        matches!(&*percent_encoding::percent_decode_str(segment).decode_utf8_lossy(), "." | "..")
     };
-    let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.map_err(broken)?;
-    // It ends when the answer was read, or when its body is dropped.
-    tokio::spawn(connection);
-    let response = sender.send_request(request).await.map_err(broken)?;
-    Ok(response.map(|body| body.map_err(BoxError::from).boxed_unsync()))
+    if path.path().split(['/', '\\']).any(is_dots) {
+        // `http` has no constructor for its errors.
+        let source = Uri::try_from("../").expect_err("a relative path is not a valid request target").into();
+        return Err(TransportError::Unsendable { source });
+    }
+    Url::parse(&format!("{}{path}", server.origin())).map_err(|error| TransportError::Connect {
+        endpoint: server.to_string(),
+        source: io::Error::new(io::ErrorKind::InvalidInput, error),
+    })
 }
 
 pub(super) fn in_process<S, B>(service: S) -> Transport

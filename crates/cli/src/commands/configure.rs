@@ -5,7 +5,7 @@ use crate::args::{Configure, Global};
 use crate::exit::Exit;
 use crate::session::SessionError;
 use crate::ui::json;
-use formwork_api::Endpoint;
+use formwork_api::ServerUrl;
 use formwork_config::{ConfigError, Environment, Profiles, name};
 use serde_json::{Map, Value, json};
 use std::fs::{self, File, OpenOptions};
@@ -21,7 +21,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     let environment = Environment::from_process();
     let profile = global.profile.as_deref().unwrap_or("default");
     if let Some(url) = &arguments.base_url {
-        url.parse::<Endpoint>().map_err(SessionError::Endpoint)?;
+        url.parse::<ServerUrl>().map_err(SessionError::Endpoint)?;
     }
     let given = arguments.token.as_ref().map(formwork_secret::Secret::expose);
     let token = given.map(|token| token_of(token, &environment)).transpose()?;

@@ -139,6 +139,9 @@ impl CommandError {
             Self::UnknownCode { near: None, .. } => Some("`formwork explain` lists all codes".to_owned()),
             Self::NoFile { .. } => Some("`--path -` reads standard input to its end".to_owned()),
             Self::Exists { .. } => Some("`--force` overwrites it".to_owned()),
+            Self::Transport(TransportError::Unsendable { .. }) => {
+                Some("an id or name cannot be `.` or `..`, and a token must be one line".to_owned())
+            }
             Self::Transport(TransportError::Connect { .. }) => Some(
                 "is the server running, and is the URL right? Without one, Formwork serves itself".to_owned(),
             ),

@@ -19,12 +19,18 @@ pub(crate) use lock::{Holder, current};
 
 use crate::args::{self, Global};
 use crate::exit::Exit;
-use formwork_api::{Client, Endpoint};
+use formwork_api::{Client, ServerUrl};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
+use formwork_http::Proxies;
 use interrupt::Interrupts;
 use locator::{Requests, Site};
 use std::cell::Cell;
 use std::sync::Arc;
+
+/// The proxies that `HTTPS_PROXY` and its relatives name.
+pub(crate) fn proxies(environment: &Environment) -> Proxies {
+    Proxies::from_variables(|name| environment.secret(name).map(|value| value.expose().clone()))
+}
 
 /// What a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,8 +78,9 @@ impl Session {
         let request = ConnectionRequest { profile: global.profile.as_deref() };
         let token = match Connection::resolve(request, &environment, &profiles)? {
             Connection::Remote { base_url, token } => {
-                let endpoint: Endpoint = base_url.parse().map_err(SessionError::Endpoint)?;
-                return Ok(Self::new(Client::new(&endpoint).with_bearer(token), Place::Elsewhere, global));
+                let url: ServerUrl = base_url.parse().map_err(SessionError::Endpoint)?;
+                let client = Client::remote(&url, proxies(&environment)).with_bearer(token);
+                return Ok(Self::new(client, Place::Elsewhere, global));
             }
             Connection::Local { token } => token,
         };

@@ -7,9 +7,10 @@ mod official;
 mod processes;
 mod server;
 
+use formwork_pkl_http::{HttpClient, Options};
+use pkl_core::host::Limits;
 use pkl_core::reader::FileReader;
 use pkl_core::{Error, Evaluator, ModuleSource};
-use pkl_http::{HttpClient, Options};
 use pkl_project::{
     Cache, Client, FetchError, Mirror, Mirrored, Note, Offline, PackageError, PackageId, PackageUri,
     Packages, Project, ProjectDependencies, Rewriting,
@@ -21,7 +22,7 @@ use std::time::{Duration, Instant};
 
 fn client(server: &Server) -> Arc<dyn Client> {
     let rewrites = vec![("https://example.com/".to_owned(), server.address())];
-    Arc::new(Rewriting::new(Arc::new(HttpClient::new(&Options::default()).unwrap()), rewrites))
+    Arc::new(Rewriting::new(Arc::new(HttpClient::new(Options::default())), rewrites))
 }
 
 fn packages(server: &Server, cache: &Path) -> Packages {
@@ -125,9 +126,25 @@ fn answers_are_bounded_in_size_and_time() {
     assert_eq!(client(&server).get("https://example.com/long", 1001).unwrap().len(), 1001);
     let options = Options { timeout: Some(Duration::from_millis(200)), ..Options::default() };
     let start = Instant::now();
-    let fetched = HttpClient::new(&options).unwrap().get(&format!("{}slow", server.address()), 1 << 20);
+    let fetched = HttpClient::new(options).get(&format!("{}slow", server.address()), 1 << 20);
     assert!(matches!(fetched, Err(FetchError::Failed { .. })), "{fetched:?}");
     assert!(start.elapsed() < Duration::from_secs(20));
+}
+
+#[test]
+fn downloads_share_the_time_limit_of_their_evaluation() {
+    let (server, cache) = (Server::start(), tempfile::tempdir().unwrap());
+    // Each takes at least 400 ms: within the limit alone, and far beyond it together.
+    server.page("/slow", Page::Slow(vec![b'x'; 20 * 64]));
+    let reads: Vec<_> = (0..10).map(|n| format!("read(\"https://example.com/slow#{n}\").text")).collect();
+    let packages = Arc::new(packages(&server, cache.path()));
+    let dependencies = Arc::new(ProjectDependencies::new(Arc::clone(&packages), None));
+    let limits = Limits { time: Some(Duration::from_secs(1)), ..Limits::default() };
+    let builder = Evaluator::builder().limits(limits);
+    let evaluator = pkl_project::attach(builder, dependencies, &packages, FileReader::new()).build();
+    let error = evaluator.output_text(&ModuleSource::text(format!("x = {}", reads.join(" + ")))).unwrap_err();
+    assert!(error.message.contains("timed out"), "{error}");
+    assert!(server.asked().len() <= 4);
 }
 
 /// Answers for everything called `name`.

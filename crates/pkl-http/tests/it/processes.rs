@@ -18,7 +18,7 @@ const CACHE: &str = "PKL_TEST_CACHE";
 #[test]
 fn download_in_a_process() {
     let (Ok(address), Ok(cache)) = (std::env::var(SERVER), std::env::var(CACHE)) else { return };
-    let client = pkl_http::HttpClient::new(&pkl_http::Options::default()).unwrap();
+    let client = formwork_pkl_http::HttpClient::new(formwork_pkl_http::Options::default());
     let rewrites = vec![("https://example.com/".to_owned(), address)];
     let client = pkl_project::Rewriting::new(Arc::new(client), rewrites);
     let packages = Packages::new(Arc::new(client), Some(Cache::new(cache)));

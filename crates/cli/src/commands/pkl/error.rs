@@ -53,7 +53,7 @@ pub(crate) enum PklError {
     ModulePath(pkl_project::ModulePathError),
     /// The proxy isn't one.
     #[error(transparent)]
-    Proxy(#[from] pkl_http::ProxyError),
+    Proxy(#[from] formwork_http::ProxyError),
     /// Something of the official command line that there isn't here.
     #[error("{what} is not supported")]
     Unsupported { what: String, hint: Option<&'static str> },

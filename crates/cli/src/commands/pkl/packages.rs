@@ -4,29 +4,16 @@ use super::settings::Effective;
 use super::user_settings::Person;
 use super::{PklError, environment};
 use crate::args::PklHost;
+use crate::session::proxies;
 use crate::ui::{say, text};
+use formwork_config::Environment;
 use formwork_forma::mirror::FormaeMirror;
+use formwork_http::Proxies;
+use formwork_pkl_http::{HttpClient, Options};
 use formwork_plugin_host::PackageSource;
-use pkl_http::{HttpClient, Options, Proxy};
 use pkl_project::{Cache, Client, FetchError, Note, Packages, Rewriting};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
-
-/// A client that is made when it is first needed, since most evaluations fetch nothing.
-struct Lazy {
-    options: Options,
-    client: OnceLock<Result<HttpClient, String>>,
-}
-
-impl Client for Lazy {
-    fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
-        let made = || HttpClient::new(&self.options).map_err(|error| error.to_string());
-        match self.client.get_or_init(made) {
-            Ok(client) => client.get(url, limit),
-            Err(reason) => Err(FetchError::Failed { url: url.to_owned(), reason: reason.clone() }),
-        }
-    }
-}
 
 /// Packages as the settings say. What happens is said on stderr, if somebody wants to know.
 ///
@@ -63,10 +50,12 @@ impl Client for UserClient {
 }
 
 fn client(settings: &Effective) -> Result<Arc<dyn Client>, PklError> {
-    let proxy = settings.proxy.as_ref().map(|address| Proxy::new(address, &settings.no_proxy));
-    let options =
-        Options { authorities: settings.authorities.clone(), proxy: proxy.transpose()?, timeout: None };
-    let client = Arc::new(Lazy { options, client: OnceLock::new() });
+    let proxies = match &settings.proxy {
+        Some(address) => Proxies::fixed(address, &settings.no_proxy)?,
+        None => proxies(&Environment::from_process()).except(settings.no_proxy.iter().map(String::as_str)),
+    };
+    let options = Options { authorities: settings.authorities.clone(), proxies, timeout: None };
+    let client = Arc::new(HttpClient::new(options));
     Ok(Arc::new(Rewriting::new(client, settings.rewrites.clone())))
 }
 

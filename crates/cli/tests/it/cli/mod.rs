@@ -17,6 +17,7 @@ mod import;
 mod instance_key;
 mod interrupt;
 mod language;
+mod outbound;
 mod parameters;
 mod pkl;
 mod pkl_formae;

@@ -1,0 +1,96 @@
+//! Downloading a file, following redirects.
+
+use crate::client::read_body;
+use crate::url::without_private_parts;
+use crate::{Body, Client, Error, Limits, Request};
+use bytes::Bytes;
+use hyper::Response;
+use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, LOCATION};
+use reqwest::{Method, StatusCode, Url};
+
+/// The most redirects that one download follows.
+pub const MAX_REDIRECTS: usize = 5;
+
+/// A download failed.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot download `{url}`")]
+pub struct DownloadError {
+    /// The last URL that was requested, without a login.
+    pub url: String,
+    /// The reason.
+    #[source]
+    pub failure: DownloadFailure,
+}
+
+/// Why a download failed.
+#[derive(Debug, thiserror::Error)]
+pub enum DownloadFailure {
+    /// There was no complete response.
+    #[error(transparent)]
+    Request(#[from] Error),
+    /// The status is neither 200 nor a redirect.
+    #[error("the server responded with status {0}")]
+    Status(StatusCode),
+    /// The body is compressed, although the request asked for it as it is.
+    #[error("the response has the unsupported Content-Encoding `{0}`")]
+    Encoding(String),
+    /// A redirect's `Location` is not an `http:` or `https:` URL.
+    #[error("the server redirects to `{0}`, which is not an HTTP URL")]
+    InvalidRedirect(String),
+    /// A redirect leads from `https:` to `http:`.
+    #[error("the server redirects to `{0}`, which is not secure")]
+    InsecureRedirect(String),
+    /// There are more than [`MAX_REDIRECTS`] redirects.
+    #[error("there are too many redirects")]
+    TooManyRedirects,
+}
+
+impl Client {
+    /// Gets the body at a URL. The limits cover all redirects together, and the proxy is chosen again
+    /// for each.
+    pub async fn download(&self, url: Url, limits: Limits) -> Result<Bytes, DownloadError> {
+        let mut url = without_private_parts(url);
+        let body = self.follow(&mut url, limits).await;
+        body.map_err(|failure| DownloadError { url: url.into(), failure })
+    }
+
+    async fn follow(&self, url: &mut Url, limits: Limits) -> Result<Bytes, DownloadFailure> {
+        for _ in 0..=MAX_REDIRECTS {
+            let mut request = Request::new(Method::GET, url.clone());
+            request.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
+            let response = self.send_until(request, limits.deadline).await?;
+            match response.headers().get(LOCATION) {
+                Some(location) if response.status().is_redirection() => *url = resolve(url, &text(location))?,
+                _ => return content(response, limits).await,
+            }
+        }
+        Err(DownloadFailure::TooManyRedirects)
+    }
+}
+
+/// The target of a redirect (RFC 3986 §5).
+fn resolve(base: &Url, location: &str) -> Result<Url, DownloadFailure> {
+    let invalid = || DownloadFailure::InvalidRedirect(location.to_owned());
+    let target = without_private_parts(base.join(location).map_err(|_| invalid())?);
+    match (base.scheme(), target.scheme()) {
+        ("https", "http") => Err(DownloadFailure::InsecureRedirect(target.into())),
+        (_, "http" | "https") => Ok(target),
+        _ => Err(invalid()),
+    }
+}
+
+async fn content(response: Response<Body>, limits: Limits) -> Result<Bytes, DownloadFailure> {
+    if response.status() != StatusCode::OK {
+        return Err(DownloadFailure::Status(response.status()));
+    }
+    let is_plain = |encoding: &str| encoding.is_empty() || encoding.eq_ignore_ascii_case("identity");
+    let encoding = response.headers().get_all(CONTENT_ENCODING).iter().map(text).find(|it| !is_plain(it));
+    match encoding {
+        Some(encoding) => Err(DownloadFailure::Encoding(encoding)),
+        None => Ok(read_body(response.into_body(), limits).await?),
+    }
+}
+
+fn text(value: &HeaderValue) -> String {
+    String::from_utf8_lossy(value.as_bytes()).into_owned()
+}

@@ -1,0 +1,93 @@
+//! The certificate authorities that servers are checked against.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::{self, PemObject as _};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring};
+
+/// Trusted certificate authorities.
+///
+/// The default is the system's, or those in `SSL_CERT_FILE` and `SSL_CERT_DIR`. Reading them takes
+/// milliseconds, so it happens at the first `https:` request, once for all clones.
+#[derive(Clone, Debug, Default)]
+pub struct Roots(Arc<OnceLock<ClientConfig>>);
+
+/// A file of certificate authorities cannot be read.
+#[derive(Debug, thiserror::Error)]
+#[error("cannot read the CA certificates at `{}`", path.display())]
+pub struct RootsError {
+    /// The file or directory.
+    pub path: PathBuf,
+    /// The reason.
+    pub source: pem::Error,
+}
+
+impl Roots {
+    /// The authorities in these PEM files and directories of PEM files, and no others.
+    pub fn read(paths: &[PathBuf]) -> Result<Self, RootsError> {
+        let mut certificates = Vec::new();
+        for path in paths {
+            let failed = |source| RootsError { path: path.clone(), source };
+            for file in files(path).map_err(pem::Error::Io).map_err(failed)? {
+                for certificate in CertificateDer::pem_file_iter(file).map_err(failed)? {
+                    certificates.push(certificate.map_err(failed)?);
+                }
+            }
+        }
+        Ok(Self(Arc::new(trusting(certificates).into())))
+    }
+
+    pub(crate) fn config(&self) -> ClientConfig {
+        self.0.get_or_init(|| trusting(system_certificates())).clone()
+    }
+
+    #[cfg(test)]
+    pub(crate) fn are_loaded(&self) -> bool {
+        self.0.get().is_some()
+    }
+}
+
+/// The configuration for a connection without TLS. `reqwest` needs one even then, and its own would
+/// read the system's certificates.
+pub(crate) fn unused_config() -> ClientConfig {
+    trusting(Vec::new())
+}
+
+fn trusting(certificates: Vec<CertificateDer<'static>>) -> ClientConfig {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(certificates);
+    ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+        .with_safe_default_protocol_versions()
+        .expect("the provider has cipher suites for the default protocol versions")
+        .with_root_certificates(roots)
+        .with_no_client_auth()
+}
+
+fn system_certificates() -> Vec<CertificateDer<'static>> {
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "cannot read some of the system's CA certificates");
+    }
+    if found.certs.is_empty() {
+        tracing::warn!("found no CA certificates, so no HTTPS server is trusted; set `SSL_CERT_FILE`");
+    }
+    found.certs
+}
+
+/// The file itself, or the files in the directory.
+fn files(path: &Path) -> io::Result<Vec<PathBuf>> {
+    if !path.is_dir() {
+        return Ok(vec![path.to_owned()]);
+    }
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(path)? {
+        let path = entry?.path();
+        if path.is_file() {
+            files.push(path);
+        }
+    }
+    files.sort();
+    Ok(files)
+}
