@@ -3,9 +3,9 @@
 use crate::packages::{self, PackageSource};
 use formwork_forma::extract::{self, ClassShape, ExtractError, PackageDescriptor, SchemaPackage};
 use formwork_forma::versions::Narrowing;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use pkl_core::{ModuleSource, from_tree};
 use serde::de::DeserializeOwned;
-use std::fmt::Write as _;
 use std::path::Path;
 
 /// The largest manifest, in bytes.
@@ -87,14 +87,7 @@ fn said(error: &pkl_core::Error) -> String {
 
 /// The URI of a directory, with a slash at its end.
 pub(crate) fn directory_uri(directory: &Path) -> String {
-    let mut uri = String::from("file://");
-    for byte in directory.as_os_str().as_encoded_bytes() {
-        if byte.is_ascii_alphanumeric() || b"-._~/".contains(byte) {
-            uri.push(char::from(*byte));
-        } else {
-            let _ = write!(uri, "%{byte:02X}");
-        }
-    }
-    uri.push('/');
-    uri
+    const ENCODED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
+    format!("file://{}/", percent_encode(directory.as_os_str().as_encoded_bytes(), ENCODED))
 }

@@ -2,7 +2,7 @@
 
 use crate::failure::Failure;
 use formwork_model::NativeId;
-use std::fmt::Write as _;
+use percent_encoding::{percent_decode_str, percent_encode_byte};
 
 /// The parts of a native id. Roles and databases have one, which is their name as it is; for all
 /// others it is the database's name followed by what leads on from there, each percent-encoded.
@@ -39,6 +39,7 @@ impl Id {
     }
 }
 
+/// Characters beyond ASCII stay as they are, which no `AsciiSet` allows.
 fn encode(part: &str) -> String {
     let mut encoded = String::with_capacity(part.len());
     for character in part.chars() {
@@ -46,27 +47,17 @@ fn encode(part: &str) -> String {
         if plain {
             encoded.push(character);
         } else {
-            // Writing to a string does not fail.
-            let _ = write!(encoded, "%{:02X}", u32::from(character));
+            encoded.push_str(percent_encode_byte(character as u8));
         }
     }
     encoded
 }
 
 fn decode(part: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(part.len());
-    let mut rest = part.as_bytes();
-    while let [first, after @ ..] = rest {
-        if *first == b'%' {
-            let digits = after.get(..2).and_then(|digits| std::str::from_utf8(digits).ok())?;
-            bytes.push(u8::from_str_radix(digits, 16).ok()?);
-            rest = &after[2..];
-        } else {
-            bytes.push(*first);
-            rest = after;
-        }
-    }
-    String::from_utf8(bytes).ok()
+    let bytes: Vec<u8> = percent_decode_str(part).collect();
+    // Each escape saves two bytes; a `%` that begins none saves nothing.
+    let is_proper = bytes.len() + 2 * part.matches('%').count() == part.len();
+    String::from_utf8(bytes).ok().filter(|_| is_proper)
 }
 
 #[cfg(test)]

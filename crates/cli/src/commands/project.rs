@@ -14,6 +14,7 @@ use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use formwork_forma::package;
 use formwork_model::Suggest;
 use formwork_plugin_host::Plugin;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::fs;
@@ -183,16 +184,9 @@ fn depending_on(lines: &str) -> String {
 
 /// A path as modules are imported by: what a URI can't hold, and what a string would read otherwise, encoded.
 fn address(path: &Path) -> String {
-    let mut address = String::new();
-    for byte in path.as_os_str().as_encoded_bytes() {
-        match byte {
-            b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'/' | b'.' | b'-' | b'_' | b'~' => {
-                address.push(char::from(*byte));
-            }
-            byte => _ = write!(address, "%{byte:02X}"),
-        }
-    }
-    address
+    const ENCODED: &AsciiSet =
+        &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~').remove(b'/');
+    percent_encode(path.as_os_str().as_encoded_bytes(), ENCODED).to_string()
 }
 
 fn main_text(project: &str, included: &[Included]) -> String {

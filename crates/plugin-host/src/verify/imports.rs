@@ -79,7 +79,7 @@ fn wrong(root: &Root, modules: &[String], module: &str, uri: &str) -> Option<Str
             part => parts.push(part),
         }
     }
-    let named = super::decoded(&parts.join("/"));
+    let named = pkl_core::reader::percent_decode(&parts.join("/"));
     let is_there = modules.contains(&named) || root.directory.join(SCHEMA).join(&named).is_file();
     (!is_there).then(|| format!("there is no module `{shown}`"))
 }

@@ -151,7 +151,7 @@ impl Root {
 
     /// The file of a URI, from this directory; `None` for one elsewhere, and for [`ASKING`].
     fn file(&self, uri: &str) -> Option<String> {
-        let file = decoded(uri.strip_prefix(&self.uri)?);
+        let file = pkl_core::reader::percent_decode(uri.strip_prefix(&self.uri)?);
         let is_asking =
             file.strip_prefix(SCHEMA).is_some_and(|within| within.strip_prefix('/') == Some(ASKING));
         (!is_asking).then_some(file)
@@ -167,21 +167,6 @@ impl Root {
             None => Mistake::of_file(otherwise, message),
         }
     }
-}
-
-/// A path out of a URI.
-fn decoded(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, more @ ..] = rest {
-        let hexadecimal = more.get(..2).filter(|_| *first == b'%').and_then(|digits| {
-            let digits = std::str::from_utf8(digits).ok()?;
-            u8::from_str_radix(digits, 16).ok()
-        });
-        bytes.push(hexadecimal.unwrap_or(*first));
-        rest = if hexadecimal.is_some() { &more[2..] } else { more };
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 /// The modules below a directory, by their paths in it, sorted. Links are not followed.

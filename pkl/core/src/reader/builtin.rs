@@ -6,6 +6,8 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
+
 use crate::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use crate::stdlib;
 
@@ -109,40 +111,34 @@ pub fn file_path(uri: &str) -> Option<PathBuf> {
 /// assert_eq!(percent_decode("100% of %zz"), "100% of %zz");
 /// ```
 pub fn percent_decode(text: &str) -> String {
-    if !text.contains('%') {
-        return text.to_owned();
-    }
-    let (bytes, _) = decoded(text);
-    String::from_utf8_lossy(&bytes).into_owned()
+    percent_decode_str(text).decode_utf8_lossy().into_owned()
 }
 
 /// A part of a URI without its escapes, if each `%` begins one and they stand for a text.
 pub fn percent_decode_strict(text: &str) -> Option<String> {
-    let (bytes, is_proper) = decoded(text);
+    let bytes: Vec<u8> = percent_decode_str(text).collect();
+    // Each escape saves two bytes; a `%` that begins none saves nothing.
+    let is_proper = bytes.len() + 2 * text.matches('%').count() == text.len();
     String::from_utf8(bytes).ok().filter(|_| is_proper)
 }
 
-/// The bytes that a text stands for, and whether each of its `%` begins an escape.
-fn decoded(text: &str) -> (Vec<u8>, bool) {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
-    let (mut decoded, mut is_proper) = (Vec::with_capacity(text.len()), true);
-    let mut rest = text.as_bytes();
-    while let Some((&byte, after)) = rest.split_first() {
-        rest = after;
-        let escape = match after {
-            [first, second, ..] if byte == b'%' => digit(first).zip(digit(second)),
-            _ => None,
-        };
-        if let Some((first, second)) = escape {
-            decoded.push(first << 4 | second);
-            rest = &after[2..];
-        } else {
-            decoded.push(byte);
-            is_proper &= byte != b'%';
-        }
-    }
-    (decoded, is_proper)
-}
+/// The characters that a URI's path cannot hold (RFC 3986 §3.3).
+const NOT_IN_PATH: &AsciiSet = &CONTROLS
+    .add(b' ')
+    .add(b'"')
+    .add(b'#')
+    .add(b'%')
+    .add(b'<')
+    .add(b'>')
+    .add(b'?')
+    .add(b'[')
+    .add(b'\\')
+    .add(b']')
+    .add(b'^')
+    .add(b'`')
+    .add(b'{')
+    .add(b'|')
+    .add(b'}');
 
 /// The `file:` URI of a path, which is made absolute.
 ///
@@ -150,16 +146,7 @@ fn decoded(text: &str) -> (Vec<u8>, bool) {
 /// It is relative, and there is no working directory.
 pub fn file_uri(path: &Path) -> std::io::Result<String> {
     let absolute = std::path::absolute(path)?;
-    let mut uri = String::from("file://");
-    for byte in absolute.to_string_lossy().bytes() {
-        let plain = byte.is_ascii_alphanumeric() || b"-._~/!$&'()*+,;=:@".contains(&byte);
-        if plain {
-            uri.push(char::from(byte));
-        } else {
-            uri.extend(["%".to_owned(), format!("{byte:02X}")]);
-        }
-    }
-    Ok(uri)
+    Ok(format!("file://{}", utf8_percent_encode(&absolute.to_string_lossy(), NOT_IN_PATH)))
 }
 
 impl ModuleReader for FileReader {

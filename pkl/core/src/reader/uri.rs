@@ -56,13 +56,13 @@ fn encode_fresh(joined: &str, base: &str) -> String {
     }
 }
 
-/// A path as part of a URI.
+/// A path as part of a URI. Characters beyond ASCII stay as they are, as in Java.
 pub(crate) fn encode_path(path: &str) -> String {
     let mut encoded = String::with_capacity(path.len());
     for character in path.chars() {
         match character {
             ' ' | '%' | '?' | '#' | '<' | '>' | '"' | '{' | '}' | '|' | '\\' | '^' | '`' => {
-                encoded.extend(["%".to_owned(), format!("{:02X}", u32::from(character))]);
+                encoded.push_str(percent_encoding::percent_encode_byte(character as u8));
             }
             other => encoded.push(other),
         }
