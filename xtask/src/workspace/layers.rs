@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
     ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
-        platform engine store diagnostics plugin-conformance pkl-test pkl-external pkl-http \
+        platform engine store diagnostics plugin-conformance pkl-test pkl-external pkl-http http \
         pkl-project pkl-format pkl-core pkl-parser"),
     ("server", "api control forma platform engine-core"),
-    ("api", ""),
+    ("api", "http"),
     ("config", "plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
@@ -21,7 +21,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("formation", "absorb diagnostics"),
     ("absorb", ""),
     ("platform", "store-core iam json-schema plugin"),
-    ("handler", "json-schema plugin"),
+    ("handler", "json-schema http plugin"),
     ("identity", "store-core iam"),
     ("engine", "engine-core planner store-core plugin"),
     ("engine-core", "planner"),
@@ -31,6 +31,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("iam", ""),
     ("json-schema", ""),
     ("diagnostics", ""),
+    ("pkl-http", "http pkl-project pkl-core"),
     ("http", ""),
     ("plugin-local", "plugin"),
     ("plugin-postgres", "plugin"),
@@ -42,7 +43,6 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-corpus", ""),
     ("pkl-test", "pkl-core pkl-data"),
     ("pkl-external", "pkl-core"),
-    ("pkl-http", "pkl-project"),
     ("pkl-project", "pkl-core pkl-data pkl-parser"),
     ("pkl-format", "pkl-parser"),
     ("pkl-core", "pkl-data pkl-parser pkl-regex"),
