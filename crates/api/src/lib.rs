@@ -28,6 +28,7 @@ mod time;
 mod token;
 mod user;
 mod validation;
+pub mod view;
 
 pub use client::{
     Answer, ApiError, Client, ClientError, Endpoint, EndpointError, HttpMethod, Locate, Located,

@@ -7,8 +7,10 @@ use crate::args::{CancelOperation, CreateProject, CreateToken, OperationId, Page
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json};
-use formwork_api::{Client, HttpMethod};
+use formwork_api::view::decode;
+use formwork_api::{Client, HttpMethod, Validation};
 use formwork_diagnostics::clean;
+use formwork_model::Severity;
 use serde_json::{Value, json};
 
 /// The query of a page.
@@ -42,10 +44,13 @@ pub(crate) async fn show(
 /// Prints what a validation found, in the template that it speaks of if there is one.
 pub(crate) fn validated(validation: &Value, source: Option<&SourceText>) -> Result<Exit, CommandError> {
     json::print(validation)?;
-    error::print_details(&validation["warnings"], "warning", source);
-    error::print_details(&validation["errors"], "error", source);
-    error::print_left_out(validation);
-    Ok(if validation["valid"] == Value::Bool(true) { Exit::Done } else { Exit::Invalid })
+    let Validation { valid, errors, warnings, left_out } = decode(validation)?;
+    error::print_details(&warnings, Severity::Warning, source);
+    error::print_details(&errors, Severity::Error, source);
+    if let Some(count) = left_out {
+        crate::ui::say(format_args!("and {count} more"));
+    }
+    Ok(if valid { Exit::Done } else { Exit::Invalid })
 }
 
 pub(crate) async fn show_at(session: &Session, path: &str) -> Result<Exit, CommandError> {

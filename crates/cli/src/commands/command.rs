@@ -2,12 +2,13 @@
 
 use super::CommandError;
 use super::deploy::follow;
-use super::forma::{asked, ended, in_query, told};
+use super::forma::{asked, ended, in_query, told, told_as};
 use crate::args::{self, Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{command as shown, say};
-use formwork_api::{CancelCommands, Client, HttpMethod};
+use formwork_api::view::decode;
+use formwork_api::{CancelCommands, CanceledCommands, Client, CommandStatuses, HttpMethod, TransportError};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::sync::Arc;
@@ -30,12 +31,12 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
         return Ok(exit);
     }
     let found = fetch(session, &id).await?;
-    let command = &found["Commands"][0];
-    told(&arguments.output, &found, || shown::print_one(command, arguments.output_layout))?;
+    let command = only(&found)?;
+    told(&arguments.output, &found, || shown::print_one(&command, arguments.output_layout))?;
     if !arguments.watch {
         return Ok(Exit::Done);
     }
-    Ok(ended(session, command["State"] == "Success", command["Error"]["code"].as_str()))
+    Ok(ended(session, command.state == "Success", command.error.as_ref().map(|error| error.code.as_str())))
 }
 
 /// One command with the state of each resource, as a list of one.
@@ -44,9 +45,15 @@ async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     asked(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
+/// The command in a list of one.
+fn only(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
+    let command = decode::<CommandStatuses>(found)?.commands.pop();
+    Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
+}
+
 /// Prints a command with the state of each resource.
 pub(super) async fn print_detailed(session: &Session, id: &str) -> Result<(), CommandError> {
-    Ok(shown::print_one(&fetch(session, id).await?["Commands"][0], Layout::Detailed)?)
+    Ok(shown::print_one(&only(&fetch(session, id).await?)?, Layout::Detailed)?)
 }
 
 /// The caller's last command.
@@ -55,8 +62,8 @@ async fn last(session: &Session, project: Option<&str>) -> Result<String, Comman
     parameters.extend(project.map(|project| ("project_id", project)));
     let found =
         asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default()).await?;
-    let id = found["Commands"][0]["CommandId"].as_str();
-    id.map(str::to_owned).ok_or_else(|| CommandError::Nothing("there is no command of yours".to_owned()))
+    let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|it| it.command_id);
+    id.ok_or_else(|| CommandError::Nothing("there is no command of yours".to_owned()))
 }
 
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
@@ -64,7 +71,7 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    told(&arguments.output, &found, || shown::print_all(&found, arguments.output_layout))?;
+    told_as(&arguments.output, &found, |found| shown::print_all(&found, arguments.output_layout))?;
     Ok(Exit::Done)
 }
 
@@ -73,23 +80,23 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
     let RecentCommands { list, watch } = arguments;
     let mut found = search(session, list).await?;
     if *watch {
-        let commands = found["Commands"].as_array().into_iter().flatten();
-        for id in commands.filter(|it| it["EndTs"].is_null()).filter_map(|it| it["CommandId"].as_str()) {
-            if let Some(exit) = follow(session, id, None).await? {
+        let commands = decode::<CommandStatuses>(&found)?.commands;
+        for running in commands.iter().filter(|it| it.end_ts.is_none()) {
+            if let Some(exit) = follow(session, &running.command_id, None).await? {
                 return Ok(exit);
             }
         }
     }
     fetch_details(session, &mut found).await?;
-    told(&list.output, &found, || shown::print_all(&found, list.output_layout))?;
+    told_as(&list.output, &found, |found| shown::print_all(&found, list.output_layout))?;
     Ok(Exit::Done)
 }
 
-/// Replaces each command of a list with its current, detailed state.
+/// Replaces each command of a list with its current, detailed state. It edits the JSON itself, so that
+/// machine output keeps the members that this version does not know.
 async fn fetch_details(session: &Session, found: &mut Value) -> Result<(), CommandError> {
-    for command in found["Commands"].as_array_mut().into_iter().flatten() {
-        let detailed = fetch(session, command["CommandId"].as_str().unwrap_or_default()).await?;
-        *command = detailed["Commands"][0].clone();
+    for (at, command) in decode::<CommandStatuses>(found)?.commands.iter().enumerate() {
+        found["Commands"][at] = fetch(session, &command.command_id).await?["Commands"][0].clone();
     }
     Ok(())
 }
@@ -117,13 +124,14 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     };
     let body = serde_json::to_value(body).unwrap_or_default();
     let canceled = asked(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await?;
-    let ids = || canceled["CommandIds"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    let CanceledCommands { command_ids, .. } = decode(&canceled)?;
+    let ids = || command_ids.iter();
     for id in ids().filter(|_| arguments.watch) {
         if let Some(exit) = follow(session, id, None).await? {
             return Ok(exit);
         }
         if arguments.output.output_consumer == Consumer::Human {
-            shown::print_one(&fetch(session, id).await?["Commands"][0], arguments.status_output_layout)?;
+            shown::print_one(&only(&fetch(session, id).await?)?, arguments.status_output_layout)?;
         }
     }
     told(&arguments.output, &canceled, || {

@@ -11,7 +11,8 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::{Ending, Next, Progress};
 use crate::ui::{json, say, text};
-use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, StreamItem};
+use formwork_api::view::{Outcome, decode};
+use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_diagnostics::clean;
 use formwork_model::OperationStatus;
 use serde_json::{Value, json};
@@ -79,8 +80,7 @@ async fn deployed(
         json::print(&begun)?;
         return Ok(Exit::Done);
     }
-    let formation = begun["formation_id"].as_str().unwrap_or_default().to_owned();
-    let operation = begun["operation_id"].as_str().unwrap_or_default().to_owned();
+    let OperationAccepted { formation_id: formation, operation_id: operation, .. } = decode(&begun)?;
     let next = format!("{} update-formation --formation-id {formation}{given}", args::program());
     if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
         return Ok(exit);
@@ -88,27 +88,31 @@ async fn deployed(
     let path = format!("/formations/{}", Client::segment(&formation));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
-    if payload["status"] != "failed" {
+    let outcome: Outcome = decode(&payload)?;
+    if !outcome.failed() {
         return Ok(Exit::Done);
     }
-    let error = &payload["error"];
-    let place = match error["meta"]["logical_id"].as_str() {
+    let error = outcome.error.unwrap_or_else(unknown_error);
+    let place = match error.known_meta().logical_id {
         Some(label) => format!(" at resource '{label}'"),
         None => String::new(),
     };
-    let code = error["code"].as_str().unwrap_or("UNKNOWN");
-    let message = error["message"].as_str().unwrap_or("no reason was recorded");
     say(format_args!(
         "{command}: the deploy failed{} — the formation is 'failed'. {}: {}",
         clean(&place),
-        clean(code),
-        text::lines(message)
+        clean(&error.code),
+        text::lines(&error.message)
     ));
-    Ok(match code {
+    Ok(match error.code.as_str() {
         "DRIFTED" => Exit::Drifted,
         "CANCELED" if session.was_interrupted() => Exit::Interrupted,
         _ => Exit::Failed,
     })
+}
+
+/// Stands in for the error of a failure that has none.
+fn unknown_error() -> ErrorDetail {
+    ErrorDetail { code: "UNKNOWN".to_owned(), message: "no reason was recorded".to_owned(), meta: None }
 }
 
 /// The flags that trying again takes. A failed update leaves the stored template as it was, and the
@@ -182,7 +186,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
         json::print(&begun)?;
         return Ok(Exit::Done);
     }
-    let operation = begun["operation_id"].as_str().unwrap_or_default().to_owned();
+    let OperationAccepted { operation_id: operation, .. } = decode(&begun)?;
     let next = format!("{} delete-formation --formation-id {}", args::program(), arguments.formation.get());
     if let Some(exit) = follow(session, &operation, Some(Next::Command(&next))).await? {
         return Ok(exit);
@@ -192,13 +196,8 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
         json::print(&json!(DeleteResult { success: true, error: operation.error }))?;
         return Ok(Exit::Done);
     }
-    let unknown = || ErrorDetail {
-        code: "UNKNOWN".to_owned(),
-        message: "no reason was recorded".to_owned(),
-        meta: None,
-    };
     // As the route that waits answers a teardown that could not finish.
-    let body = operation.error.unwrap_or_else(unknown);
+    let body = operation.error.unwrap_or_else(unknown_error);
     let canceled = body.code == "CANCELED" && session.was_interrupted();
     let refused = CommandError::Api { error: Box::new(ApiError { status: 409, body }), source_text: None };
     if canceled {
@@ -216,7 +215,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
     let path = format!("/operations/{}", Client::segment(operation.get()));
     let payload = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
     json::print(&payload)?;
-    Ok(if payload["status"] == "failed" { Exit::Failed } else { Exit::Done })
+    Ok(if decode::<Outcome>(&payload)?.failed() { Exit::Failed } else { Exit::Done })
 }
 
 /// Shows an operation's events until it ends. An exit code: the person left before that.

@@ -153,8 +153,7 @@ impl CommandError {
 /// The same, where it is one on formae.
 fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
-    let meta = error.body.meta.as_ref().unwrap_or(&serde_json::Value::Null);
-    match (error.body.code.as_str(), meta["operation_id"].as_str()) {
+    match (error.body.code.as_str(), error.body.known_meta().operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
             Some(format!("`{program} command status {operation} --watch` follows it"))
         }
@@ -166,12 +165,9 @@ fn forma_hint(error: &ApiError) -> Option<String> {
 /// The next command after an answer that leaves only one.
 fn answer_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
-    let meta = error.body.meta.as_ref().unwrap_or(&serde_json::Value::Null);
-    let operation = meta["operation_id"].as_str();
-    let lacks = |field: &str| {
-        meta["missingFields"].as_array().is_some_and(|all| all.iter().any(|lacking| lacking == field))
-    };
-    match (error.body.code.as_str(), operation) {
+    let meta = error.body.known_meta();
+    let lacks = |field: &str| meta.missing_fields.iter().any(|missing| missing == field);
+    match (error.body.code.as_str(), &meta.operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
             Some(format!("`{program} watch-operation {operation}` follows it"))
         }

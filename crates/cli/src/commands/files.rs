@@ -8,6 +8,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use formwork_api::view::{FileDownload, decode};
 use formwork_api::{Client, HttpMethod};
 use formwork_platform::MOST_FILE_BYTES;
 use serde_json::json;
@@ -39,10 +40,8 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
 pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Result<Exit, CommandError> {
     let path = format!("/files/{}/download/base64", Client::segment(arguments.get()));
     let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?;
-    let mut file = answer.body.unwrap_or_default();
-    let content = file["content"].take();
-    let bytes = content.as_str().and_then(|content| BASE64_STANDARD.decode(content).ok());
-    let Some(bytes) = bytes else {
+    let file: FileDownload = decode(&answer.body.unwrap_or_default())?;
+    let Ok(bytes) = BASE64_STANDARD.decode(&file.content) else {
         return Err(CommandError::Argument("the server's answer holds no bytes".to_owned()));
     };
     match arguments.output.as_deref().filter(|path| path.as_os_str() != "-") {
@@ -55,9 +54,9 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
             put(path, &bytes, arguments.force)?;
             json::print(&json!({
                 "path": path.display().to_string(),
-                "size": file["size"],
-                "filename": file["filename"],
-                "content_type": file["content_type"],
+                "size": file.size,
+                "filename": file.filename,
+                "content_type": file.content_type,
             }))?;
         }
     }

@@ -7,7 +7,9 @@ use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, V
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, plan};
+use formwork_api::view::{Plan, decode};
 use formwork_api::{Client, HttpMethod};
+use formwork_model::Severity;
 use serde_json::Value;
 
 /// Validates; an invalid template is an answer, not a failure of the command, but for its exit code.
@@ -45,7 +47,8 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         planned["plan_hash"] = Value::Null;
     }
     json::print(&planned)?;
-    error::print_details(&planned["warnings"], "warning", source.as_ref());
+    let planned: Plan = decode(&planned)?;
+    error::print_details(&planned.warnings, Severity::Warning, source.as_ref());
     let options = plan::Options { source: source.as_ref(), all_properties: arguments.all_properties };
     let changed = plan::print(&planned, options);
     Ok(if arguments.detailed_exitcode && changed { Exit::Changes } else { Exit::Done })

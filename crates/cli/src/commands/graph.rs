@@ -27,8 +27,7 @@ pub(crate) async fn run(session: &Session, arguments: &Graph) -> Result<Exit, Co
         crate::ui::json::print(&answer)?;
         return Ok(Exit::Done);
     }
-    let graph: formwork_api::Graph = serde_json::from_value(answer)
-        .map_err(|source| formwork_api::TransportError::Unexpected { status: 200, source: Some(source) })?;
+    let graph: formwork_api::Graph = formwork_api::view::decode(&answer)?;
     crate::ui::json::print_text(&graph::render(&graph, arguments.format))?;
     Ok(Exit::Done)
 }

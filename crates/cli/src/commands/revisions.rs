@@ -9,6 +9,7 @@ use crate::session::Session;
 use crate::ui::diff::PATIENCE;
 use crate::ui::json;
 use formwork_api::HttpMethod;
+use formwork_api::view::decode;
 use serde_json::Value;
 use similar::TextDiff;
 
@@ -35,9 +36,8 @@ pub(crate) async fn diff(
 
 async fn template(session: &Session, formation: &FormationId, number: u64) -> Result<Value, CommandError> {
     let path = revision(formation, number);
-    let mut answer =
-        session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
-    Ok(answer["template"].take())
+    let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?.body.unwrap_or_default();
+    Ok(decode::<formwork_api::FormationRevision>(&answer)?.template.unwrap_or_default())
 }
 
 fn revision(formation: &FormationId, number: u64) -> String {

@@ -2,7 +2,8 @@
 
 use super::{json, table, text};
 use crate::args::Layout;
-use serde_json::Value;
+use formwork_api::{CommandStatus, CommandStatuses, CommandUpdate};
+use formwork_diagnostics::clean;
 use std::fmt::Write as _;
 use std::io;
 
@@ -10,15 +11,17 @@ use std::io;
 ///
 /// # Errors
 /// Stdout can't be written.
-pub(crate) fn print_all(found: &Value, layout: Layout) -> io::Result<()> {
-    let commands = found["Commands"].as_array().into_iter().flatten();
+pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<()> {
     let columns = ["CommandId", "Command", "State", "Stacks", "StartTs", "Subject"];
-    let mut text = if layout == Layout::Detailed && found["Commands"][0].is_object() {
-        commands.map(|command| one(command, layout)).collect::<Vec<_>>().join("\n")
-    } else {
-        table::of_items(&columns, commands, "no commands")
+    let row = |it: CommandStatus| {
+        [it.command_id, it.command, it.state, it.stacks.join(", "), it.start_ts.to_string(), it.subject]
     };
-    if found["More"] == true {
+    let mut text = if layout == Layout::Detailed && !found.commands.is_empty() {
+        found.commands.iter().map(|command| one(command, layout)).collect::<Vec<_>>().join("\n")
+    } else {
+        table::of(columns, found.commands.iter().cloned().map(row), "no commands")
+    };
+    if found.more {
         text.push_str("there are more: `--max-results` shows up to 200, `--query` looks for some\n");
     }
     json::print_text(&text)
@@ -28,29 +31,31 @@ pub(crate) fn print_all(found: &Value, layout: Layout) -> io::Result<()> {
 ///
 /// # Errors
 /// Stdout can't be written.
-pub(crate) fn print_one(command: &Value, layout: Layout) -> io::Result<()> {
+pub(crate) fn print_one(command: &CommandStatus, layout: Layout) -> io::Result<()> {
     json::print_text(&one(command, layout))
 }
 
-fn one(command: &Value, layout: Layout) -> String {
-    let field = |key: &str| formwork_diagnostics::clean(command[key].as_str().unwrap_or_default());
-    let mut shown =
-        format!("{}  {} by {}, {}\n", field("CommandId"), field("Command"), field("Subject"), field("State"));
-    let _ = writeln!(shown, "began {}", field("StartTs"));
-    if command["EndTs"].is_string() {
-        let _ = writeln!(shown, "ended {}", field("EndTs"));
+fn one(command: &CommandStatus, layout: Layout) -> String {
+    let title =
+        format!("{}  {} by {}, {}", command.command_id, command.command, command.subject, command.state);
+    let mut shown = format!("{}\nbegan {}\n", clean(&title), command.start_ts);
+    if let Some(end) = command.end_ts {
+        let _ = writeln!(shown, "ended {end}");
     }
-    if let Some(message) = command["Error"]["message"].as_str() {
-        let code = formwork_diagnostics::clean(command["Error"]["code"].as_str().unwrap_or_default());
-        let _ = writeln!(shown, "{code}: {}", text::lines(message));
+    if let Some(error) = &command.error {
+        let _ = writeln!(shown, "{}: {}", clean(&error.code), text::lines(&error.message));
     }
     if layout == Layout::Summary {
         return shown;
     }
-    let updates = command["ResourceUpdates"].as_array().into_iter().flatten();
     let columns = ["Operation", "ResourceType", "ResourceLabel", "StackName", "State", "ErrorMessage"];
+    let row = |it: CommandUpdate| {
+        let error = it.error_message.unwrap_or_default();
+        [it.operation, it.resource_type, it.resource_label, it.stack_name, it.state, error]
+    };
+    let rows = command.resource_updates.iter().flatten().cloned().map(row);
     shown.push('\n');
-    shown.push_str(&table::of_items(&columns, updates, "it changes no resource"));
+    shown.push_str(&table::of(columns, rows, "it changes no resource"));
     shown
 }
 
@@ -61,9 +66,9 @@ mod tests {
 
     #[test]
     fn a_command_says_what_became_of_each_resource() {
-        let command = json!({
+        let command = formwork_api::view::decode(&json!({
             "CommandId": "op_1", "Command": "apply", "Subject": "token_1", "State": "Failed",
-            "StartTs": "2026-01-01T00:00:00Z", "EndTs": "2026-01-01T00:00:01Z",
+            "Source": "user", "Stacks": ["site"], "StartTs": "2026-01-01T00:00:00.000Z", "EndTs": "2026-01-01T00:00:01.000Z",
             "Error": { "code": "THROTTLING", "message": "slow down" },
             "ResourceUpdates": [
                 { "Operation": "create", "ResourceType": "A::B::C", "ResourceLabel": "one", "StackName": "site",
@@ -71,11 +76,11 @@ mod tests {
                 { "Operation": "create", "ResourceType": "A::B::C", "ResourceLabel": "two", "StackName": "site",
                   "State": "Rejected", "ErrorMessage": "`one` failed" },
             ],
-        });
+        })).expect("a command");
         insta::assert_snapshot!(one(&command, Layout::Detailed), @r"
         op_1  apply by token_1, Failed
-        began 2026-01-01T00:00:00Z
-        ended 2026-01-01T00:00:01Z
+        began 2026-01-01T00:00:00.000Z
+        ended 2026-01-01T00:00:01.000Z
         THROTTLING: slow down
 
         OPERATION  RESOURCETYPE  RESOURCELABEL  STACKNAME  STATE     ERRORMESSAGE

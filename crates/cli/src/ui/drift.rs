@@ -4,6 +4,8 @@ use super::diff::hunks;
 use super::plan::shown;
 use crate::ui::style::Styles;
 use crate::ui::text::columns;
+use formwork_api::SourcePlace;
+use formwork_api::view::{DriftReport, DriftedProperty, DriftedResource};
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
 use serde_json::Value;
@@ -18,32 +20,24 @@ pub(crate) enum Values {
     Diff,
 }
 
-/// Prints what was found. Answers whether anything is known to differ.
-pub(crate) fn print(found: &Value, values: Values) -> bool {
-    let text = render(found, values, Styles::new());
-    super::write(format_args!("{text}"));
-    found["drifted"] == Value::Bool(true)
-}
-
-fn resources(found: &Value) -> impl Iterator<Item = &Value> {
-    found["resources"].as_array().into_iter().flatten()
+/// Prints a report.
+pub(crate) fn print(found: &DriftReport, values: Values) {
+    super::write(format_args!("{}", render(found, values, Styles::new())));
 }
 
 /// A report on a project, or on one stack or formation.
-fn render(found: &Value, values: Values, style: Styles) -> String {
-    let all = found["stacks"].as_array();
-    let stacks = all.map_or(std::slice::from_ref(found), Vec::as_slice);
+fn render(found: &DriftReport, values: Values, style: Styles) -> String {
+    let stacks = found.stacks.as_deref().unwrap_or(std::slice::from_ref(found));
     let mut text = format!("{}   {}\n", "Drift".style(style.strong), summary(stacks));
-    for stack in stacks.iter().filter(|stack| resources(stack).next().is_some()) {
+    for stack in stacks.iter().filter(|stack| !stack.resources.is_empty()) {
         text.push('\n');
-        if all.is_some() {
-            let names: Vec<_> =
-                ["stack", "formation_id"].iter().filter_map(|key| stack[key].as_str()).collect();
+        if found.stacks.is_some() {
+            let names: Vec<_> = stack.stack.iter().chain(&stack.formation_id).map(String::as_str).collect();
             let _ = writeln!(text, "{}", clean(&names.join("   ")).style(style.strong));
         }
-        text.push_str(&listed(stack, values, style));
+        text.push_str(&listed(&stack.resources, values, style));
     }
-    for name in found["busy"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    for name in &found.busy {
         let warning = "warning".style(style.warning);
         let _ = writeln!(text, "{warning}: `{}` was not looked at: an operation changes it", clean(name));
     }
@@ -51,54 +45,61 @@ fn render(found: &Value, values: Values, style: Styles) -> String {
 }
 
 /// Where something is declared, as the end of its line.
-fn place(of: &Value) -> String {
-    match (of["place"]["file"].as_str(), of["place"]["line"].as_u64()) {
-        (Some(file), Some(line)) => format!("   {}:{line}", clean(file)),
-        (None, Some(line)) => format!("   line {line}"),
-        (_, None) => String::new(),
+fn place(place: Option<&SourcePlace>) -> String {
+    match place {
+        Some(SourcePlace { file: Some(file), line, .. }) => format!("   {}:{line}", clean(file)),
+        Some(SourcePlace { file: None, line, .. }) => format!("   line {line}"),
+        None => String::new(),
     }
 }
 
 /// Between which times an object changed, as far as that is known.
-fn since(resource: &Value) -> Option<String> {
-    match ["changed_after", "first_seen_at"].map(|key| resource[key].as_str().map(clean)) {
-        [Some(after), Some(seen)] => Some(format!("between {after} and {seen}")),
-        [Some(after), None] => Some(format!("after {after}")),
-        [None, seen] => seen.map(|seen| format!("before {seen}")),
+fn since(resource: &DriftedResource) -> Option<String> {
+    match (resource.changed_after, resource.first_seen_at) {
+        (Some(after), Some(seen)) => Some(format!("between {after} and {seen}")),
+        (Some(after), None) => Some(format!("after {after}")),
+        (None, seen) => seen.map(|seen| format!("before {seen}")),
     }
 }
 
 /// The objects that differ, each with what is known of it.
-pub(super) fn listed(found: &Value, values: Values, style: Styles) -> String {
+pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Styles) -> String {
     let mut text = String::new();
-    let widest = |key: &str| {
-        let texts = resources(found).filter_map(|resource| resource[key].as_str());
-        texts.map(|text| columns(&clean(text))).max().unwrap_or(0)
-    };
-    let (types, labels) = (widest("resource_type"), widest("logical_id"));
-    for resource in resources(found) {
-        let field = |key: &str| clean(resource[key].as_str().unwrap_or_default());
-        let (symbol, tone) = match resource["status"].as_str() {
-            Some("changed") => ("~", style.warning),
-            Some("gone") => ("-", style.error),
+    let types = widest(resources.iter().map(|it| clean(&it.resource_type)));
+    let labels = widest(resources.iter().map(|it| clean(&it.logical_id)));
+    for resource in resources {
+        let (symbol, tone) = match resource.status.as_str() {
+            "changed" => ("~", style.warning),
+            "gone" => ("-", style.error),
             _ => ("?", style.quiet),
         };
-        let (kind, label, id) = (field("resource_type"), field("logical_id"), field("physical_resource_id"));
-        let (symbol, id) = (symbol.style(tone), id + &place(resource));
-        let _ = writeln!(text, "  {symbol} {kind:<types$}  {label:<labels$}   {}", id.style(style.quiet));
-        if resource["reason"].is_string() {
-            let _ = writeln!(text, "      not known: {}", field("reason"));
+        let (kind, label) =
+            (padded(&clean(&resource.resource_type), types), padded(&clean(&resource.logical_id), labels));
+        let id = clean(&resource.physical_resource_id) + &place(resource.place.as_ref());
+        let _ = writeln!(text, "  {} {kind}  {label}   {}", symbol.style(tone), id.style(style.quiet));
+        if let Some(reason) = &resource.reason {
+            let _ = writeln!(text, "      not known: {}", clean(reason));
         } else if let Some(since) = since(resource) {
-            let _ = writeln!(text, "      {}", format!("{} {since}", field("status")).style(style.quiet));
+            let _ =
+                writeln!(text, "      {}", format!("{} {since}", clean(&resource.status)).style(style.quiet));
         }
-        changes(&mut text, resource, values, style);
+        changes(&mut text, &resource.changes, values, style);
     }
     text
 }
 
-fn summary(stacks: &[Value]) -> String {
+fn widest(texts: impl Iterator<Item = String>) -> usize {
+    texts.map(|text| columns(&text)).max().unwrap_or(0)
+}
+
+/// A text filled to a width in columns. The padding of `format!` counts characters instead.
+fn padded(text: &str, width: usize) -> String {
+    format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
+}
+
+fn summary(stacks: &[DriftReport]) -> String {
     let count = |status: &str| {
-        stacks.iter().flat_map(resources).filter(|resource| resource["status"] == status).count()
+        stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.status == status).count()
     };
     let parts = [("changed", "changed"), ("gone", "gone"), ("unreadable", "not known")];
     let mut parts: Vec<_> = parts
@@ -110,27 +111,23 @@ fn summary(stacks: &[Value]) -> String {
     if parts.is_empty() {
         parts.push("none".to_owned());
     }
-    let checked: u64 = stacks.iter().filter_map(|stack| stack["checked"].as_u64()).sum();
+    let checked: u64 = stacks.iter().map(|stack| stack.checked).sum();
     format!("{} (of {checked} looked at)", parts.join(" · "))
 }
 
-fn changes(text: &mut String, resource: &Value, values: Values, style: Styles) {
-    let changes: Vec<_> = resource["changes"].as_array().into_iter().flatten().collect();
-    let name = |change: &Value| {
-        let path = change["path"].as_str().unwrap_or_default();
-        clean(path.strip_prefix('/').unwrap_or(path))
-    };
-    let width = changes.iter().map(|change| columns(&name(change))).max().unwrap_or(0);
+fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style: Styles) {
+    let name = |change: &DriftedProperty| clean(change.path.strip_prefix('/').unwrap_or(&change.path));
+    let width = widest(changes.iter().map(name));
     for change in changes {
-        let (name, place) = (name(change), place(change));
+        let (name, place) = (name(change), place(change.place.as_ref()));
         let place = place.style(style.quiet);
-        let both = [change.get("was"), change.get("is")];
+        let both = [change.was.as_ref(), change.is.as_ref()];
         if values == Values::Diff {
             let [was, is] = both.map(in_full);
             let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
         } else {
             let [was, is] = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
-            let _ = writeln!(text, "      {name:<width$}  {was} → {is}{place}");
+            let _ = writeln!(text, "      {}  {was} → {is}{place}", padded(&name, width));
         }
     }
 }
@@ -153,7 +150,8 @@ mod tests {
     use serde_json::json;
 
     fn plain(found: &Value) -> String {
-        anstream::adapter::strip_str(&render(found, Values::Short, Styles::new())).to_string()
+        let found = formwork_api::view::decode(found).expect("a report");
+        anstream::adapter::strip_str(&render(&found, Values::Short, Styles::new())).to_string()
     }
 
     #[test]
@@ -178,6 +176,13 @@ mod tests {
           ? acme_table  Row      t-1
               not known: the handler did not answer
         "#);
+    }
+
+    #[test]
+    fn wide_characters_stay_aligned() {
+        let gone = |label| json!({"logical_id": label, "resource_type": "t", "physical_resource_id": "1", "status": "gone"});
+        let text = plain(&json!({ "drifted": true, "resources": [gone("日本"), gone("ab")] }));
+        assert!(text.ends_with("  - t  日本   1\n  - t  ab     1\n"), "{text}");
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::commands::error::SourceText;
 use crate::commands::pkl::PklError;
 use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
-use formwork_api::ApiError;
+use formwork_api::{ApiError, Detail, RelatedPlace, SourcePlace};
 use formwork_diagnostics::{Color, render_human};
 use formwork_formation::drawable;
 use formwork_model::{
@@ -13,7 +13,6 @@ use formwork_model::{
 };
 use formwork_platform::Platform;
 use owo_colors::OwoColorize as _;
-use serde_json::Value;
 use std::error::Error;
 
 /// Prints an error and its causes on stderr. An error response from the server is printed as JSON, for scripts, after
@@ -76,10 +75,10 @@ pub(crate) fn print_syntax(name: &str, source: &str, diagnostics: &[pkl_parser::
 }
 
 fn print_answer(error: &ApiError, source: Option<&SourceText>) {
-    let details = error.body.meta.as_ref().map_or(&Value::Null, |meta| &meta["details"]);
-    let drawn = print_details(details, "error", source);
+    let details = error.body.known_meta().details;
+    print_details(&details, Severity::Error, source);
     let mut body = serde_json::json!({ "status": error.status, "error": error.body });
-    if drawn > 0
+    if !details.is_empty()
         && let Some(meta) = body["error"]["meta"].as_object_mut()
     {
         // They stand above, with their lines.
@@ -90,8 +89,9 @@ fn print_answer(error: &ApiError, source: Option<&SourceText>) {
 
 /// Prints a refusal with its places in several files, for people alone: no JSON.
 fn print_refusal(error: &ApiError, map: &SourceMap) {
-    let details = error.body.meta.as_ref().map_or(&Value::Null, |meta| &meta["details"]);
-    if print_details_in(details, "error", map) == 0 {
+    let meta = error.body.known_meta();
+    print_details_in(&meta.details, Severity::Error, map);
+    if meta.details.is_empty() {
         let heading = "error".style(Styles::new().error);
         say(format_args!(
             "{heading}: {}: {}",
@@ -99,25 +99,21 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
             text::lines(&error.body.message)
         ));
     }
-    for dependent in error.body.meta.iter().filter_map(|meta| meta["dependents"].as_array()).flatten() {
-        let field = |key: &str| text::lines(dependent[key].as_str().unwrap_or_default());
+    for dependent in &meta.dependents {
         say(format_args!(
             "  depends on it: {} {} in the stack {}",
-            field("type"),
-            field("label"),
-            field("stack")
+            text::lines(&dependent.type_name),
+            text::lines(&dependent.label),
+            text::lines(&dependent.stack)
         ));
     }
 }
 
-/// Draws the details of an answer in the files that they name. Answers how many there were.
-pub(crate) fn print_details_in(details: &Value, severity: &str, map: &SourceMap) -> usize {
-    let Some(details) = details.as_array() else { return 0 };
-    let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
+/// Prints the details of a response, with the lines of the files that they name.
+pub(crate) fn print_details_in(details: &[Detail], severity: Severity, map: &SourceMap) {
     for detail in details {
         print_diagnostic(&diagnostic(detail, severity, None), map);
     }
-    details.len()
 }
 
 fn print_causes(error: &(dyn Error + 'static)) {
@@ -129,23 +125,16 @@ fn print_causes(error: &(dyn Error + 'static)) {
     }
 }
 
-/// Draws the details of an answer in the template they speak of. Answers how many there were.
-pub(crate) fn print_details(details: &Value, severity: &str, source: Option<&SourceText>) -> usize {
-    let Some(details) = details.as_array() else { return 0 };
+/// Prints the details of a response, with the lines of the template that was sent.
+pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Option<&SourceText>) {
+    if details.is_empty() {
+        return;
+    }
     let drawn = |source: &SourceText| drawable(&source.text, &*Platform::catalog()).into_owned();
     let files = source.map(|source| SourceFile::new(source.name.as_str(), drawn(source)));
     let map = SourceMap { files: files.into_iter().collect(), ..SourceMap::default() };
-    let severity = if severity == "warning" { Severity::Warning } else { Severity::Error };
     for detail in details {
         print_diagnostic(&diagnostic(detail, severity, source), &map);
-    }
-    details.len()
-}
-
-/// Says how many details an answer does not tell.
-pub(crate) fn print_left_out(facts: &Value) {
-    if let Some(count) = facts["left_out"].as_u64() {
-        say(format_args!("and {count} more"));
     }
 }
 
@@ -159,38 +148,37 @@ fn print_diagnostic(diagnostic: &Diagnostic, source: &SourceMap) {
     say(format_args!("{}\n", render_human(diagnostic, source, color).trim_end_matches('\n')));
 }
 
-fn diagnostic(detail: &Value, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
-    let text = |key: &str| detail[key].as_str().unwrap_or_default().to_owned();
-    let code = DiagnosticCode::parse(&text("code")).unwrap_or(DiagnosticCode::InvalidTemplate);
-    let path: Path = std::iter::once(text("path"))
+fn diagnostic(detail: &Detail, severity: Severity, source: Option<&SourceText>) -> Diagnostic {
+    let code =
+        detail.code.as_deref().and_then(DiagnosticCode::parse).unwrap_or(DiagnosticCode::InvalidTemplate);
+    let path: Path = std::iter::once(detail.path.clone())
         .filter(|path| !path.is_empty())
         .map(|path| Segment::Key(path.into()))
         .collect();
     let mut diagnostic = match severity {
-        Severity::Error => Diagnostic::error(code, path, text("message")),
-        Severity::Warning => Diagnostic::warning(code, path, text("message")),
+        Severity::Error => Diagnostic::error(code, path, detail.message.clone()),
+        Severity::Warning => Diagnostic::warning(code, path, detail.message.clone()),
     };
-    diagnostic.place = place(detail, source);
-    diagnostic.hint = detail["hint"].as_str().map(str::to_owned);
-    let notes = detail["notes"].as_array().into_iter().flatten();
-    diagnostic.notes = notes.filter_map(|note| note.as_str().map(str::to_owned)).collect();
-    for related in detail["related"].as_array().into_iter().flatten() {
-        let message = related["message"].as_str().unwrap_or_default();
-        diagnostic = diagnostic.related(message, place(related, source));
+    diagnostic.place = location(detail).and_then(|location| place(&location, source));
+    diagnostic.hint.clone_from(&detail.hint);
+    diagnostic.notes.clone_from(&detail.notes);
+    for RelatedPlace { message, place: location } in &detail.related {
+        diagnostic = diagnostic.related(message.as_str(), place(location, source));
     }
     diagnostic
 }
 
-/// The place of a detail, in the template that was sent.
-pub(crate) fn place(detail: &Value, source: Option<&SourceText>) -> Option<Place> {
-    let number = |key: &str| detail[key].as_u64().and_then(|number| u32::try_from(number).ok());
-    let (line, column) = (number("line")?, number("column")?);
-    let file = detail["file"].as_str().or(source.map(|source| source.name.as_str()))?;
-    Some(Place {
-        file: file.into(),
-        line,
-        column,
-        end_line: number("end_line").unwrap_or(line),
-        end_column: number("end_column").unwrap_or(column + 1),
-    })
+/// The location of a detail. Without an end, it is one character long.
+fn location(detail: &Detail) -> Option<SourcePlace> {
+    let (line, column) = (detail.line?, detail.column?);
+    let (end_line, end_column) =
+        (detail.end_line.unwrap_or(line), detail.end_column.unwrap_or(column.saturating_add(1)));
+    Some(SourcePlace { file: detail.file.clone(), line, column, end_line, end_column })
+}
+
+/// A location in the file that it names, or else in the template that was sent.
+fn place(location: &SourcePlace, source: Option<&SourceText>) -> Option<Place> {
+    let SourcePlace { ref file, line, column, end_line, end_column } = *location;
+    let file = file.as_deref().or(source.map(|source| source.name.as_str()))?;
+    Some(Place { file: file.into(), line, column, end_line, end_column })
 }

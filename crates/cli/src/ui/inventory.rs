@@ -1,57 +1,75 @@
 //! What formae made, as tables on stdout.
 
 use super::{json, table, text};
-use crate::args::Inventory;
 use crate::ui::style::Styles;
+use formwork_api::view::DriftedResource;
+use formwork_api::{DiscoverAnswer, FormaPolicy, FormaResource, FormaStack, FormaTarget};
 use owo_colors::OwoColorize as _;
-use serde_json::Value;
 use std::io;
 
-/// Prints a list.
-///
-/// # Errors
-/// Stdout can't be written.
-pub(crate) fn print(of: &Inventory, found: &Value) -> io::Result<()> {
-    let (columns, nothing): (&[&str], &str) = match of {
-        Inventory::Resources(_) => (&["Stack", "Type", "Label", "Target", "NativeID"], "no resources"),
-        Inventory::Stacks(_) => (&["Label", "Resources", "Description"], "no stacks"),
-        Inventory::Targets(_) => (&["Label", "Namespace", "Health"], "no targets"),
-        Inventory::Policies(_) => (&["Label", "Type", "AttachedStacks", "Config"], "no policies"),
+/// Prints a table of resources.
+pub(crate) fn print_resources(found: Vec<FormaResource>) -> io::Result<()> {
+    let row =
+        |it: FormaResource| [it.stack, it.type_name, it.label, it.target, it.native_id.unwrap_or_default()];
+    let columns = ["Stack", "Type", "Label", "Target", "NativeID"];
+    json::print_text(&table::of(columns, found.into_iter().map(row), "no resources"))
+}
+
+/// Prints a table of stacks.
+pub(crate) fn print_stacks(found: Vec<FormaStack>) -> io::Result<()> {
+    let row = |it: FormaStack| [it.label, it.resources.to_string(), it.description.unwrap_or_default()];
+    json::print_text(&table::of(
+        ["Label", "Resources", "Description"],
+        found.into_iter().map(row),
+        "no stacks",
+    ))
+}
+
+/// Prints a table of targets.
+pub(crate) fn print_targets(found: Vec<FormaTarget>) -> io::Result<()> {
+    let row = |it: FormaTarget| [it.label, it.namespace, it.health];
+    json::print_text(&table::of(["Label", "Namespace", "Health"], found.into_iter().map(row), "no targets"))
+}
+
+/// Prints a table of policies.
+pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
+    let row = |it: FormaPolicy| {
+        let stacks = it.attached_stacks.join(", ");
+        [it.label.unwrap_or_default(), it.type_name.unwrap_or_default(), stacks, table::cell(&it.config)]
     };
-    json::print_text(&table::of_items(columns, found.as_array().into_iter().flatten(), nothing))
+    let columns = ["Label", "Type", "AttachedStacks", "Config"];
+    json::print_text(&table::of(columns, found.into_iter().map(row), "no policies"))
 }
 
 /// Prints what was found, and says what could not be looked for.
 ///
 /// # Errors
 /// Stdout can't be written.
-pub(crate) fn print_found(answer: &Value) -> io::Result<()> {
+pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     let style = Styles::new();
-    for one in answer["left_out"].as_array().into_iter().flatten() {
-        let [kind, target, reason] =
-            ["Type", "Target", "Reason"].map(|key| text::lines(one[key].as_str().unwrap_or_default()));
+    for one in &answer.left_out {
+        let [kind, target, reason] = [&one.type_name, &one.target, &one.reason].map(|it| text::lines(it));
         super::say(format_args!(
             "{}: {kind} could not be looked for at `{target}`: {reason}",
             "warning".style(style.warning)
         ));
     }
     let columns = ["Target", "Type", "Label", "NativeID"];
-    let found = answer["found"].as_array().into_iter().flatten();
-    let is_complete = answer["left_out"].as_array().is_none_or(Vec::is_empty);
-    let nothing = if is_complete {
+    let rows = answer.found.into_iter().map(|it| [it.target, it.type_name, it.label, it.native_id]);
+    let nothing = if answer.left_out.is_empty() {
         "nothing was found that nobody declares"
     } else {
         "no unmanaged resources were found, but not every type could be listed"
     };
-    json::print_text(&table::of_items(&columns, found, nothing))
+    json::print_text(&table::of(columns, rows, nothing))
 }
 
 /// Says what was changed out of band and would be overwritten.
-pub(crate) fn print_drift(drift: &Value) {
+pub(crate) fn print_drift(drift: &[DriftedResource]) {
     let style = Styles::new();
-    for resource in drift.as_array().into_iter().flatten() {
-        let field = |key: &str| formwork_diagnostics::clean(resource[key].as_str().unwrap_or_default());
-        let (kind, label, status) = (field("resource_type"), field("logical_id"), field("status"));
+    for resource in drift {
+        let [kind, label, status] = [&resource.resource_type, &resource.logical_id, &resource.status]
+            .map(|it| formwork_diagnostics::clean(it));
         let finding = if status == "unreadable" {
             "could not be read, so it may have changed: retry when its provider is reachable".to_owned()
         } else {

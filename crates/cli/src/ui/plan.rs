@@ -5,11 +5,11 @@ use super::value_diff::{self, Entry, Line, Tone};
 use crate::commands::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::{self, columns, fitted};
-use formwork_api::{ChangeDetails, PlanDetails, PropertyChange, SettingChange, SourcePlace};
+use formwork_api::view::{self, Plan};
+use formwork_api::{PlanDiff, PropertyChange, SettingChange, SourcePlace};
 use formwork_diagnostics::clean;
 use formwork_model::TARGET_STACK;
 use owo_colors::{OwoColorize as _, Style};
-use serde::Deserialize as _;
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -47,44 +47,37 @@ pub(crate) struct Options<'a> {
 }
 
 /// Prints a plan and returns whether it changes anything.
-pub(crate) fn print(planned: &Value, options: Options<'_>) -> bool {
+pub(crate) fn print(planned: &Plan, options: Options<'_>) -> bool {
     let (text, changed) = render(planned, options, Styles::new());
     super::write(format_args!("{text}"));
     changed
 }
 
 /// One change of a plan.
-struct Change<'a> {
-    json: &'a Value,
-    details: ChangeDetails,
-}
+struct Change<'a>(&'a view::Change);
 
 impl Change<'_> {
-    fn field(&self, key: &str) -> &str {
-        self.json[key].as_str().unwrap_or_default()
-    }
-
     /// The action as a person sees it.
     fn action(&self) -> &str {
-        match self.field("action") {
-            "no-op" if !self.details.settings.is_empty() => "update",
-            "update" if !self.details.moved_from.is_empty() => "move",
-            "delete" if self.details.keeps_object => "forget",
+        match self.0.action.as_str() {
+            "no-op" if !self.0.details.settings.is_empty() => "update",
+            "update" if !self.0.details.moved_from.is_empty() => "move",
+            "delete" if self.0.details.keeps_object => "forget",
             action => action,
         }
     }
 
     /// Its stack; targets are in none.
     fn stack(&self) -> Option<&str> {
-        self.json["stack"].as_str().filter(|stack| *stack != TARGET_STACK)
+        self.0.stack.as_deref().filter(|stack| *stack != TARGET_STACK)
     }
 
     /// Where a move comes from, in words.
     fn origin(&self) -> String {
-        let old = |what: &&str| Some(format!("{what} {}", self.details.moved_from.get(*what)?));
+        let old = |what: &&str| Some(format!("{what} {}", self.0.details.moved_from.get(*what)?));
         let mut text = ["stack", "label", "target"].iter().filter_map(old).collect::<Vec<_>>().join(", ");
         if let Some(new) =
-            self.details.target.as_ref().filter(|_| self.details.moved_from.contains_key("target"))
+            self.0.details.target.as_ref().filter(|_| self.0.details.moved_from.contains_key("target"))
         {
             let _ = write!(text, " to {new}");
         }
@@ -93,18 +86,19 @@ impl Change<'_> {
 
     /// The properties that it sets. An older agent sends only `diff`, and so does a create without placeholders.
     fn properties(&self) -> Vec<PropertyChange> {
-        if let Some(properties) = &self.details.properties {
+        if let Some(properties) = &self.0.details.properties {
             return properties.clone();
         }
-        let (desired, current) = (&self.json["diff"]["desired"], &self.json["diff"]["current"]);
-        let members = desired.as_object().filter(|_| self.field("action") != "no-op").into_iter().flatten();
+        let Some(PlanDiff { desired, current }) = &self.0.diff else { return Vec::new() };
+        let current = current.as_ref().unwrap_or(&Value::Null);
+        let members = desired.as_object().filter(|_| self.0.action != "no-op").into_iter().flatten();
         let differing = members.filter(|(name, value)| current.get(*name) != Some(*value));
         differing.map(|(name, value)| PropertyChange::plain(name, current.get(name), Some(value))).collect()
     }
 
     /// The reasons for the change that its other lines do not give.
     fn causes(&self, properties: &[PropertyChange]) -> Vec<&str> {
-        let label = self.field("logical_id");
+        let label = self.0.logical_id.as_str();
         let is_forced = properties.iter().any(|it| !it.forces_replacement.is_empty());
         let is_shown = |text: &str| match text.strip_prefix('`').and_then(|rest| rest.strip_prefix(label)) {
             Some("` is new") => true,
@@ -113,18 +107,16 @@ impl Change<'_> {
                 let endings = ["` changed", "` is new", "` is no longer declared"];
                 rest.starts_with('.') && !properties.is_empty() && endings.iter().any(|it| rest.ends_with(it))
             }
-            None => self.field("action") == "no-op",
+            None => self.0.action == "no-op",
         };
-        let links = self.json["cause"].as_array().into_iter().flatten();
-        links.filter_map(|link| link["text"].as_str()).filter(|text| !is_shown(text)).collect()
+        self.0.cause.iter().map(|link| link.text.as_str()).filter(|text| !is_shown(text)).collect()
     }
 }
 
 /// The plan as text, and whether it changes anything. Unchanged resources are counted, not listed.
-fn render(planned: &Value, options: Options<'_>, style: Styles) -> (String, bool) {
-    let change = |json| Change { json, details: ChangeDetails::deserialize(json).unwrap_or_default() };
-    let all: Vec<Change<'_>> = planned["changes"].as_array().into_iter().flatten().map(change).collect();
-    let settings = PlanDetails::deserialize(planned).unwrap_or_default().settings;
+fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
+    let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
+    let settings = &planned.settings;
     let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != "no-op").collect();
     // One stack is named in the heading, several at each change.
     let stacks: BTreeSet<&str> = shown
@@ -148,7 +140,7 @@ fn render(planned: &Value, options: Options<'_>, style: Styles) -> (String, bool
     for change in &shown {
         page.change(change);
     }
-    for setting in &settings {
+    for setting in settings {
         page.setting(setting);
     }
     let mut text = page.text;
@@ -158,12 +150,11 @@ fn render(planned: &Value, options: Options<'_>, style: Styles) -> (String, bool
             "\nThe properties of {creates} new resources are left out; `--all-properties` shows them."
         );
     }
-    if let Some(hash) = planned["plan_hash"].as_str().or_else(|| planned["hash"].as_str()) {
+    if let Some(hash) = &planned.plan_hash {
         let _ = writeln!(text, "\nplan hash: {}", hash.style(style.quiet));
     }
-    for denied in planned["unauthorized_actions"].as_array().into_iter().flatten() {
-        let field = |key: &str| denied[key].as_str().unwrap_or_default();
-        let _ = writeln!(text, "not permitted: {} ({})", clean(field("logical_id")), clean(field("action")));
+    for denied in &planned.unauthorized_actions {
+        let _ = writeln!(text, "not permitted: {} ({})", clean(&denied.logical_id), clean(&denied.action));
     }
     (text, !shown.is_empty() || !settings.is_empty())
 }
@@ -194,7 +185,7 @@ struct Page<'a> {
 impl Page<'_> {
     fn change(&mut self, change: &Change<'_>) {
         let action = change.action();
-        let mut title = format!("{}  {}", change.field("resource_type"), change.field("logical_id"));
+        let mut title = format!("{}  {}", change.0.resource_type, change.0.logical_id);
         if let Some(stack) = change.stack().filter(|_| self.names_stacks) {
             let _ = write!(title, "   in stack {stack}");
         }
@@ -205,15 +196,15 @@ impl Page<'_> {
             return;
         }
         if let Some(target) =
-            change.details.target.as_ref().filter(|_| !matches!(action, "create" | "update"))
+            change.0.details.target.as_ref().filter(|_| !matches!(action, "create" | "update"))
         {
             let _ = write!(title, "   at target {target}");
         }
-        self.title(action, &title, SourcePlace::deserialize(&change.json["place"]).ok().as_ref());
+        self.title(action, &title, change.0.place.as_ref());
         let length = self.text.len();
         if action.starts_with("replace-") {
             // The resource has another object now.
-            self.note(change.field("physical_resource_id"), self.style.quiet);
+            self.note(change.0.physical_resource_id.as_deref().unwrap_or_default(), self.style.quiet);
         }
         let properties =
             if action == "create" && !self.lists_creates { Vec::new() } else { change.properties() };
@@ -221,9 +212,9 @@ impl Page<'_> {
             self.note(cause, self.style.quiet);
         }
         let named = properties.iter().map(|it| (literal::name(&it.name), it));
-        let settings = change.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
+        let settings = change.0.details.settings.iter().map(|it| (format!("({})", clean(&it.name)), it));
         self.properties(&named.chain(settings).collect::<Vec<_>>(), action == "create");
-        for warning in &change.details.warnings {
+        for warning in &change.0.details.warnings {
             self.note(&format!("warning: {warning}"), self.style.warning);
         }
         self.is_spaced = self.text.len() > length;
@@ -331,7 +322,8 @@ mod tests {
     use serde_json::json;
 
     fn text(planned: &Value, options: Options<'_>) -> String {
-        anstream::adapter::strip_str(&render(planned, options, Styles::new()).0).to_string()
+        let planned = view::decode(planned).expect("a plan");
+        anstream::adapter::strip_str(&render(&planned, options, Styles::new()).0).to_string()
     }
 
     fn at(line: u32) -> Value {

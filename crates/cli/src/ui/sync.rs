@@ -2,66 +2,56 @@
 
 use super::drift;
 use super::style::Styles;
+use formwork_api::view::SyncReport;
 use formwork_diagnostics::clean;
 use owo_colors::OwoColorize as _;
-use serde_json::{Value, json};
 use std::fmt::Write as _;
 
-/// Prints what was seen. Answers whether anything is known to differ.
-pub(crate) fn print(seen: &Value) -> bool {
+/// Prints the report of a sync.
+pub(crate) fn print(seen: &SyncReport) {
     super::write(format_args!("{}", render(seen, Styles::new())));
-    seen["drifted"] == Value::Bool(true)
 }
 
-fn items<'v>(seen: &'v Value, key: &str) -> impl Iterator<Item = &'v Value> + use<'v> {
-    seen[key].as_array().into_iter().flatten()
-}
-
-fn render(seen: &Value, style: Styles) -> String {
+fn render(seen: &SyncReport, style: Styles) -> String {
     let mut text = String::new();
-    let count = |key: &str| seen[key].as_u64().unwrap_or(0);
-    let words = [
-        ("as_left", "as left"),
-        ("changed", "changed"),
-        ("gone", "gone"),
-        ("failed", "not known"),
-        ("skipped", "skipped"),
+    let counts = [
+        (seen.as_left, "as left"),
+        (seen.changed, "changed"),
+        (seen.gone, "gone"),
+        (seen.failed, "not known"),
+        (seen.skipped, "skipped"),
     ];
-    let parts = words.into_iter().filter(|(key, _)| count(key) > 0);
-    let parts: Vec<String> = parts.map(|(key, words)| format!("{} {words}", count(key))).collect();
+    let parts = counts.into_iter().filter(|(count, _)| *count > 0);
+    let parts: Vec<String> = parts.map(|(count, words)| format!("{count} {words}")).collect();
     let summary = if parts.is_empty() { "nothing to look at".to_owned() } else { parts.join(" · ") };
     let _ = writeln!(text, "{}   {summary}", "Sync".style(style.strong));
-    let mut stacks: Vec<&str> = items(seen, "resources").filter_map(|it| it["stack"].as_str()).collect();
-    stacks.dedup();
-    for stack in stacks {
-        let own = items(seen, "resources").filter(|it| it["stack"] == stack).map(|it| &it["drift"]);
-        let own = json!({ "resources": own.collect::<Vec<_>>() });
+    for group in seen.resources.chunk_by(|one, next| one.stack == next.stack) {
+        let own: Vec<_> = group.iter().map(|it| it.drift.clone()).collect();
         let _ = write!(
             text,
             "\n{}\n{}",
-            clean(stack).style(style.strong),
+            clean(&group[0].stack).style(style.strong),
             drift::listed(&own, drift::Values::Short, style)
         );
     }
-    match count("resources_not_listed") {
+    match seen.resources_not_listed {
         0 => {}
         more => {
             let _ = writeln!(text, "\n… and {more} more: ask for fewer with `--query`");
         }
     }
-    if items(seen, "unseen").next().is_some() {
+    if !seen.unseen.is_empty() {
         text.push('\n');
     }
-    for unseen in items(seen, "unseen") {
-        let field = |key: &str| clean(unseen[key].as_str().unwrap_or_default());
+    for unseen in &seen.unseen {
         let _ = writeln!(
             text,
             "{}: {} of the {} `{}` not looked at: {}",
             "warning".style(style.warning),
-            unseen["resources"],
-            field("what"),
-            field("name"),
-            field("reason"),
+            unseen.resources,
+            clean(&unseen.what),
+            clean(&unseen.name),
+            clean(&unseen.reason),
         );
     }
     text
@@ -70,9 +60,11 @@ fn render(seen: &Value, style: Styles) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::{Value, json};
 
     fn plain(seen: &Value) -> String {
-        anstream::adapter::strip_str(&render(seen, Styles::new())).to_string()
+        let seen = formwork_api::view::decode(seen).expect("a report");
+        anstream::adapter::strip_str(&render(&seen, Styles::new())).to_string()
     }
 
     #[test]

@@ -14,6 +14,17 @@ pub(crate) fn of_items<'v>(
     if rows.is_empty() { format!("{nothing}\n") } else { of_rows(columns, &rows) }
 }
 
+/// Rows as a table, or a sentence if there are none. The cells are made safe for a terminal.
+pub(crate) fn of<const N: usize>(
+    columns: [&str; N],
+    rows: impl IntoIterator<Item = [String; N]>,
+    nothing: &str,
+) -> String {
+    let cells = |row: [String; N]| row.iter().map(|cell| formwork_diagnostics::clean(cell)).collect();
+    let rows: Vec<Vec<String>> = rows.into_iter().map(cells).collect();
+    if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows) }
+}
+
 fn of_rows(columns: &[&str], rows: &[Vec<String>]) -> String {
     let heading: Vec<String> = columns.iter().map(|column| column.to_uppercase()).collect();
     let width = |at: usize| {
@@ -32,7 +43,8 @@ fn of_rows(columns: &[&str], rows: &[Vec<String>]) -> String {
     table
 }
 
-fn cell(value: &Value) -> String {
+/// A JSON value as the text of a cell.
+pub(super) fn cell(value: &Value) -> String {
     match value {
         Value::Null => String::new(),
         Value::String(cell) => formwork_diagnostics::clean(cell),

@@ -32,4 +32,5 @@ mod shapes;
 mod sockets;
 mod tags;
 mod users;
+mod views;
 mod world;

@@ -9,15 +9,16 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{absorb as shown, error, plan, say};
 use formwork_absorb::{Drifted, EditedFile};
-use formwork_api::{PlanChange, PlanResult, TransportError};
-use serde::Deserialize as _;
+use formwork_api::view::{Plan, decode};
+use formwork_api::{PlanChange, PlanResult};
+use formwork_model::Severity;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::{fs, io};
 
 pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -> Result<Exit, CommandError> {
     let mut planned = source.plan(session, arguments, None).await?;
-    error::print_details(&planned["warnings"], "warning", source.template());
+    error::print_details(&decode::<Plan>(&planned)?.warnings, Severity::Warning, source.template());
     let found = drifted(&planned, arguments, source)?;
     let absorbed = source.absorb(&found)?;
     shown::print(&absorbed);
@@ -31,7 +32,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         }
         write(&absorbed.files.iter().map(|file| (source.path(&file.name), file)).collect::<Vec<_>>())?;
         say(format_args!(""));
-        plan::print(&planned, plan::Options { source: source.template(), all_properties: false });
+        plan::print(&decode(&planned)?, plan::Options { source: source.template(), all_properties: false });
     }
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
@@ -49,8 +50,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
 
 /// The drift that a plan would write over, in the stacks that are asked for.
 fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Drifted>, CommandError> {
-    let plan = PlanResult::deserialize(planned)
-        .map_err(|source| TransportError::Unexpected { status: 200, source: Some(source) })?;
+    let plan: PlanResult = decode(planned)?;
     let resource = |change: PlanChange| {
         Some(Drifted {
             drift: change.drift?,

@@ -8,6 +8,7 @@ use crate::args::Drift;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{drift, json};
+use formwork_api::view::{DriftReport, decode};
 use formwork_api::{Client, HttpMethod, SourcePlace};
 use serde_json::Value;
 use source::Source;
@@ -27,12 +28,12 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     let client = session.client().clone().with_timeout(None);
     let mut found = client.request(HttpMethod::Get, &path, &query, None).await?.body.unwrap_or_default();
     if let Some(source) = &source {
-        locate(&mut found, source);
+        locate(&decode(&found)?, &mut found, source);
     }
     answer(&found)?;
-    let drifted =
-        drift::print(&found, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
-    Ok(if arguments.detailed_exitcode && drifted { Exit::Changes } else { Exit::Done })
+    let report: DriftReport = decode(&found)?;
+    drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
+    Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
 }
 
 /// The answer for a program. On a terminal it would only bury the same in words.
@@ -44,22 +45,24 @@ fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Va
     value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
 }
 
-/// Puts the places of the source as it is now into a report.
-fn locate(found: &mut Value, source: &Source) {
-    items(found, "stacks").for_each(|stack| locate(stack, source));
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let stack = text(&found["stack"]);
-    for resource in items(found, "resources") {
-        let (type_name, label) = (text(&resource["resource_type"]), text(&resource["logical_id"]));
+/// Adds the locations in the current source to `json`, which `report` was decoded from.
+fn locate(report: &DriftReport, json: &mut Value, source: &Source) {
+    for (stack, json) in report.stacks.iter().flatten().zip(items(json, "stacks")) {
+        locate(stack, json, source);
+    }
+    let stack = report.stack.as_deref().unwrap_or_default();
+    for (resource, json) in report.resources.iter().zip(items(json, "resources")) {
         let put = |into: &mut Value, property: Option<&str>| {
-            if let Some(place) = source.place([&stack, &type_name, &label], property) {
+            if let Some(place) =
+                source.place([stack, &resource.resource_type, &resource.logical_id], property)
+            {
                 into["place"] = serde_json::json!(SourcePlace::from(&place));
             }
         };
-        put(resource, None);
-        for change in items(resource, "changes") {
-            let name = text(&change["path"]).replacen('/', "", 1).replace("~1", "/").replace("~0", "~");
-            put(change, Some(&name));
+        put(json, None);
+        for (change, json) in resource.changes.iter().zip(items(json, "changes")) {
+            let name = change.path.replacen('/', "", 1).replace("~1", "/").replace("~0", "~");
+            put(json, Some(&name));
         }
     }
 }

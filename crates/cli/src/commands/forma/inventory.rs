@@ -1,13 +1,13 @@
 //! What formae made.
 
-use super::{asked, in_query, told};
+use super::{asked, in_query, told, told_as};
 use crate::args::{FormaDiscover, FormaSync, Inventory};
 use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{inventory as shown, say, sync as seen};
+use formwork_api::view::{SyncReport, decode};
 use formwork_api::{Discover, HttpMethod, Synchronize};
-use serde_json::Value;
 
 pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<Exit, CommandError> {
     let (path, list) = match command {
@@ -27,7 +27,12 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
         say(format_args!("showing {most} of {}; `--max-results 0` shows all", items.len()));
         items.truncate(most);
     }
-    told(&arguments.output, &found, || shown::print(command, &found))?;
+    match command {
+        Inventory::Resources(_) => told_as(&arguments.output, &found, shown::print_resources)?,
+        Inventory::Stacks(_) => told_as(&arguments.output, &found, shown::print_stacks)?,
+        Inventory::Targets(_) => told_as(&arguments.output, &found, shown::print_targets)?,
+        Inventory::Policies(_) => told_as(&arguments.output, &found, shown::print_policies)?,
+    }
     Ok(Exit::Done)
 }
 
@@ -37,7 +42,7 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     let client = session.client().clone().with_timeout(None);
     let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await?;
     let found = found.body.unwrap_or_default();
-    told(&arguments.output, &found, || shown::print_found(&found))?;
+    told_as(&arguments.output, &found, shown::print_found)?;
     Ok(Exit::Done)
 }
 
@@ -48,10 +53,10 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
     let body = serde_json::to_value(&request).unwrap_or_default();
     let source = in_query(of.query.as_deref().unwrap_or_default());
     let found = asked(session, HttpMethod::Post, "/admin/synchronize", &[], Some(&body), &source).await?;
-    let mut drifted = found["drifted"] == Value::Bool(true);
+    let report: SyncReport = decode(&found)?;
     told(&of.output, &found, || {
-        drifted = seen::print(&found);
+        seen::print(&report);
         Ok(())
     })?;
-    Ok(if arguments.detailed_exitcode && drifted { Exit::Changes } else { Exit::Done })
+    Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
 }

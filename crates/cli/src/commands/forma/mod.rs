@@ -24,9 +24,9 @@ use crate::args::{
 use crate::exit::Exit;
 use crate::session::{Session, plugins};
 use crate::ui::{error, graph as drawn_graph, json, plan};
+use formwork_api::view::decode;
 use formwork_api::{
     ApiError, ClientError, FormaCommand, FormaCommandKind, GraphForma, HttpMethod, OnDependents, OnFailure,
-    TransportError,
 };
 use formwork_config::{DataDir, Environment};
 use formwork_forma::wire::{self, Places};
@@ -371,8 +371,7 @@ pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> 
         json::print(&answer)?;
         return Ok(Exit::Done);
     }
-    let graph: formwork_api::Graph = serde_json::from_value(answer)
-        .map_err(|source| TransportError::Unexpected { status: 200, source: Some(source) })?;
+    let graph: formwork_api::Graph = decode(&answer)?;
     json::print_text(&drawn_graph::render(&graph, arguments.format))?;
     Ok(Exit::Done)
 }
@@ -413,6 +412,19 @@ pub(super) fn print(document: &Value, schema: Machine) -> Result<(), CommandErro
     match schema {
         Machine::Json => Ok(json::print(document)?),
         Machine::Yaml => Ok(crate::ui::yaml::print(document)?),
+    }
+}
+
+/// Like [`told`], but a person's output is made from the decoded response. A program gets the response
+/// unchanged, with the members that this version does not know.
+pub(super) fn told_as<T: serde::de::DeserializeOwned>(
+    output: &FormaOutput,
+    response: &Value,
+    person: impl FnOnce(T) -> std::io::Result<()>,
+) -> Result<(), CommandError> {
+    match output.output_consumer {
+        Consumer::Machine => print(response, output.output_schema),
+        Consumer::Human => Ok(person(decode(response)?)?),
     }
 }
 

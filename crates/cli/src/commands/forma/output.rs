@@ -6,7 +6,8 @@ use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, say, text, value_diff};
-use formwork_api::{HttpMethod, PropertyChange, StackOutputs};
+use formwork_api::view::{FormationOutputs, decode};
+use formwork_api::{HttpMethod, Page, PropertyChange, StackOutputs};
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::io::IsTerminal as _;
@@ -15,7 +16,7 @@ use std::sync::Arc;
 pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<Exit, CommandError> {
     let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
     let stacks = asked(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
-    let stacks: Vec<StackOutputs> = serde_json::from_value(stacks).unwrap_or_default();
+    let stacks: Vec<StackOutputs> = decode(&stacks)?;
     // Formations are looked at only if no stack of a forma fits.
     let chosen = match choose(stacks, arguments)? {
         Some(chosen) => Some(chosen),
@@ -108,14 +109,14 @@ async fn formations(session: &Session, project: &[(&str, &str)]) -> Result<Vec<S
             Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
             page => page?,
         };
-        let formations = page["data"].as_array().map(Vec::as_slice).unwrap_or_default();
-        for formation in formations {
+        let page: Page<FormationOutputs> = decode(&page)?;
+        let is_empty = page.data.is_empty();
+        for formation in page.data {
             let mut outputs = StackOutputs::default();
-            formation["name"].as_str().unwrap_or_default().clone_into(&mut outputs.stack);
-            outputs.outputs = formation["outputs"].as_object().cloned().unwrap_or_default();
+            (outputs.stack, outputs.outputs) = (formation.name, formation.outputs.unwrap_or_default());
             all.push(outputs);
         }
-        if formations.is_empty() || page["total"].as_u64().is_none_or(|total| all.len() as u64 >= total) {
+        if is_empty || all.len() as u64 >= page.total {
             return Ok(all);
         }
     }

@@ -8,7 +8,8 @@ use crate::commands::project_id::Source;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
-use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand};
+use formwork_api::view::decode;
+use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand, StateEntry};
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -19,14 +20,13 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     match command {
         State::List { stack, .. } => {
             let mut entries = entries(session, scope, None).await?;
-            entries.retain(|entry| stack.as_ref().is_none_or(|stack| entry["stack"] == *stack));
-            let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
-            let text = table::of_items(&columns, &entries, "no resources");
-            told(&scope.output, &Value::Array(entries), || json::print_text(&text))?;
+            entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
+            let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
+            told(&scope.output, &Value::Array(response), || json::print_text(&listed(entries)))?;
         }
         State::Show { resource, .. } => {
-            let entry = entries(session, scope, Some(resource)).await?.pop().unwrap_or_default();
-            told(&scope.output, &entry, || json::print_text(&described(&entry)))?;
+            let (entry, response) = entries(session, scope, Some(resource)).await?.pop().unwrap_or_default();
+            told(&scope.output, &response, || json::print_text(&described(&entry)))?;
         }
         State::Rm { resources, approval, .. } => {
             let mut body = StateCommand::default();
@@ -38,11 +38,12 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
     Ok(Exit::Done)
 }
 
+/// Each entry, with its JSON for machine output.
 async fn entries(
     session: &Session,
     scope: &StateScope,
     address: Option<&str>,
-) -> Result<Vec<Value>, CommandError> {
+) -> Result<Vec<(StateEntry, Value)>, CommandError> {
     if address == Some("") {
         return Err(CommandError::Argument(
             "the resource's name is empty; `state list` shows the names".to_owned(),
@@ -51,7 +52,7 @@ async fn entries(
     let project = scope.project_id.as_deref().map(|id| ("project_id", id));
     let query: Vec<_> = project.into_iter().chain(address.map(|it| ("address", it))).collect();
     match asked(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
-        Value::Array(entries) => Ok(entries),
+        Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),
     }
 }
@@ -85,19 +86,42 @@ async fn change(
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
+fn listed(entries: Vec<StateEntry>) -> String {
+    let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
+    let row = |it: StateEntry| {
+        [
+            it.stack,
+            it.type_name,
+            it.label,
+            it.target,
+            it.id.unwrap_or_default(),
+            it.status,
+            it.deletion_policy,
+        ]
+    };
+    table::of(columns, entries.into_iter().map(row), "no resources")
+}
+
 /// One resource in full.
-fn described(entry: &Value) -> String {
+fn described(entry: &StateEntry) -> String {
     let mut text = String::new();
-    for key in ["address", "target", "id", "status", "deletion_policy"] {
-        if let Some(value) = entry[key].as_str().filter(|value| !value.is_empty()) {
-            let _ = writeln!(text, "{:<15}  {}", key.replace('_', " "), clean(value));
-        }
+    let fields = [
+        ("address", entry.address.as_str()),
+        ("target", &entry.target),
+        ("id", entry.id.as_deref().unwrap_or_default()),
+        ("status", &entry.status),
+        ("deletion policy", &entry.deletion_policy),
+    ];
+    for (name, value) in fields.into_iter().filter(|(_, value)| !value.is_empty()) {
+        let _ = writeln!(text, "{name:<15}  {}", clean(value));
     }
-    let applied = &entry["properties"];
-    for (heading, key) in [("properties", "properties"), ("from the provider", "attributes")] {
-        let members = entry[key].as_object().into_iter().flatten();
-        let members =
-            members.filter(|(name, value)| key == "properties" || applied.get(*name) != Some(*value));
+    let applied = entry.properties.as_ref().unwrap_or(&Value::Null);
+    let attributes = entry.attributes.as_ref().unwrap_or(&Value::Null);
+    for (heading, values, known) in
+        [("properties", applied, &Value::Null), ("from the provider", attributes, applied)]
+    {
+        let members = values.as_object().into_iter().flatten();
+        let members = members.filter(|(name, value)| known.get(*name) != Some(*value));
         let members: Vec<_> =
             members.map(|(name, value)| (literal::name(name), with_secrets(value))).collect();
         if members.is_empty() {

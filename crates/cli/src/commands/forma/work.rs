@@ -10,7 +10,8 @@ use crate::session::Session;
 use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, say};
 use formwork_api::FormaCommand;
-use formwork_model::{OperationStatus, SourceMap, WireCode};
+use formwork_api::view::{FormaResult, decode};
+use formwork_model::{OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
@@ -63,12 +64,15 @@ impl Work<'_> {
         {
             return self.finish(session, &request, &begun).await;
         }
-        let mut planned = self.submit(session, &request, &drawn).await?;
+        let mut response = self.submit(session, &request, &drawn).await?;
+        let planned: FormaResult = decode(&response)?;
         demand_only_was_read(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn);
         if let Some(path) = self.plan_out {
-            let text = planned.as_object_mut().and_then(|members| members.shift_remove("plan_file"));
-            plan_file::write(path, text.as_ref().and_then(Value::as_str).unwrap_or_default())?;
+            if let Some(members) = response.as_object_mut() {
+                members.shift_remove("plan_file");
+            }
+            plan_file::write(path, planned.plan_file.as_deref().unwrap_or_default())?;
             let file = crate::ui::text::lines(&path.display().to_string());
             say(format_args!(
                 "{0}: the plan is in {file}; `{1} apply --plan {file}` carries it out",
@@ -78,7 +82,7 @@ impl Work<'_> {
         }
         if self.simulate {
             if self.is_machine() {
-                print(&planned, self.output.output_schema)?;
+                print(&response, self.output.output_schema)?;
             }
             return Ok(if changed { Exit::Changes } else { Exit::Done });
         }
@@ -88,7 +92,7 @@ impl Work<'_> {
         }
         // The plan that was shown, or none.
         request.simulate = false;
-        request.plan_hash = planned["plan"]["plan_hash"].as_str().map(str::to_owned);
+        request.plan_hash = planned.plan.plan_hash;
         let begun = self.submit(session, &request, &drawn).await?;
         self.finish(session, &request, &begun).await
     }
@@ -107,36 +111,36 @@ impl Work<'_> {
         request.simulate = true;
         let refusal = match &answer {
             Ok(begun) => {
-                self.show(request, begun, drawn);
+                self.show(request, &decode(begun)?, drawn);
                 return answer.map(Some);
             }
             Err(CommandError::Refused { error, .. }) if error.status < 500 => &error.body,
             Err(_) => return answer.map(Some),
         };
-        if refusal.meta.as_ref().is_some_and(|meta| meta.get("unknownFields").is_some()) {
+        if refusal.known_meta().unknown_fields.is_some() {
             return Ok(None);
         }
         // A refusal has no plan, and the user needs it to see the drift or the dependents. Only a request that is
         // invalid in itself cannot be planned at all.
         let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
-            self.show(request, &self.submit(session, request, drawn).await?, drawn);
+            self.show(request, &decode(&self.submit(session, request, drawn).await?)?, drawn);
         }
         answer.map(Some)
     }
 
     /// Prints a plan with its warnings and drift. Returns whether it changes anything.
-    fn show(&self, request: &FormaCommand, planned: &Value, drawn: &Arc<SourceMap>) -> bool {
-        error::print_details_in(&planned["plan"]["warnings"], "warning", drawn);
+    fn show(&self, request: &FormaCommand, planned: &FormaResult, drawn: &Arc<SourceMap>) -> bool {
+        error::print_details_in(&planned.plan.warnings, Severity::Warning, drawn);
         if self.is_machine() {
-            return planned["changes_required"] == true;
+            return planned.changes_required;
         }
         if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
             say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
         }
-        let changed = plan::print(&planned["plan"], self.shown);
-        shown::print_drift(&planned["drift"]);
-        let drifted = planned["drift"].as_array().is_some_and(|drift| !drift.is_empty());
+        let changed = plan::print(&planned.plan, self.shown);
+        shown::print_drift(&planned.drift);
+        let drifted = !planned.drift.is_empty();
         if drifted && self.simulate && self.verb == "apply" && !request.force {
             say(format_args!(
                 "apply: would be refused, with exit code 3: take the changes into the forma, or overwrite them with `--force`"
@@ -153,7 +157,7 @@ impl Work<'_> {
         begun: &Value,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
-        let Some(operation) = begun["command_id"].as_str() else {
+        let Some(operation) = &decode::<FormaResult>(begun)?.command_id else {
             if machine {
                 print(begun, self.output.output_schema)?;
             }
@@ -234,9 +238,8 @@ fn has_only(request: &FormaCommand) -> bool {
 }
 
 /// An older agent ignores `--only` and would apply everything. A current one answers with a warning about it.
-fn demand_only_was_read(request: &FormaCommand, planned: &Value) -> Result<(), CommandError> {
-    let mut warnings = planned["plan"]["warnings"].as_array().into_iter().flatten();
-    if has_only(request) && !warnings.any(|warning| warning["path"] == "Selection") {
+fn demand_only_was_read(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
+    if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
         return Err(CommandError::Agent(
             "the agent is too old for `--only`; upgrade and restart it".to_owned(),
         ));

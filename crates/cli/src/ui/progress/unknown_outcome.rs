@@ -6,7 +6,7 @@ use formwork_api::ErrorDetail;
 
 /// The name that `--adopt` and `--discard` take, if this is the error of a create of unknown outcome.
 pub(super) fn name(error: &ErrorDetail) -> Option<String> {
-    error.meta.as_ref()?.get("unknown_outcome")?.as_str().map(str::to_owned)
+    error.known_meta().unknown_outcome
 }
 
 /// The lines that give the commands that resolve these creates.
