@@ -1,7 +1,7 @@
 //! Deploys: what is there afterwards, and what a deploy of the same again does.
 
-use crate::cli::golden;
 use crate::common::{Home, pairs, text};
+use crate::golden;
 use serde_json::{Value, json};
 
 const EXAMPLE: &str = include_str!("../../../../../examples/support-bot/formation.yaml");

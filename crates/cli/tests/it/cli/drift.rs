@@ -1,7 +1,7 @@
 //! `drift`: what was changed out of band, as people see it.
 
-use crate::cli::golden;
 use crate::common::{Home, text};
+use crate::golden;
 
 #[test]
 fn what_was_changed_by_hand_is_shown_until_a_deploy_heals_it() {

@@ -1,7 +1,7 @@
 //! Deploys that fail: the reason is told, and nothing new is left standing.
 
-use crate::cli::golden;
 use crate::common::{Home, pairs, text};
+use crate::golden;
 use serde_json::Value;
 
 /// `case1` names a secret that is not there.

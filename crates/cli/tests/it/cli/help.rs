@@ -1,7 +1,7 @@
 //! What the commands say of themselves.
 
-use crate::cli::golden;
 use crate::common::Home;
+use crate::golden;
 
 #[test]
 fn each_family_and_its_main_commands_have_help() {

@@ -1,8 +1,8 @@
 //! Templates that were made to hurt: a clear error with its place, or success, in bounded memory
 //! (INV-18).
 
-use crate::cli::golden;
 use crate::common::{Home, Ran, finish, many};
+use crate::golden;
 use std::fmt::Write as _;
 use std::process::Command;
 

@@ -1,8 +1,8 @@
 //! What the template language offers for safety: constraints on parameters, protection,
 //! keeping what a failed deploy made, and its JSON Schema.
 
-use crate::cli::golden;
 use crate::common::{Home, pairs, text};
+use crate::golden;
 use formwork_formation::{Limits, parse};
 use serde_json::Value;
 use std::fs;

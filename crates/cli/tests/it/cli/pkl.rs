@@ -1,7 +1,7 @@
 //! `formwork pkl`: evaluating, analysing and formatting, as people call them.
 
-use crate::cli::golden;
 use crate::common::{Home, Ran};
+use crate::golden;
 use pkl_corpus::named_oracle as oracle;
 use std::fs;
 use std::os::unix::fs::symlink;

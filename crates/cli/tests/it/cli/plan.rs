@@ -1,7 +1,7 @@
 //! Plans: exit codes, approval by hash, and that they change nothing.
 
-use crate::cli::golden;
 use crate::common::{Home, text};
+use crate::golden;
 
 const ONE: &str = "resources:\n  M: { type: memory, properties: { name: one } }\n";
 const TWO: &str = "resources:\n  M: { type: memory, properties: { name: two } }\n";

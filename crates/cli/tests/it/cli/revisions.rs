@@ -1,7 +1,7 @@
 //! Revisions of a formation, as people go through and back to them.
 
-use crate::cli::golden;
 use crate::common::{Home, text};
+use crate::golden;
 use serde_json::Value;
 
 fn template(name: &str, value: &str) -> String {

@@ -1,7 +1,7 @@
 //! Errors, as people read them: what, where, what would help.
 
-use crate::cli::golden;
 use crate::common::Home;
+use crate::golden;
 
 const BROKEN_YAML: &str = "\
 parameters:

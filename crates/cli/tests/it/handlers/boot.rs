@@ -1,7 +1,7 @@
 //! A registration file that is wrong keeps the process from starting.
 
 use crate::common::{Home, Ran};
-use crate::handlers::golden;
+use crate::golden;
 use crate::handlers::world::{World, registration};
 use serde_json::json;
 

@@ -2,8 +2,8 @@
 //! nothing is asked for twice of which the outcome is not known.
 
 use crate::common::{Agent, finish, text, wait_for};
+use crate::golden;
 use crate::handlers::decisions::{decide, in_doubt};
-use crate::handlers::golden;
 use crate::handlers::world::{World, one, scrubbed};
 use formwork_example_handler::Deed;
 use serde_json::{Value, json};

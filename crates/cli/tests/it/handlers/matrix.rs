@@ -2,7 +2,7 @@
 //! afterwards, and that the next deploy and the teardown come to a good end.
 
 use crate::common::text;
-use crate::handlers::golden;
+use crate::golden;
 use crate::handlers::world::{CANARY, World, scrubbed};
 use formwork_example_handler::Deed;
 use serde_json::{Value, json};

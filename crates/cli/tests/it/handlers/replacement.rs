@@ -1,7 +1,7 @@
 //! Replacement: the old object is deleted last, and one that cannot be deleted is reported until it is gone.
 
 use crate::common::text;
-use crate::handlers::golden;
+use crate::golden;
 use crate::handlers::world::{World, scrubbed};
 use formwork_example_handler::Deed;
 use serde_json::{Value, json};

@@ -2,7 +2,7 @@
 //! handler.
 
 use crate::common::text;
-use crate::handlers::golden;
+use crate::golden;
 use crate::handlers::world::{World, one};
 use serde_json::json;
 

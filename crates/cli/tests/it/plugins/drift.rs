@@ -1,6 +1,6 @@
 //! The drift of formae: shown with its time and its line, and written into the source.
 
-use crate::plugins::golden;
+use crate::golden;
 use crate::plugins::reach::{World, one, resource};
 use serde_json::{Value, json};
 use std::fs;

@@ -241,7 +241,7 @@ fn settings_reach_configure() {
 #[test]
 fn a_new_go_plugin_builds_with_only_the_binary_and_passes_its_tests() {
     let home = Home::new();
-    crate::plugins::golden!(
+    crate::golden!(
         "plugin_init_go",
         home.run(&["plugin", "init", "my-cloud", "--language", "go"]).ok().stdout
     );

@@ -53,7 +53,7 @@ fn versions_are_installed_and_uninstalled() {
     assert_eq!(removed, json!({ "name": "notes", "removed": ["0.1.0"], "remaining": [] }));
     shown.push(home.run(&["plugin", "uninstall", "notes"]).exits(1).shown());
     assert_eq!(fs::read_dir(home.data().join("plugins")).expect("it is there").count(), 0);
-    crate::plugins::golden!("plugin_install", shown.concat());
+    crate::golden!("plugin_install", shown.concat());
 }
 
 #[test]

@@ -112,7 +112,7 @@ fn what_breaks_the_rules_of_its_type_or_is_at_a_target_of_another_is_refused_at_
         "  new platform.Agent { label = \"a\"; aiProviderId = \"x\"; modelRouteId = \"y\" }\n",
     ];
     write(&world, &items.concat());
-    crate::plugins::golden!("against the rules of types", world.apply("main.pkl", &[]).exits(1).shown());
+    crate::golden!("against the rules of types", world.apply("main.pkl", &[]).exits(1).shown());
     assert!(world.effects("a").is_empty());
 }
 

@@ -216,8 +216,8 @@ fn a_target_that_stays_out_of_reach_is_reaped_and_comes_back_whole() {
         health() == "reaped"
     });
     assert_eq!(inventory(&world.home, "resources"), json!([]));
-    crate::plugins::golden!("at a reaped target", world.apply("app.pkl", &[]).shown());
-    crate::plugins::golden!(
+    crate::golden!("at a reaped target", world.apply("app.pkl", &[]).shown());
+    crate::golden!(
         "destroy at a reaped target",
         world.home.run(&["destroy", "app.pkl", "--simulate"]).shown()
     );
