@@ -151,7 +151,7 @@ async fn sends_the_canary() {
 
     let log = log.text();
     assert!(log.contains("answered"), "the log is the one of the server");
-    for secret in [CANARY, plaintext.as_str(), world::ADMIN] {
+    for secret in [CANARY, plaintext.as_str(), crate::world::ADMIN] {
         assert!(
             !log.contains(secret),
             "the log holds a secret: {}",
