@@ -31,7 +31,7 @@ async fn plans(what: &str, world: &World, forma: &Json, changing: usize) -> Resu
     let mut times = Vec::new();
     for _ in 0..RUNS {
         let began = Instant::now();
-        let request = World::reconciling(formwork_forma::wire::read(&text, &world.project)?);
+        let request = World::reconciling(formwork_forma_model::wire::read(&text, &world.project)?);
         let planned = world.control.plan_forma(&world.admin, &request).await?;
         times.push(began.elapsed());
         assert_eq!(planned.changes.iter().filter(|change| change.action != "no-op").count(), changing);

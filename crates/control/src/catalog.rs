@@ -1,7 +1,8 @@
 //! The catalog of resource types: platform types, custom types, plugin types and `target`.
 
 use crate::target_type::TargetRules;
-use formwork_forma::Schemas;
+use formwork_forma_model::Schemas;
+use formwork_forma_model::extract::ExtractWriter;
 use formwork_handler::CustomTypes;
 use formwork_model::{Catalog, ConfigShape, Json, Path, Row, Stored, TARGET_TYPE, TypeName, TypeRules};
 use formwork_platform::PlatformCatalog;
@@ -33,6 +34,8 @@ pub struct PluginTypes {
     pub served: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     /// The schemas of the types, for what is written from what is there.
     pub schemas: Option<Arc<dyn Schemas>>,
+    /// The writer of extracts, which can import those schemas. Without one, extracting fails.
+    pub writer: Option<Arc<dyn ExtractWriter>>,
     /// The plugins themselves, by name.
     pub installed: Vec<InstalledPlugin>,
 }

@@ -9,7 +9,8 @@ use crate::formation::MaskedTemplates;
 use crate::target_type::TargetPlugin;
 use crate::{ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, instance};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
-use formwork_forma::Schemas;
+use formwork_forma_model::Schemas;
+use formwork_forma_model::extract::ExtractWriter;
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
 use formwork_identity::Authenticator;
@@ -38,6 +39,7 @@ pub struct Control {
     pub(crate) platform: Arc<Platform>,
     pub(crate) catalog: Arc<TypeCatalog>,
     pub(crate) schemas: Option<Arc<dyn Schemas>>,
+    pub(crate) writer: Option<Arc<dyn ExtractWriter>>,
     installed: Vec<InstalledPlugin>,
     pub(crate) key: InstanceKey,
     pub(crate) clock: Arc<dyn Clock>,
@@ -88,7 +90,7 @@ impl Control {
         let OutsideTypes { custom, plugins } = outside.into();
         instance::claim(&*store, &key).await?;
         let platform = Platform::new(store.clone(), key.clone());
-        let PluginTypes { catalog: declared, served, schemas, installed } = plugins;
+        let PluginTypes { catalog: declared, served, schemas, writer, installed } = plugins;
         let registry = Arc::new(registry(&platform, &custom, served, &clock)?);
         let catalog = Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared));
         let reader = store.reader();
@@ -125,6 +127,7 @@ impl Control {
             platform,
             catalog,
             schemas,
+            writer,
             installed,
             key,
             clock,

@@ -4,7 +4,7 @@ use crate::ControlError;
 use crate::deploy::StackConventions;
 use crate::forma::stacks::stack_ids;
 use async_trait::async_trait;
-use formwork_forma::{is_forma_stack, stack_id};
+use formwork_forma_model::{is_forma_stack, stack_id};
 use formwork_model::{Action, Json, ProjectId, StackId, Step};
 use formwork_store_core::Reader;
 

@@ -1,6 +1,6 @@
 //! How a use case fails.
 
-use formwork_forma::is_forma_stack;
+use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_model::{Diagnostic, Diagnostics, Json, StepId, WireCode};
 use formwork_platform::PlatformError;

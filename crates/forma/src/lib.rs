@@ -7,29 +7,21 @@
 //! - [`versions`]: packages with a tree of modules for each version of an API.
 //! - [`evaluate`]: what a module declares, as a [`Forma`]; [`wire`]: the same from JSON.
 //! - [`absorb()`]: drift, written into the modules of a forma.
+//!
+//! The data types that need no Pkl are defined in `formwork-forma-model` and re-exported here.
 
 mod absorb;
-mod annotations;
-mod conceal;
-mod desire;
 pub mod extract;
-mod forma;
-mod implied;
 pub mod library;
 mod lower;
 pub mod mirror;
 pub mod package;
-pub mod platform;
-mod safeguards;
-mod schemas;
 pub mod tfvars;
-pub mod versions;
 pub mod wire;
 
 pub use absorb::{Drafts, Editable, absorb};
-pub use annotations::Annotations;
-pub use desire::{DesireRequest, desired, is_forma_stack, stack_id};
-pub use forma::{Description, Forma, Named, Policy, Resource, Selection, Stack, Target, TypeSchema};
+pub use formwork_forma_model::{
+    Annotations, Description, DesireRequest, Forma, Named, Policy, Resource, Safeguards, Schemas, Selection,
+    Stack, Target, TypeSchema, desired, is_forma_stack, platform, stack_id, versions,
+};
 pub use lower::{FormaError, FormaRequest, Invalid, evaluate, properties};
-pub use safeguards::Safeguards;
-pub use schemas::Schemas;

@@ -77,6 +77,13 @@ impl SchemaPackages {
         Self(packages.collect())
     }
 
+    /// Returns an evaluator in which an extract can import `@formae` and the packages with these names.
+    pub fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder {
+        let named = self.0.iter().filter(|it| names.contains(&it.name));
+        let source = self.0.first().map(|it| it.source.clone()).unwrap_or_default();
+        source.joined(named.map(|it| (it.name.as_str(), it.directory.as_path())))
+    }
+
     fn of(&self, namespace: &str) -> impl Iterator<Item = &Package> {
         self.0.iter().filter(move |package| package.namespace.eq_ignore_ascii_case(namespace))
     }
@@ -102,12 +109,6 @@ impl Schemas for SchemaPackages {
             types.extend(described.map_err(|reason| package.unreadable(&reason))?.resources);
         }
         Ok(types)
-    }
-
-    fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder {
-        let named = self.0.iter().filter(|it| names.contains(&it.name));
-        let source = self.0.first().map(|it| it.source.clone()).unwrap_or_default();
-        source.joined(named.map(|it| (it.name.as_str(), it.directory.as_path())))
     }
 
     fn published(&self, name: &str) -> Result<String, String> {

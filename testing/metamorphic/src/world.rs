@@ -115,6 +115,7 @@ impl<'s> World<'s> {
             catalog: Some(Arc::clone(&self.stage.catalog) as Arc<dyn Catalog>),
             served: vec![(served, types)],
             schemas: None,
+            writer: None,
         };
         let outside = OutsideTypes { plugins, ..OutsideTypes::default() };
         let options = ControlOptions { limits: Limits::default(), engine: EngineOptions::new("run".into()) };

@@ -3,6 +3,7 @@
 use super::SessionError;
 use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
 use formwork_control::{InstalledPlugin, PluginTypes};
+use formwork_forma::extract::PklWriter;
 use formwork_model::TypeRules as _;
 use formwork_plugin_host::{HostOptions, Overhear, Plugin, PluginOptions, Plugins, SchemaPackages};
 use formwork_secret::Secret;
@@ -91,11 +92,13 @@ fn options(entry: PluginEntry) -> PluginOptions {
 
 /// Their types, as the use cases take them.
 pub(crate) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
+    let schemas = Arc::new(plugins.schemas());
     PluginTypes {
         installed: plugins.all().iter().map(installed).collect(),
         catalog: Some(plugins.clone()),
         served: plugins.registrations(),
-        schemas: Some(Arc::new(plugins.schemas())),
+        schemas: Some(schemas.clone()),
+        writer: Some(Arc::new(PklWriter::new(move |names| schemas.evaluator(names)))),
     }
 }
 

@@ -9,7 +9,7 @@ use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, RESOURCES, SearchableRow};
 use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift, access};
 use formwork_engine::{Reachability, Share};
-use formwork_forma::is_forma_stack;
+use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
 use formwork_store_core::{ListQuery, ObservationWrite};
 use futures_util::FutureExt as _;

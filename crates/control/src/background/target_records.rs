@@ -3,7 +3,7 @@
 use super::health;
 use crate::forma::unmanaged;
 use formwork_engine::Ending;
-use formwork_forma::is_forma_stack;
+use formwork_forma_model::is_forma_stack;
 use formwork_model::{Action, OperationStatus, RowRef, is_target_stack, target_stack};
 use formwork_store_core::{ObjectWrite, Reader, StoreError};
 use std::collections::BTreeSet;

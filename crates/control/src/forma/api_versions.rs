@@ -1,8 +1,8 @@
 //! Checks that the types and properties of a forma exist in the API version of their target.
 
 use crate::{Control, ControlError};
-use formwork_forma::Forma;
-use formwork_forma::versions::check;
+use formwork_forma_model::Forma;
+use formwork_forma_model::versions::check;
 use formwork_model::{Expr, Json, Path, Row, Stored, TargetName, WireCode};
 use std::sync::Arc;
 

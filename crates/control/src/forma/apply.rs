@@ -8,7 +8,7 @@ use super::start::{StartForma, labels_of};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::retry_if_outdated;
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal, access};
-use formwork_forma::Forma;
+use formwork_forma_model::Forma;
 use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
 use std::sync::Arc;
 

@@ -7,7 +7,7 @@ use super::stacks::StackDoc;
 use super::targets::TargetReplacements;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
 use crate::{Control, ControlError};
-use formwork_forma::{Forma, stack_id};
+use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
     Path, Plan, ProjectId, Row, RowId, RowRef, StackDesired, StackId, StackKey, Step, TARGET_STACK, WireCode,

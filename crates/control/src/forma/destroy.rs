@@ -9,7 +9,7 @@ use crate::access::stacks::DESTROY;
 use crate::deploy::PreparedPlan;
 use crate::query::{DESTROYABLE, Query, SearchableRow};
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
-use formwork_forma::{Forma, stack_id};
+use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Desired, Diagnostic, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId,
     Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
@@ -75,8 +75,9 @@ impl DestroySelector {
         match self {
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
-                let goes =
-                    |it: &&formwork_forma::Target| forma.resources.is_empty() || has_reference(&it.config);
+                let goes = |it: &&formwork_forma_model::Target| {
+                    forma.resources.is_empty() || has_reference(&it.config)
+                };
                 Ok(RowFilter::Declared {
                     resources: resources.map(|it| (&*it.stack, &it.type_name, &it.label)).collect(),
                     targets: forma.targets.iter().filter(goes).map(|it| it.label.as_str()).collect(),

@@ -2,7 +2,7 @@
 
 use super::plan::PreparedForma;
 use crate::{Control, ControlError, DriftChange, DriftFound, ResourceDrift};
-use formwork_forma::{Forma, stack_id};
+use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, Path, Plan, Row, RowId, RowRef, Step,
     Stored, StoredLeaf, Unabsorbed, WireCode, as_text, digest_of,
@@ -91,7 +91,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
 fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) -> Path {
     let is_its = |row: &&Row| row.has(&drift.resource_type, &drift.physical_resource_id);
     let Some(row) = rows.iter().find(is_its) else { return Path::root() };
-    let is_it = |resource: &&formwork_forma::Resource| {
+    let is_it = |resource: &&formwork_forma_model::Resource| {
         let labels = std::iter::once(&resource.label).chain(&resource.alias);
         stack_id(&plan.project, &resource.stack) == row.stack
             && resource.type_name == row.type_name

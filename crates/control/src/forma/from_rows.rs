@@ -4,8 +4,8 @@
 //! knows which resource it means.
 
 use crate::{Control, ControlError};
-use formwork_forma::extract::write::{Observed, ObservedLeaf, ObservedPart};
-use formwork_forma::{Annotations, stack_id};
+use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
+use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
     Expr, ExprLeaf, Json, Part, Path, PlanOverrides, ProjectId, Ref, RefPath, RefTarget, ResourceDesired,
     Row, RowId, StackKey, TargetRev, Visibility,

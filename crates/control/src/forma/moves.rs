@@ -4,7 +4,7 @@ use super::plan::{FormaPlanInput, stack_labels};
 use super::stacks::{NamedStack, StackDoc};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
 use crate::{ApplyForma, Control, ControlError, Principal, access};
-use formwork_forma::stack_id;
+use formwork_forma_model::stack_id;
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
 };

@@ -4,7 +4,7 @@
 
 use super::stacks::StackDoc;
 use crate::ControlError;
-use formwork_forma::Forma;
+use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path};
 
 /// The most bytes of a project's id, and of a file's path.

@@ -6,7 +6,7 @@ use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{Control, ControlError, Principal, access};
 use formwork_engine_core::shown_by;
-use formwork_forma::{Forma, stack_id, wire};
+use formwork_forma_model::{Forma, stack_id, wire};
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefTarget,
     Row, Tree, Visibility, as_text,

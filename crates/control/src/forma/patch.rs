@@ -4,7 +4,7 @@
 use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;
 use crate::{Control, ControlError};
-use formwork_forma::{Annotations, stack_id};
+use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Observation, Ownership, ResourceDesired, Row,
     Segment, Stored,

@@ -14,7 +14,7 @@ use crate::{
     ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_engine::Share;
-use formwork_forma::{DesireRequest, Forma, desired, stack_id};
+use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Observation, OnFailure,
     OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId, StackId, StackKey,

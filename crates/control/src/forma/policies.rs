@@ -4,7 +4,7 @@ use super::settings::SettingChange;
 use super::stacks::{NamedStack, RecordChanges};
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError};
-use formwork_forma::Forma;
+use formwork_forma_model::Forma;
 use formwork_model::{Json, Plan, ProjectId, WireCode, sha256_hex};
 use formwork_store_core::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 use serde::{Deserialize, Serialize};

@@ -1,7 +1,7 @@
 //! Reaped targets. Their rows stay in the state and are skipped until a forma declares the target again.
 
 use crate::{Control, ControlError};
-use formwork_forma::{Forma, is_forma_stack};
+use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_model::{ProjectId, Row, TargetName, WireCode, target_stack};
 use std::collections::BTreeSet;
 

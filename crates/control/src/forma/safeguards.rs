@@ -3,7 +3,7 @@
 use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
 use crate::{ApplyForma, Control, ControlError, Principal};
-use formwork_forma::Safeguards;
+use formwork_forma_model::Safeguards;
 use formwork_model::{
     Certainty, DeletionPolicy, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, NativeId,
     Object, Path, Row, Stored, TargetRev, is_target_stack,

@@ -1,6 +1,6 @@
 //! The secret-typed settings of targets, made secrets before they are planned.
 
-use formwork_forma::Forma;
+use formwork_forma_model::Forma;
 use formwork_model::{Desired, Expr, Path, Row, is_target_stack};
 
 /// Seals the settings of the forma's targets in what is `desired`. `rows` are those of the project's targets.

@@ -3,7 +3,7 @@
 use super::address::{Address, find};
 use super::plan::each_ref;
 use crate::ControlError;
-use formwork_forma::{Forma, Resource};
+use formwork_forma_model::{Forma, Resource};
 use formwork_model::{Desired, Diagnostic, DiagnosticCode, Expr, Mode, Path, RefTarget};
 use std::collections::{BTreeSet, HashMap};
 

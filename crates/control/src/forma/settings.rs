@@ -5,7 +5,7 @@
 //! the plan's hash and travel in a plan file, and a plan without any is unchanged.
 
 use super::stacks::StackDoc;
-use formwork_forma::stack_id;
+use formwork_forma_model::stack_id;
 use formwork_model::{
     Inputs, Json, OnFailure, Ownership, Place, Plan, PlannedStack, StackKey, TARGET_STACK, same, target_stack,
 };

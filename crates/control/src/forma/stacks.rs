@@ -5,7 +5,7 @@ use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{ApplyForma, Control, ControlError, Principal, access};
 use formwork_engine::Ending;
-use formwork_forma::{Forma, Safeguards, Stack, stack_id};
+use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId,
     Timestamp, is_target_stack,

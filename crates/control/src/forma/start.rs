@@ -4,7 +4,7 @@ use crate::access::authorise::Permits;
 use crate::access::stacks::stack_request;
 use crate::deploy::{PermittedPlan, PreparedPlan, StartOperation, outdated};
 use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
-use formwork_forma::stack_id;
+use formwork_forma_model::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
 use formwork_store_core::{DomainError, ObjectWrite};
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use crate::deploy::target_replacement::changed_keys;
 use crate::{Control, ControlError};
-use formwork_forma::{Forma, Target};
+use formwork_forma_model::{Forma, Target};
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Row, Stored, is_target_stack,
 };

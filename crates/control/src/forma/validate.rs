@@ -2,8 +2,8 @@
 //! and by asking the plugins.
 
 use crate::{Control, ControlError, Principal};
-use formwork_forma::versions::VERSION_KEYS;
-use formwork_forma::{Forma, Target};
+use formwork_forma_model::versions::VERSION_KEYS;
+use formwork_forma_model::{Forma, Target};
 use formwork_model::{
     Action, Catalog, CheckContext, ConfigKey, ConfigShape, Desired, Diagnostic, DiagnosticCode, Diagnostics,
     Expr, Json, Kind, LookupRule, Path, Plan, ResourceDesired, Row, Step, Suggest, is_target_stack,

@@ -4,7 +4,7 @@ use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::DriftFound;
 use crate::query::Query;
 use crate::{Control, ControlError, Principal, ResourceDrift, access};
-use formwork_forma::is_forma_stack;
+use formwork_forma_model::is_forma_stack;
 use formwork_model::{Action, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
 use std::collections::BTreeMap;
 

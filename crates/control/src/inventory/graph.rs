@@ -3,7 +3,7 @@
 use crate::access::stacks::{PLAN, stack_request};
 use crate::forma::plan::{FormaPlanInput, referred, stack_labels};
 use crate::{Control, ControlError, Principal, access};
-use formwork_forma::{DesireRequest, Forma, desired};
+use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, Row, RowRef,
     Step, StepId, TARGET_TYPE, is_target_stack, target_stack,

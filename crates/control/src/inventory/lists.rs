@@ -7,7 +7,7 @@ use crate::forma::stacks::StackRecord;
 use crate::forma::unmanaged::{UnmanagedDoc, found_id};
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};
 use crate::{Control, ControlError, Principal, access};
-use formwork_forma::extract::write::UNMANAGED;
+use formwork_forma_model::extract::UNMANAGED;
 use formwork_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -358,5 +358,5 @@ fn policies_of(stacks: &[StackRecord], named: BTreeMap<String, Json>) -> Vec<Inv
 }
 
 fn group_of(row: &Row) -> Option<String> {
-    formwork_forma::Annotations::of_row(row).group.as_deref().map(str::to_owned)
+    formwork_forma_model::Annotations::of_row(row).group.as_deref().map(str::to_owned)
 }

@@ -10,7 +10,7 @@ use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, stack_request};
 use crate::{Control, ControlError, Principal, access};
 use formwork_engine::{CancelOutcome, Waiting};
-use formwork_forma::is_forma_stack;
+use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
 use formwork_model::{
     Event, OperationId, OperationKind, OperationRecord, Plan, StackId, TARGET_STACK, WireCode,

@@ -15,7 +15,7 @@ impl Searchable for SearchableRow<'_> {
         let object = self.row.current.as_ref();
         let value = match field {
             "stack" => Some(self.stack),
-            "type" => return formwork_forma::platform::spellings(self.row.type_name.as_str()),
+            "type" => return formwork_forma_model::platform::spellings(self.row.type_name.as_str()),
             "label" => Some(self.row.label.as_str()),
             "target" => self.row.target().map(TargetName::as_str),
             "native_id" => object.map(|object| object.native_id.as_str()),

@@ -248,10 +248,10 @@ impl World {
     }
 
     pub(crate) fn request(&self, forma: Json) -> ApplyForma {
-        Self::reconciling(formwork_forma::wire::from_json(forma, &self.project).expect("a forma"))
+        Self::reconciling(formwork_forma_model::wire::from_json(forma, &self.project).expect("a forma"))
     }
 
-    pub(crate) fn reconciling(forma: formwork_forma::Forma) -> ApplyForma {
+    pub(crate) fn reconciling(forma: formwork_forma_model::Forma) -> ApplyForma {
         ApplyForma {
             project_id: None,
             forma: Arc::new(forma),

@@ -7,12 +7,12 @@ mod verify;
 
 pub use drafts::Drafts;
 
-use crate::conceal::{blank, concealed};
 use crate::extract::write::fragment::{Fragments, Imported, Slot};
 use crate::extract::{SchemaPackage, shapes_of};
 use crate::{Forma, FormaError, FormaRequest, Resource, evaluate};
 use edits::{Editor, Object};
 use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, has_mask};
+use formwork_forma_model::conceal::{blank, concealed};
 use formwork_model::{ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
 use pkl_core::Evaluator;
 use std::cell::OnceCell;

@@ -1,20 +1,16 @@
 //! What a plugin's schema package declares, found out by evaluating and reflecting it.
 
-mod descriptor;
-mod fields;
 pub mod platform;
-mod shape;
 pub mod write;
+mod writer;
 
-pub(crate) use fields::Fields;
-pub use shape::{
-    Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
+pub(crate) use formwork_forma_model::extract::Fields;
+pub use formwork_forma_model::extract::{
+    Alternative, ClassShape, ConfigDescriptor, ConfigField, ConfigHint, ConfigSchema, ExtractWriter,
+    FieldHint, Kind, MemberShape, ParentMapping, ReferenceKind, ReferenceShape, ResourceDescriptor, Schema,
+    SourceShape, TypeShape,
 };
-
-pub use descriptor::{
-    ConfigDescriptor, ConfigField, ConfigHint, ConfigSchema, FieldHint, ParentMapping, ResourceDescriptor,
-    Schema,
-};
+pub use writer::PklWriter;
 
 use crate::versions::Narrowing;
 use indexmap::IndexMap;

@@ -6,12 +6,10 @@ use super::{
     with_objects,
 };
 use crate::package::{PackageReader, SCHEME};
+pub use crate::platform::PACKAGE;
 use crate::platform::type_name;
 use pkl_core::host::{Dependencies, ReadError};
 use pkl_core::{Evaluator, EvaluatorBuilder, ModuleSource};
-
-/// The name that the package is imported by. Every project of formae has it.
-pub const PACKAGE: &str = "formae";
 
 /// What its classes are made of.
 ///

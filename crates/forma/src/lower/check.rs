@@ -1,8 +1,8 @@
 //! What is wrong with a forma as a whole: everything that can be known without looking at what exists.
 
 use super::{Found, Walk};
-use crate::forma::{Forma, Named};
 use crate::library::Drawn;
+use crate::{Forma, Named};
 use formwork_model::{
     Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, SourceNode,
     Suggest,
@@ -94,7 +94,7 @@ impl Walk<'_, '_, '_> {
         for resource in &forma.resources {
             let mut found = Vec::new();
             drawn_anew(&resource.properties, &mut Path::root(), drawn, &mut found);
-            let base = crate::desire::properties_path(&resource.path);
+            let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
                 let message = "A value by chance, which is another one each time the forma is applied";
                 let warning = Diagnostic::warning(DiagnosticCode::UnstableValue, base.join(&path), message);
@@ -174,11 +174,11 @@ impl Walk<'_, '_, '_> {
     /// Checks renames: an alias is claimed by only one resource, differs from its label, and is no longer used as a
     /// label.
     fn check_aliases(&mut self, forma: &Forma) {
-        let key = |label: &str, it: &crate::forma::Resource| {
+        let key = |label: &str, it: &crate::Resource| {
             (it.stack.clone(), it.type_name.clone(), Arc::<str>::from(label))
         };
         let labels: HashSet<_> = forma.resources.iter().map(|it| key(it.label.as_str(), it)).collect();
-        let mut claimed: HashMap<_, &crate::forma::Resource> = HashMap::new();
+        let mut claimed: HashMap<_, &crate::Resource> = HashMap::new();
         for resource in &forma.resources {
             let Some(alias) = &resource.alias else { continue };
             let claim = key(alias.as_str(), resource);

@@ -1,8 +1,8 @@
 //! What reflection tells of the classes in a forma: asked for once for each.
 
 use super::Stop;
+use crate::TypeSchema;
 use crate::extract::{FieldHint, Schema};
-use crate::forma::TypeSchema;
 use formwork_model::TypeName;
 use indexmap::IndexMap;
 use pkl_core::{ClassHandle, Handle, Session, View, from_tree};

@@ -6,19 +6,19 @@
 mod check;
 mod classes;
 mod options;
-pub(crate) mod references;
 mod report;
 mod sources;
 mod stopped;
 mod values;
 
-pub(crate) use values::{KEEP_STORED, secret};
+pub(crate) use values::KEEP_STORED;
 
-use crate::conceal::concealed;
 use crate::extract::ConfigSchema;
-use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target};
 use crate::library::Drawn;
+use crate::{Description, Forma, Named, Policy, Resource, Stack, Target};
 use classes::{Classes, Meaning, text};
+use formwork_forma_model::conceal::concealed;
+use formwork_forma_model::references::Envelope;
 use formwork_model::{
     Children, DiagnosticCode, Diagnostics, Json, Members, Path, ProjectId, Ref, ReplaceOrder, SourceMap,
     SourceNode, Span,
@@ -27,7 +27,6 @@ use indexmap::IndexMap;
 use pkl_core::{
     ClassHandle, DeserializeError, Error, Evaluator, Handle, ModuleSource, Session, View, from_tree,
 };
-use references::Envelope;
 use sources::Sources;
 use std::collections::{HashMap, HashSet};
 use std::path::Path as FilePath;

@@ -3,7 +3,7 @@
 use super::Invalid;
 use super::report::told;
 use super::sources::{is_foreign, shown_place, shown_uri};
-use crate::conceal::concealed;
+use formwork_forma_model::conceal::concealed;
 use formwork_model::{Diagnostics, SourceFile, SourceMap};
 use pkl_core::Error;
 use std::path::Path;

@@ -1,10 +1,9 @@
 //! Values of the language as declared values, each with its place.
 
 use super::classes::{ClassPlan, Meaning, Shaping, text};
-use super::{Stop, Walk, references};
-use formwork_model::{
-    Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, RefTarget, Secret, SourceNode, Span, Visibility,
-};
+use super::{Stop, Walk};
+use formwork_forma_model::{references, secret};
+use formwork_model::{Children, DiagnosticCode, Expr, ExprLeaf, Json, Members, SourceNode, Span};
 use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
 use std::sync::Arc;
@@ -363,27 +362,4 @@ pub(super) fn object(members: Vec<(Arc<str>, Lowered)>, span: Span) -> Lowered {
     }
     let node = SourceNode { span, key: None, children: Children::Object(Members::from(nodes)) };
     Lowered { value: Expr::object(values), node }
-}
-
-/// A value that must not be shown.
-pub(crate) fn secret(value: Expr) -> Expr {
-    match value {
-        Expr::Plain(Json::Null) => value,
-        Expr::Plain(plain) => Expr::Leaf(ExprLeaf::Secret(Secret::new(plain))),
-        Expr::Leaf(ExprLeaf::Once(inner)) => Expr::Leaf(ExprLeaf::Once(Box::new(secret(*inner)))),
-        Expr::Leaf(ExprLeaf::Ref(mut reference)) => {
-            if matches!(reference.to, RefTarget::Resource { .. }) {
-                reference.visibility = Visibility::Opaque;
-            }
-            Expr::Leaf(ExprLeaf::Ref(reference))
-        }
-        Expr::Leaf(ExprLeaf::Template(parts)) => {
-            Expr::Leaf(ExprLeaf::Template(parts.into_iter().map(references::secret_part).collect()))
-        }
-        Expr::Leaf(leaf) => Expr::Leaf(leaf),
-        Expr::Array(items) => Expr::array(items.into_iter().map(secret).collect()),
-        Expr::Object(members) => {
-            Expr::object(members.into_iter().map(|(key, member)| (key, secret(member))).collect())
-        }
-    }
 }

@@ -6,7 +6,7 @@ use super::{ExtractForma, ExtractFormat, ExtractedForma};
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, SearchableRow};
 use crate::{Control, ControlError, Principal, access};
-use formwork_forma::extract::write::{Loss, Report};
+use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_model::{Json, Path, ProjectId, Row};
 use formwork_store_core::ListQuery;
@@ -36,7 +36,7 @@ impl Control {
                 if let Some((template, reports)) =
                     standalone(&view.template, &declared, view.resolved_parameters.as_ref())
                 {
-                    return one_file(request.format, &template, reports);
+                    return one_file(&*self.writer()?, request.format, &template, reports);
                 }
                 format!("the template of the formation `{}` can no longer be read", view.name)
             }

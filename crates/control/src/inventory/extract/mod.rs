@@ -11,12 +11,12 @@ use crate::forma::from_rows::{Rows, by_id};
 use crate::forma::unmanaged::UnmanagedDoc;
 use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
 use crate::{Control, ControlError, Principal, access};
-use formwork_forma::Annotations;
-use formwork_forma::extract::write::{
-    Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs, Split, UNMANAGED,
-    from_stored,
+use formwork_forma_model::Annotations;
+use formwork_forma_model::extract::{
+    ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs,
+    Split, UNMANAGED, from_stored,
 };
-use formwork_forma::versions::{Configs, SchemaLocation};
+use formwork_forma_model::versions::{Configs, SchemaLocation};
 use formwork_model::{Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack};
 use output::Output;
 use std::borrow::Cow;
@@ -121,10 +121,25 @@ impl Control {
             material.targets.clear();
         }
         self.add_policies(&project, &mut material).await?;
-        let output =
-            Output { request, project, catalog: self.catalog.clone(), schemas: self.schemas.clone() };
+        let output = Output {
+            request,
+            project,
+            catalog: self.catalog.clone(),
+            schemas: self.schemas.clone(),
+            writer: self.writer()?,
+        };
         let written = tokio::task::spawn_blocking(move || output.of(material)).await;
         written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?
+    }
+
+    fn writer(&self) -> Result<Arc<dyn ExtractWriter>, ControlError> {
+        let missing = || {
+            ControlError::new(
+                WireCode::InternalError,
+                "Cannot extract: this server was built without a writer",
+            )
+        };
+        self.writer.clone().ok_or_else(missing)
     }
 
     /// The resources of stacks that a query finds, and their stacks.

@@ -2,13 +2,12 @@
 
 use super::{ExtractForma, ExtractFormat, ExtractedForma, Material, template};
 use crate::ControlError;
-use formwork_forma::extract::write::{
-    ExtractRequest, Extracted, ExtractedFile, FoundResource, ObservedLeaf, PackageShapes, Parents, Report,
-    declarable, deletions, document, refer_to_parents, write_checked,
+use formwork_forma_model::Schemas;
+use formwork_forma_model::extract::{
+    ExtractRequest, ExtractWriter, Extracted, ExtractedFile, FoundResource, ObservedLeaf, PackageShapes,
+    Parents, Report, deletions,
 };
-use formwork_forma::extract::{ExtractError, platform};
-use formwork_forma::versions::{Dispatch, Narrowing, SchemaLocation};
-use formwork_forma::{Schemas, wire};
+use formwork_forma_model::versions::{Dispatch, Narrowing, SchemaLocation};
 use formwork_model::{Catalog, Json, Path, ProjectId, TypeName, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,6 +18,7 @@ pub(super) struct Output {
     pub(super) project: ProjectId,
     pub(super) catalog: Arc<dyn Catalog>,
     pub(super) schemas: Option<Arc<dyn Schemas>>,
+    pub(super) writer: Arc<dyn ExtractWriter>,
 }
 
 impl Output {
@@ -32,45 +32,40 @@ impl Output {
         }
         let mut packages = self.read(&material, &dispatch, Schemas::shapes)?;
         let has_platform = material.resources.iter().any(|it| !it.has_target());
-        let broken = |error: ExtractError| ControlError::new(WireCode::InternalError, error.to_string());
+        let broken = |message: String| ControlError::new(WireCode::InternalError, message);
         if has_platform {
-            packages.push(platform::shapes().map_err(broken)?);
+            packages.push(self.writer.platform_shapes().map_err(broken)?);
         }
         let parents = self.parents_of(&material);
-        refer_to_parents(&mut material.resources, &parents, &packages, &self.project);
+        self.writer.refer_to_parents(&mut material.resources, &parents, &packages, &self.project);
         if self.request.format == ExtractFormat::Pkl {
             return self.pkl(&material, &packages);
         }
         let mut types = self.read(&material, &dispatch, Schemas::types)?;
         if has_platform {
-            types.extend(platform::types().map_err(broken)?);
+            types.extend(self.writer.platform_types().map_err(broken)?);
         }
         let mut reports = Vec::new();
-        material.resources = declarable(material.resources, &types, &mut reports);
+        material.resources = self.writer.declarable(material.resources, &types, &mut reports);
         let written = if self.request.format == ExtractFormat::Formation {
             template::of(&material, &*self.catalog, &mut reports)
         } else {
-            let written = document(&self.to_write(&material, &packages), &types, &mut reports);
+            let written = self.writer.document(&self.to_write(&material, &packages), &types, &mut reports);
             reports.extend(deletions(&reports, &material.resources));
             written
         };
-        one_file(self.request.format, &written, reports)
+        one_file(&*self.writer, self.request.format, &written, reports)
     }
 
     fn pkl(&self, material: &Material, shapes: &[PackageShapes]) -> Result<ExtractedForma, ControlError> {
-        let packages: Vec<String> = shapes
-            .iter()
-            .map(|package| package.name.clone())
-            .filter(|name| name != platform::PACKAGE)
-            .collect();
+        let packages = PackageShapes::plugin_names(shapes);
         let mut published = BTreeMap::new();
         if let (Some(schemas), SchemaLocation::Remote) = (&self.schemas, self.request.location) {
             for name in &packages {
                 published.insert(name.clone(), schemas.published(name).map_err(ControlError::validation)?);
             }
         }
-        let evaluator = || self.schemas.as_ref().map_or_else(platform::builder, |it| it.evaluator(&packages));
-        let forma = write_checked(&self.to_write(material, shapes), &evaluator);
+        let forma = self.writer.pkl(&self.to_write(material, shapes));
         Ok(ExtractedForma { forma, packages, published })
     }
 
@@ -145,13 +140,14 @@ impl Output {
 
 /// A document or a template as the one file of an extract.
 pub(super) fn one_file(
+    writer: &dyn ExtractWriter,
     format: ExtractFormat,
     written: &Json,
     reports: Vec<Report>,
 ) -> Result<ExtractedForma, ControlError> {
     let (path, text) = match format {
-        ExtractFormat::Formation => ("template.yaml", wire::yaml(written)),
-        ExtractFormat::Yaml => ("main.yaml", wire::yaml(written)),
+        ExtractFormat::Formation => ("template.yaml", writer.yaml(written)),
+        ExtractFormat::Yaml => ("main.yaml", writer.yaml(written)),
         ExtractFormat::Json | ExtractFormat::Pkl => ("main.json", Ok(format!("{written:#}\n"))),
     };
     let files = vec![ExtractedFile { path: path.to_owned(), text: text.map_err(ControlError::validation)? }];

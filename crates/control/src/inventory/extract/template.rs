@@ -1,7 +1,7 @@
 //! Resources as the template of a formation: what nobody is in charge of is imported, and secrets are parameters.
 
 use super::Material;
-use formwork_forma::extract::write::{
+use formwork_forma_model::extract::{
     FoundResource, FoundTarget, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED,
 };
 use formwork_formation::{attributes, is_required, literal};

@@ -8,7 +8,7 @@ use super::differences::{Comparison, Difference, Kind};
 use super::index::Index;
 use super::resources::about;
 use super::values::is_below;
-use super::{ExtractRequest, Extracted, FoundResource, FoundTarget, Loss, Report, attempt};
+use super::{ExtractRequest, Extracted, FoundResource, FoundTarget, Loss, Report, attempt, deletions};
 use crate::extract::{Fields, Schema};
 use crate::lower::evaluate_partly;
 use crate::{Forma, FormaRequest, Target};
@@ -16,7 +16,7 @@ use formwork_model::{Diagnostics, ProjectId, same};
 use pkl_core::host::{ModuleReader, ReadError};
 use pkl_core::{EvaluatorBuilder, ModuleSource};
 use serde_json::json;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 /// The scheme under which the files of an extract are evaluated.
 pub const SCHEME: &str = "extract";
@@ -40,30 +40,6 @@ pub fn write_checked(request: &ExtractRequest<'_>, evaluator: &dyn Fn() -> Evalu
     extracted.reports.extend(findings.reports);
     extracted.reports.extend(deletions(&extracted.reports, request.resources));
     extracted
-}
-
-/// The managed resources that are left out of a stack which the forma declares with others: reconciling deletes them.
-/// `resources` may or may not have those that are left out.
-pub fn deletions(reports: &[Report], resources: &[FoundResource]) -> Vec<Report> {
-    let left_out = || reports.iter().filter(|report| report.loss == Loss::LeftOut);
-    let gone: BTreeSet<_> =
-        left_out().map(|it| (it.stack.as_deref(), it.type_name.as_deref(), &*it.label)).collect();
-    let is_written = |it: &&FoundResource| {
-        !gone.contains(&(it.stack.as_deref(), Some(it.type_name.as_str()), it.label.as_str()))
-    };
-    let stacks: BTreeSet<&str> =
-        resources.iter().filter(is_written).filter_map(FoundResource::managed_stack).collect();
-    let deleted = left_out().filter(|it| it.stack.as_deref().is_some_and(|stack| stacks.contains(stack)));
-    let message =
-        "the extract lacks it, so `--mode reconcile` would delete it: add it, or use `--mode patch`";
-    deleted
-        .map(|it| Report {
-            path: String::new(),
-            loss: Loss::WouldDelete,
-            message: message.to_owned(),
-            ..it.clone()
-        })
-        .collect()
 }
 
 /// The files of an extract, in memory.

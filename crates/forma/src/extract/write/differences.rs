@@ -2,7 +2,7 @@
 
 use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
 use crate::extract::{FieldHint, Fields};
-use crate::lower::references::dotted;
+use formwork_forma_model::references::dotted;
 use formwork_model::{Expr, Json, Ref, RefPath, RefTarget, same};
 use indexmap::IndexMap;
 

@@ -18,28 +18,26 @@ mod inputs;
 mod labels;
 mod names;
 mod objects;
-mod observed;
 mod parents;
 mod policies;
 mod print;
 mod references;
-mod request;
 mod resources;
 mod symbols;
 mod tree;
 mod values;
 
-pub use check::{SCHEME, deletions, write_checked};
+pub use check::{SCHEME, write_checked};
 pub use document::{declarable, document};
-pub(crate) use observed::elements;
-pub use observed::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
-pub use parents::{Parents, refer_to_parents};
-pub use request::{
+pub use formwork_forma_model::extract::{
     ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss,
-    PackageShapes, Report, SecretsAs, Split, UNMANAGED,
+    Observed, ObservedLeaf, ObservedPart, PackageShapes, Parents, Report, SecretsAs, Split, UNMANAGED,
+    deletions, from_declared, from_stored,
 };
+pub use parents::refer_to_parents;
 
 use declare::Declared;
+use formwork_forma_model::extract::elements;
 
 /// What exists, as a forma.
 ///

@@ -1,7 +1,7 @@
 //! Objects: which class one is of, and what of its properties is said.
 
+use super::elements;
 use super::index::Class;
-use super::observed::elements;
 use super::tree::{ClassName, Code, Member, What};
 use super::values::{At, Keys, Lack, Values, Writing, Written, alternatives, takes};
 use super::{Loss, Observed};

@@ -3,9 +3,9 @@
 
 use super::index::Index;
 use super::values::takes;
-use super::{FoundResource, Observed, ObservedLeaf, PackageShapes, UNMANAGED};
+use super::{FoundResource, Observed, ObservedLeaf, PackageShapes, Parents, UNMANAGED};
 use crate::extract::Kind;
-use crate::lower::references::path as parsed_path;
+use formwork_forma_model::references::path as parsed_path;
 use formwork_model::{
     Json, Parent, Path, ProjectId, Ref, RefPath, RefTarget, StackKey, TypeName, Visibility,
 };
@@ -15,9 +15,6 @@ use std::sync::Arc;
 
 /// How many resources may be within each other.
 const MOST_LEVELS: usize = 64;
-
-/// The types that are part of others, each with those.
-pub type Parents = BTreeMap<TypeName, Parent>;
 
 /// Lets what nobody is in charge of refer to what it is part of, where that is among the resources, at the same target,
 /// and all that tells it apart says so, and where the properties' types take references.

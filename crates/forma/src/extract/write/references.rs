@@ -4,8 +4,8 @@ use super::tree::{ClassName, Code, Member, Piece, Symbol, What};
 use super::values::{At, Lack, Values, Writing, Written, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
-use crate::lower::references::{dotted, path as parsed_path};
 use crate::platform;
+use formwork_forma_model::references::{dotted, path as parsed_path};
 use formwork_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Visibility};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -102,7 +102,7 @@ impl Values<'_, '_> {
         let mut notes = Vec::new();
         for part in parts {
             pieces.push(match part {
-                ObservedPart::Text(text) if crate::lower::references::has_frame(text) => {
+                ObservedPart::Text(text) if formwork_forma_model::references::has_frame(text) => {
                     return Err(Lack::new("it has a separator in it that stands for references"));
                 }
                 ObservedPart::Text(text) => Piece::Text(Arc::clone(text)),

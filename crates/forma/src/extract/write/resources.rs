@@ -95,12 +95,5 @@ pub(super) fn reports(resource: &FoundResource, found: &Found) -> Vec<Report> {
 
 /// That a resource is left out.
 pub(super) fn about(resource: &FoundResource, message: String) -> Report {
-    Report {
-        label: resource.label.as_str().to_owned(),
-        type_name: Some(resource.type_name.as_str().to_owned()),
-        stack: resource.stack.as_deref().map(str::to_owned),
-        path: String::new(),
-        loss: super::Loss::LeftOut,
-        message,
-    }
+    resource.report(String::new(), super::Loss::LeftOut, message)
 }

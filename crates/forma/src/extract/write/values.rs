@@ -1,7 +1,7 @@
 //! Values as expressions of the types that their places take.
 
+use super::elements;
 use super::index::{ANYTHING, Index};
-use super::observed::elements;
 use super::references::Known;
 use super::symbols::Symbols;
 use super::tree::{ClassName, Code, Member, What};
@@ -238,7 +238,7 @@ impl Values<'_, '_> {
     }
 
     fn text(&mut self, text: &str, shape: &TypeShape) -> Writing {
-        if crate::lower::references::has_frame(text) {
+        if formwork_forma_model::references::has_frame(text) {
             return Err(Lack::new("it has a separator in it that stands for references"));
         }
         let is_literal = shape.alternatives.iter().any(|it| it.literal.as_deref() == Some(text));

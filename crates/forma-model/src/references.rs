@@ -16,13 +16,19 @@ const CLOSING: char = '\u{1f}';
 
 /// A reference as its author wrote it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Envelope {
-    pub(crate) label: Option<Arc<str>>,
-    pub(crate) type_name: Option<Arc<str>>,
-    pub(crate) stack: Option<Arc<str>>,
-    pub(crate) property: Option<Arc<str>>,
-    pub(crate) json: Option<Arc<str>>,
-    pub(crate) is_opaque: bool,
+pub struct Envelope {
+    /// The label of the resource, stack, target or policy.
+    pub label: Option<Arc<str>>,
+    /// Its type.
+    pub type_name: Option<Arc<str>>,
+    /// Its stack, if the reference names one.
+    pub stack: Option<Arc<str>>,
+    /// The dotted path of the property.
+    pub property: Option<Arc<str>>,
+    /// A dotted path into the JSON that the property holds.
+    pub json: Option<Arc<str>>,
+    /// Whether the value is secret.
+    pub is_opaque: bool,
 }
 
 /// The type of what a reference to a stack, a target or a policy refers to.
@@ -49,7 +55,7 @@ impl Envelope {
     }
 
     /// Whether it is to a property of a resource.
-    pub(crate) fn is_of_resource(&self) -> bool {
+    pub fn is_of_resource(&self) -> bool {
         !matches!(self.type_name.as_deref(), Some(STACK | TARGET | POLICY))
     }
 
@@ -57,7 +63,7 @@ impl Envelope {
     ///
     /// # Errors
     /// What is missing of it.
-    pub(crate) fn resolved(&self, project: &ProjectId) -> Result<Ref, String> {
+    pub fn resolved(&self, project: &ProjectId) -> Result<Ref, String> {
         let property = self.property.as_deref().unwrap_or_default();
         let type_name = platform::type_name(self.type_name.as_deref().unwrap_or_default());
         let Some(label) = self.label.clone() else {
@@ -142,7 +148,7 @@ pub(crate) fn template(parts: &[Part]) -> String {
 }
 
 /// A path as the wire has it.
-pub(crate) fn dotted(path: &Path) -> String {
+pub fn dotted(path: &Path) -> String {
     let segment = |segment: &Segment| match segment {
         Segment::Key(key) => {
             let mut escaped = String::with_capacity(key.len());
@@ -160,7 +166,7 @@ pub(crate) fn dotted(path: &Path) -> String {
 }
 
 /// A dotted path; a backslash takes a dot's meaning.
-pub(crate) fn path(text: &str) -> Path {
+pub fn path(text: &str) -> Path {
     let mut segments = Vec::new();
     let mut segment = String::new();
     let mut letters = text.chars();
@@ -176,7 +182,7 @@ pub(crate) fn path(text: &str) -> Path {
 }
 
 /// Whether a text has a reference in it, or a part of one.
-pub(crate) fn has_frame(text: &str) -> bool {
+pub fn has_frame(text: &str) -> bool {
     text.contains([OPENING, CLOSING])
 }
 
@@ -184,7 +190,7 @@ pub(crate) fn has_frame(text: &str) -> bool {
 ///
 /// # Errors
 /// What is wrong with a frame, or what `resolve` says.
-pub(crate) fn parts(
+pub fn parts(
     template: &str,
     resolve: &mut dyn FnMut(Envelope) -> Result<Ref, String>,
 ) -> Result<Expr, String> {

@@ -2,11 +2,36 @@
 
 use crate::extract::FieldHint;
 use crate::forma::{Forma, Resource, Target, TypeSchema};
+use crate::references;
 use crate::wire::MASK;
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, Secret, Segment, Stored, mask, same,
+    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored, Visibility,
+    mask, same,
 };
 use std::borrow::Cow;
+
+/// Marks a value, and everything in it, as secret.
+pub fn secret(value: Expr) -> Expr {
+    match value {
+        Expr::Plain(Json::Null) => value,
+        Expr::Plain(plain) => Expr::Leaf(ExprLeaf::Secret(Secret::new(plain))),
+        Expr::Leaf(ExprLeaf::Once(inner)) => Expr::Leaf(ExprLeaf::Once(Box::new(secret(*inner)))),
+        Expr::Leaf(ExprLeaf::Ref(mut reference)) => {
+            if matches!(reference.to, RefTarget::Resource { .. }) {
+                reference.visibility = Visibility::Opaque;
+            }
+            Expr::Leaf(ExprLeaf::Ref(reference))
+        }
+        Expr::Leaf(ExprLeaf::Template(parts)) => {
+            Expr::Leaf(ExprLeaf::Template(parts.into_iter().map(references::secret_part).collect()))
+        }
+        Expr::Leaf(leaf) => Expr::Leaf(leaf),
+        Expr::Array(items) => Expr::array(items.into_iter().map(secret).collect()),
+        Expr::Object(members) => {
+            Expr::object(members.into_iter().map(|(key, member)| (key, secret(member))).collect())
+        }
+    }
+}
 
 /// The value with `change` applied at some keys: in each element of an array on the way, and at any key for `*`.
 pub(crate) fn changed_at(value: Expr, keys: &[&str], change: &impl Fn(Expr) -> Expr) -> Expr {
@@ -90,7 +115,7 @@ impl Target {
     pub fn seal(&self, config: Expr, stored: Option<&Stored>) -> Expr {
         fn sealed(value: Expr) -> Expr {
             match value {
-                Expr::Plain(Json::String(_)) => crate::lower::secret(value),
+                Expr::Plain(Json::String(_)) => secret(value),
                 other => children(other, &|_, child| sealed(child)),
             }
         }

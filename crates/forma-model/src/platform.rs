@@ -8,16 +8,19 @@ use std::borrow::Cow;
 /// What a schema puts before the name of such a type.
 pub const PREFIX: &str = "Formwork::Platform::";
 
+/// The name under which the schema of these types is imported. Every forma project has it.
+pub const PACKAGE: &str = "formae";
+
 /// The property by which a reference asks for the id of such a resource.
-pub(crate) const ID: &str = "id";
+pub const ID: &str = "id";
 
 /// The name of a type as the ledger has it.
-pub(crate) fn type_name(declared: &str) -> &str {
+pub fn type_name(declared: &str) -> &str {
     declared.strip_prefix(PREFIX).unwrap_or(declared)
 }
 
 /// Whether a type, by the name that the ledger has for it, is one of these. They live at no target.
-pub(crate) fn has(type_name: &str) -> bool {
+pub fn has(type_name: &str) -> bool {
     !type_name.is_empty() && !type_name.contains("::")
 }
 

@@ -2,19 +2,16 @@
 
 mod places;
 mod write;
-mod yaml;
 
 pub use places::{Malformed, Places};
 pub(crate) use write::MASK;
 pub use write::{masked, write, write_value};
-pub use yaml::yaml;
 
 use crate::extract::{FieldHint, Schema};
 use crate::forma::{Description, Forma, Named, Policy, Resource, Stack, Target, TypeSchema};
 use crate::implied::changed_at;
-use crate::lower::references::{self, Envelope};
-use crate::lower::secret;
-use crate::{Safeguards, Selection};
+use crate::references::{self, Envelope};
+use crate::{Safeguards, Selection, secret};
 use formwork_model::{Expr, ExprLeaf, Json, Path, ProjectId, Ref, ReplaceOrder, TypeName};
 use indexmap::IndexMap;
 use serde::Deserialize;

@@ -1,4 +1,6 @@
-//! Documents as YAML.
+//! A forma as JSON, and documents as YAML.
+
+pub use formwork_forma_model::wire::*;
 
 use pkl_data::render::yaml::{Options, document};
 use pkl_data::tree::Tree;

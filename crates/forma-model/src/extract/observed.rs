@@ -103,7 +103,7 @@ fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
 }
 
 /// The elements of an array; `None` if a value is none.
-pub(crate) fn elements(value: &Observed) -> Option<Vec<Observed>> {
+pub fn elements(value: &Observed) -> Option<Vec<Observed>> {
     match value {
         Observed::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Observed::Plain).collect()),
         Observed::Array(items) => Some(items.clone()),

@@ -2,8 +2,8 @@
 //!
 //! Nothing is kept here that the row does not hold in the clear anyway: the literal parts of a secret text are secret.
 
-use crate::extract::write::{Observed, ObservedLeaf, ObservedPart, from_declared, from_stored};
-use crate::lower::references;
+use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
+use crate::references;
 use formwork_model::{
     Expr, ExprLeaf, Json, Part, Path, ProjectId, ReplaceOrder, ResourceDesired, Row, Schema, Segment, Stored,
     Visibility,
@@ -148,7 +148,7 @@ fn restore(value: &mut Observed, steps: &[Step], form: &Form, project: &ProjectI
             restore(member, rest, form, project).then(|| Observed::object(members.into_iter().collect()))
         }),
         [Step::Element(index, scalars), rest @ ..] => {
-            let mut items = crate::extract::write::elements(value).unwrap_or_default();
+            let mut items = elements(value).unwrap_or_default();
             let is_restored = std::iter::once(*index).chain(0..items.len()).any(|at| {
                 items.get_mut(at).is_some_and(|item| has(item, scalars) && restore(item, rest, form, project))
             });

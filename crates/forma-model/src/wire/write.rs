@@ -3,7 +3,7 @@
 //! Secrets stand in it in the clear: it goes to whoever applies it, and nowhere else.
 
 use crate::forma::{Forma, Resource, Target};
-use crate::lower::references;
+use crate::references;
 use formwork_model::{Expr, ExprLeaf, Json, Visibility};
 use serde_json::{Map, json};
 use std::borrow::Cow;

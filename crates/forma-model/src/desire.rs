@@ -149,7 +149,7 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
 }
 
 /// Where a resource's properties stand in the source map.
-pub(crate) fn properties_path(resource: &Path) -> Path {
+pub fn properties_path(resource: &Path) -> Path {
     resource.key("Properties")
 }
 

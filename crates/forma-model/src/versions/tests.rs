@@ -178,3 +178,11 @@ fn pitfall_version_directories_with_other_names() {
     }
     assert_eq!(pitfalls(["v1.34/k8s.pkl", "s3/x.pkl", "ec2/x.pkl"]), []);
 }
+
+#[test]
+fn only_directories_named_like_versions_are_versions() {
+    let manifest = SchemaManifest::of(["v1.9", "vpc", "v1.10"]).unwrap();
+    assert_eq!(manifest.versions, ["v1.9", "v1.10"]);
+    assert_eq!(manifest.default, "v1.10");
+    assert_eq!(SchemaManifest::of(["s3", "vpc"]), None);
+}

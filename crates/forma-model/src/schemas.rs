@@ -1,7 +1,6 @@
 //! What must be known of the schema packages that are installed.
 
-use crate::extract::ResourceDescriptor;
-use crate::extract::write::PackageShapes;
+use crate::extract::{PackageShapes, ResourceDescriptor};
 use crate::versions::{Narrowing, SchemaManifest};
 use std::collections::BTreeMap;
 
@@ -22,10 +21,6 @@ pub trait Schemas: Send + Sync {
     /// # Errors
     /// Why that can't be found out, in words.
     fn types(&self, namespace: &str, narrowing: &Narrowing) -> Result<Vec<ResourceDescriptor>, String>;
-
-    /// An evaluator in which modules under [`SCHEME`](crate::extract::write::SCHEME) can import `@formae` and the packages
-    /// of these names.
-    fn evaluator(&self, names: &[String]) -> pkl_core::EvaluatorBuilder;
 
     /// The URI under which the package of this name is published.
     ///

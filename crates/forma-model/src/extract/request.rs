@@ -1,8 +1,9 @@
 //! What is to be written, and what came of it.
 
-use super::Observed;
-use crate::extract::ClassShape;
+use super::{ClassShape, Observed};
+use crate::platform;
 use formwork_model::{Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 /// The stack of what nobody is in charge of.
@@ -40,6 +41,13 @@ pub struct PackageShapes {
     pub prefix: String,
     /// Its classes, narrowed to one version of its API if it has several.
     pub classes: Vec<ClassShape>,
+}
+
+impl PackageShapes {
+    /// Returns the names of the packages that come from plugins: all except `@formae`.
+    pub fn plugin_names(packages: &[Self]) -> Vec<String> {
+        packages.iter().map(|package| package.name.clone()).filter(|name| name != platform::PACKAGE).collect()
+    }
 }
 
 /// What stands for a secret, which is never in the text.
@@ -137,11 +145,18 @@ impl FoundResource {
 
     /// A report on the property at a path; on all of it if that is empty.
     pub fn report(&self, path: String, loss: Loss, message: impl Into<String>) -> Report {
-        Report { path, loss, ..super::resources::about(self, message.into()) }
+        Report {
+            label: self.label.as_str().to_owned(),
+            type_name: Some(self.type_name.as_str().to_owned()),
+            stack: self.stack.as_deref().map(str::to_owned),
+            path,
+            loss,
+            message: message.into(),
+        }
     }
 
     /// Whether a schema of this version, or of none, can be its own.
-    pub(super) fn is_of(&self, version: Option<&str>) -> bool {
+    pub fn is_of(&self, version: Option<&str>) -> bool {
         version.zip(self.version.as_deref()).is_none_or(|(version, own)| version == own)
     }
 }
@@ -222,4 +237,28 @@ impl Loss {
             Self::Invalid => "invalid",
         }
     }
+}
+
+/// The managed resources that are left out of a stack which the forma declares with others: reconciling deletes them.
+/// `resources` may or may not have those that are left out.
+pub fn deletions(reports: &[Report], resources: &[FoundResource]) -> Vec<Report> {
+    let left_out = || reports.iter().filter(|report| report.loss == Loss::LeftOut);
+    let gone: BTreeSet<_> =
+        left_out().map(|it| (it.stack.as_deref(), it.type_name.as_deref(), &*it.label)).collect();
+    let is_written = |it: &&FoundResource| {
+        !gone.contains(&(it.stack.as_deref(), Some(it.type_name.as_str()), it.label.as_str()))
+    };
+    let stacks: BTreeSet<&str> =
+        resources.iter().filter(is_written).filter_map(FoundResource::managed_stack).collect();
+    let deleted = left_out().filter(|it| it.stack.as_deref().is_some_and(|stack| stacks.contains(stack)));
+    let message =
+        "the extract lacks it, so `--mode reconcile` would delete it: add it, or use `--mode patch`";
+    deleted
+        .map(|it| Report {
+            path: String::new(),
+            loss: Loss::WouldDelete,
+            message: message.to_owned(),
+            ..it.clone()
+        })
+        .collect()
 }

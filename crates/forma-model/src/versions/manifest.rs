@@ -14,15 +14,6 @@ pub struct SchemaManifest {
 impl SchemaManifest {
     /// The manifest of a package whose directory has directories of these names; `None` if no name is a version's, so
     /// that the package has one schema for all.
-    ///
-    /// ```
-    /// use formwork_forma::versions::SchemaManifest;
-    ///
-    /// let manifest = SchemaManifest::of(["v1.9", "vpc", "v1.10"]).unwrap();
-    /// assert_eq!(manifest.versions, ["v1.9", "v1.10"]);
-    /// assert_eq!(manifest.default, "v1.10");
-    /// assert_eq!(SchemaManifest::of(["s3", "vpc"]), None);
-    /// ```
     pub fn of<'a>(directories: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut versions: Vec<String> =
             directories.into_iter().filter(|name| is_version(name)).map(str::to_owned).collect();

@@ -4,24 +4,27 @@ use super::Schema;
 use std::collections::BTreeSet;
 
 /// The fields of a type, those of nested objects dotted. The resource itself is the field without a name.
-pub(crate) struct Fields(pub(crate) BTreeSet<String>);
+#[derive(Clone, Debug)]
+pub struct Fields(pub BTreeSet<String>);
 
 impl Fields {
-    pub(crate) fn of(schema: &Schema) -> Self {
+    /// Returns the fields of a schema.
+    pub fn of(schema: &Schema) -> Self {
         Self(schema.fields.iter().cloned().collect())
     }
 
     /// What a key of a field's object is called.
-    pub(crate) fn within(outer: &str, key: &str) -> String {
+    pub fn within(outer: &str, key: &str) -> String {
         if outer.is_empty() { key.to_owned() } else { format!("{outer}.{key}") }
     }
 
-    pub(crate) fn contains(&self, field: &str) -> bool {
+    /// Whether the type has this field.
+    pub fn contains(&self, field: &str) -> bool {
         self.0.contains(field)
     }
 
     /// Whether a field is an object with fields of its own; anything else may have keys of all kinds.
-    pub(crate) fn is_object(&self, field: &str) -> bool {
+    pub fn is_object(&self, field: &str) -> bool {
         let prefix = format!("{field}.");
         field.is_empty()
             || self.0.range(prefix.clone()..).next().is_some_and(|next| next.starts_with(&prefix))

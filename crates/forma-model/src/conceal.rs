@@ -9,7 +9,7 @@ const FENCE: &str = "\"\"\"";
 
 /// Files of which nobody knows what they mean, since something is wrong with them: what stands between quotes on a line
 /// that speaks of a secret is blank, as is a text of several lines that begins or ends on one.
-pub(crate) fn concealed(sources: SourceMap) -> SourceMap {
+pub fn concealed(sources: SourceMap) -> SourceMap {
     let conceal = |file: SourceFile| {
         if !SECRETS.iter().any(|word| file.text.contains(word)) {
             return file;
@@ -43,7 +43,7 @@ fn passages(text: &str) -> Vec<Range<usize>> {
 }
 
 /// Blanks what stands between quotes in a part of a text. The text keeps its length, so that all places stay.
-pub(crate) fn blank(text: &mut String, range: Range<usize>) {
+pub fn blank(text: &mut String, range: Range<usize>) {
     let Some(inside) = text.get(range.clone()) else { return };
     let mut quoted = false;
     let mut escaped = false;

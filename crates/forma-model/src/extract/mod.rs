@@ -1,0 +1,23 @@
+//! Descriptions of the types in a schema package, and the input and result of writing existing resources as a forma.
+
+mod descriptor;
+mod fields;
+mod observed;
+mod request;
+mod shape;
+mod writer;
+
+pub use descriptor::{
+    ConfigDescriptor, ConfigField, ConfigHint, ConfigSchema, FieldHint, ParentMapping, ResourceDescriptor,
+    Schema,
+};
+pub use fields::Fields;
+pub use observed::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
+pub use request::{
+    ExtractRequest, Extracted, ExtractedFile, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss,
+    PackageShapes, Report, SecretsAs, Split, UNMANAGED, deletions,
+};
+pub use shape::{
+    Alternative, ClassShape, Kind, MemberShape, ReferenceKind, ReferenceShape, SourceShape, TypeShape,
+};
+pub use writer::{ExtractWriter, Parents};

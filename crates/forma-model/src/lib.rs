@@ -1,0 +1,30 @@
+//! An evaluated forma and the data types around it, without the Pkl evaluator.
+//!
+//! - [`Forma`]: the stacks, targets, policies and resources that a forma declares. [`desired`] turns it into the
+//!   planner's input.
+//! - [`wire`]: a forma as JSON, which is how the CLI sends it to the server.
+//! - [`extract`]: descriptions of resource types, and the input and result of `formwork extract`.
+//! - [`versions`]: schema packages that support several versions of a provider's API.
+//!
+//! **Architecture invariant:** this crate depends on no `pkl-*` crate. Work that needs Pkl is behind two traits,
+//! [`Schemas`] and [`ExtractWriter`](extract::ExtractWriter), so that `control` and `server` build without it.
+
+mod annotations;
+pub mod conceal;
+mod desire;
+pub mod extract;
+mod forma;
+mod implied;
+pub mod platform;
+pub mod references;
+mod safeguards;
+mod schemas;
+pub mod versions;
+pub mod wire;
+
+pub use annotations::Annotations;
+pub use desire::{DesireRequest, desired, is_forma_stack, properties_path, stack_id};
+pub use forma::{Description, Forma, Named, Policy, Resource, Selection, Stack, Target, TypeSchema};
+pub use implied::secret;
+pub use safeguards::Safeguards;
+pub use schemas::Schemas;

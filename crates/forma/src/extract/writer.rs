@@ -1,0 +1,75 @@
+//! The implementation of [`ExtractWriter`] that the CLI gives to `control`.
+
+use super::write::{self, ExtractRequest, Extracted, FoundResource, PackageShapes, Parents, Report};
+use super::{ExtractWriter, ResourceDescriptor, platform};
+use formwork_model::{Json, ProjectId};
+use pkl_core::EvaluatorBuilder;
+use std::fmt;
+
+type EvaluatorFactory = dyn Fn(&[String]) -> EvaluatorBuilder + Send + Sync;
+
+/// Writes extracts, and checks those in Pkl by evaluating them.
+pub struct PklWriter {
+    evaluator: Box<EvaluatorFactory>,
+}
+
+impl PklWriter {
+    /// Creates a writer. Given the names of schema packages, `evaluator` must return an evaluator in which modules
+    /// under [`SCHEME`](write::SCHEME) can import those packages and `@formae`.
+    pub fn new(evaluator: impl Fn(&[String]) -> EvaluatorBuilder + Send + Sync + 'static) -> Self {
+        Self { evaluator: Box::new(evaluator) }
+    }
+}
+
+impl fmt::Debug for PklWriter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PklWriter").finish_non_exhaustive()
+    }
+}
+
+impl ExtractWriter for PklWriter {
+    fn platform_shapes(&self) -> Result<PackageShapes, String> {
+        platform::shapes().map_err(|error| error.to_string())
+    }
+
+    fn platform_types(&self) -> Result<Vec<ResourceDescriptor>, String> {
+        platform::types().map_err(|error| error.to_string())
+    }
+
+    fn refer_to_parents(
+        &self,
+        resources: &mut [FoundResource],
+        parents: &Parents,
+        packages: &[PackageShapes],
+        project: &ProjectId,
+    ) {
+        write::refer_to_parents(resources, parents, packages, project);
+    }
+
+    fn pkl(&self, request: &ExtractRequest<'_>) -> Extracted {
+        let packages = PackageShapes::plugin_names(request.packages);
+        write::write_checked(request, &|| (self.evaluator)(&packages))
+    }
+
+    fn declarable(
+        &self,
+        resources: Vec<FoundResource>,
+        types: &[ResourceDescriptor],
+        reports: &mut Vec<Report>,
+    ) -> Vec<FoundResource> {
+        write::declarable(resources, types, reports)
+    }
+
+    fn document(
+        &self,
+        request: &ExtractRequest<'_>,
+        types: &[ResourceDescriptor],
+        reports: &mut Vec<Report>,
+    ) -> Json {
+        write::document(request, types, reports)
+    }
+
+    fn yaml(&self, document: &Json) -> Result<String, String> {
+        crate::wire::yaml(document)
+    }
+}
