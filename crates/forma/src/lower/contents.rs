@@ -1,0 +1,157 @@
+//! The order in which a forma is read, and the dispatch on each item that it lists.
+
+use super::classes::{Classes, Meaning, text};
+use super::sources::Sources;
+use super::values::At;
+use super::{CONTENTS, FormaError, FormaRequest, Nodes, Stop, Walk, node, properties_of};
+use crate::{Description, Forma, Named};
+use formwork_model::{DiagnosticCode, Diagnostics, Json, Path, SourceMap, Span};
+use pkl_core::{ClassHandle, Handle, Session, View};
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
+    pub(super) fn run(
+        session: &'w mut Session<'s, 'ir>,
+        request: &'w FormaRequest<'_>,
+    ) -> Result<Result<(Forma, Diagnostics), FormaError>, Stop> {
+        let root = session.module();
+        let Some(contents) = session.find_property(root, CONTENTS)? else {
+            return Ok(Err(FormaError::NotAForma));
+        };
+        let classes = Classes::new(session, contents)?;
+        let mut walk = Self {
+            session,
+            project: request.project,
+            drawn: request.drawn,
+            contents,
+            classes,
+            sources: Sources::new(request.base),
+            found: Diagnostics::default(),
+            reported: HashSet::new(),
+            stacks: HashMap::new(),
+            default_stack: None,
+            default_target: None,
+            pending: Vec::new(),
+            nodes: Nodes::default(),
+        };
+        let forma = walk.forma()?;
+        let source_map = SourceMap { files: walk.sources.into_files(), root: walk.nodes.into_root() };
+        Ok(Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found)))
+    }
+
+    fn forma(&mut self) -> Result<Forma, Stop> {
+        let description = self.description()?;
+        let properties = properties_of(self.session, self.contents)?;
+        let mut forma = Forma { description, properties, ..Forma::default() };
+        let mut resources = Vec::new();
+        let listing = self.session.property(self.contents, "listing")?;
+        let View::Object(listing) = self.session.view(listing)? else {
+            return Err(Stop::unexpected("forma"));
+        };
+        for member in &listing.members {
+            let span = member.place.and_then(|code| self.sources.own(self.session, code)).unwrap_or_default();
+            let value = self.session.value_of(member);
+            let Some(value) = self.evaluated(value, span)? else { continue };
+            let span = self.declared_at(value, span);
+            self.item(value, span, &mut forma, &mut resources)?;
+        }
+        if !self.found.has_errors() {
+            self.default_stack = self.default("defaultStack")?;
+            self.default_target = self.default("defaultTarget")?;
+        }
+        let mut classes: Vec<ClassHandle> = Vec::new();
+        let mut seen = HashSet::new();
+        classes.extend(resources.iter().map(|(_, class, _)| *class).filter(|class| seen.insert(*class)));
+        self.classes.prepare(self.session, &classes)?;
+        let resources = self.headed(resources)?;
+        self.targets(&mut forma)?;
+        for found in &resources {
+            let resource = self.resource(found, forma.resources.len())?;
+            forma.resources.extend(resource);
+        }
+        self.outputs(&mut forma)?;
+        self.unknown_members()?;
+        self.check(&forma);
+        Ok(forma)
+    }
+
+    /// Returns the location of a declaration: its entry in the listing, or its `label` if the entry is only a name.
+    fn declared_at(&mut self, value: Handle, listed: Span) -> Span {
+        let text = self
+            .sources
+            .file(listed)
+            .and_then(|file| file.text.get(listed.start as usize..listed.end as usize));
+        if text.is_none_or(|text| text.starts_with("new") || text.contains('{')) {
+            return listed;
+        }
+        let code = self.session.code_of_property(value, "label");
+        code.and_then(|code| self.sources.own(self.session, code)).unwrap_or(listed)
+    }
+
+    /// Reads one item of the listing. Resources are only collected here.
+    fn item(
+        &mut self,
+        value: Handle,
+        span: Span,
+        forma: &mut Forma,
+        resources: &mut Vec<(Handle, ClassHandle, Span)>,
+    ) -> Result<(), Stop> {
+        let class = self.session.class(value)?;
+        match self.classes.meaning(self.session, class)? {
+            Meaning::Resource => resources.push((value, class, span)),
+            Meaning::Stack => {
+                let stack = self.stack(value, span, forma.stacks.len());
+                forma.stacks.extend(self.recovered(stack, span)?);
+            }
+            Meaning::Target => self.pending_target(value, span, forma)?,
+            Meaning::Policy => {
+                let policy = self.policy(value, span, forma.policies.len());
+                forma.policies.extend(self.recovered(policy, span)?.flatten());
+            }
+            meaning @ (Meaning::StackReference | Meaning::TargetReference) => {
+                let label = self.session.property(value, "label")?;
+                let View::String(label) = self.session.view(label)? else {
+                    self.report(span, DiagnosticCode::InvalidValue, "This reference has no label");
+                    return Ok(());
+                };
+                let path = Path::of(["Resolvables"]).index(self.nodes.resolvables.len());
+                self.nodes.resolvables.push(node(span));
+                let list = match meaning {
+                    Meaning::StackReference => &mut forma.known_stacks,
+                    _ => &mut forma.known_targets,
+                };
+                list.push(Named { label, path });
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    fn description(&mut self) -> Result<Option<Description>, Stop> {
+        let description = self.session.property(self.contents, "description")?;
+        if matches!(self.session.view(description)?, View::Null) {
+            return Ok(None);
+        }
+        let said = self.session.property(description, "text")?;
+        let confirm = self.session.property(description, "confirm")?;
+        Ok(Some(Description {
+            text: text(self.session, said)?.as_ref().to_owned(),
+            confirm: matches!(self.session.view(confirm)?, View::Bool(true)),
+        }))
+    }
+
+    fn default(&mut self, name: &'static str) -> Result<Option<Arc<str>>, Stop> {
+        let label = self.session.property(self.contents, name)?;
+        Ok(match self.session.view(label)? {
+            View::String(label) => Some(label),
+            _ => None,
+        })
+    }
+
+    /// Reads a value that holds only plain data.
+    pub(super) fn json(&mut self, value: Handle) -> Result<Json, Stop> {
+        let lowered = self.value(value, At::new(Span::default()))?;
+        Ok(lowered.value.into_plain().unwrap_or_default())
+    }
+}

@@ -1,0 +1,108 @@
+//! Reads resources in two passes: first the type, label, stack and target of each, then the properties.
+
+use super::classes::text;
+use super::values::{self, At, Lowered};
+use super::{Found, Stop, Walk, children};
+use crate::Resource;
+use formwork_model::{Path, ReplaceOrder, SourceNode, Span};
+use pkl_core::{ClassHandle, Handle, View};
+use std::sync::Arc;
+
+impl Walk<'_, '_, '_> {
+    /// The first pass: reads the type, label, stack and target of each resource, and indexes them for references.
+    pub(super) fn headed(&mut self, resources: Vec<(Handle, ClassHandle, Span)>) -> Result<Vec<Found>, Stop> {
+        let mut headed = Vec::with_capacity(resources.len());
+        for (value, class, span) in resources {
+            let found = self.head(value, class, span);
+            headed.extend(self.recovered(found, span)?);
+        }
+        for found in &headed {
+            let key = (Arc::clone(&found.type_name), Arc::clone(&found.label));
+            let own = found.stack.is_none();
+            let stack = found.stack.clone().or_else(|| self.default_stack.clone());
+            self.stacks.entry(key).or_default().push((stack, own));
+        }
+        Ok(headed)
+    }
+
+    fn head(&mut self, value: Handle, class: ClassHandle, span: Span) -> Result<Found, Stop> {
+        let schema = self.classes.schema(self.session, class)?;
+        let label = self.session.property(value, "label")?;
+        let label = text(self.session, label)?;
+        let stack = self.label_of(value, "stack")?;
+        let target = self.label_of(value, "target")?;
+        let target = target.or_else(|| crate::platform::has(schema.type_name.as_str()).then(Arc::default));
+        let type_name = schema.type_name.as_str().into();
+        Ok(Found { value, class, span, label, type_name, stack, target })
+    }
+
+    /// The label of a reference to a stack or target; `None` if there is none.
+    fn label_of(&mut self, resource: Handle, property: &str) -> Result<Option<Arc<str>>, Stop> {
+        let reference = self.session.property(resource, property)?;
+        if matches!(self.session.view(reference)?, View::Null) {
+            return Ok(None);
+        }
+        let label = self.session.property(reference, "label")?;
+        Ok(match self.session.view(label)? {
+            View::String(label) => Some(label),
+            _ => None,
+        })
+    }
+
+    /// The second pass: reads a resource. Returns `None`, after reporting it, if it has no stack or no target.
+    pub(super) fn resource(&mut self, found: &Found, index: usize) -> Result<Option<Resource>, Stop> {
+        let schema = self.classes.schema(self.session, found.class)?;
+        let plan = self.classes.plan(self.session, found.class)?;
+        let at = At::new(found.span);
+        let (members, _) = self.fields(found.value, &plan, at)?;
+        let Lowered { value: properties, node: properties_node } = values::object(members, found.span);
+        let mut nodes = vec![("Properties", properties_node)];
+        for (key, name) in [("Label", "label"), ("Stack", "stack"), ("Target", "target"), ("Alias", "alias")]
+        {
+            nodes.extend(self.own_node(found.value, name).map(|own| (key, own)));
+        }
+        let options = self.resource_options(found.value);
+        let options = self.recovered(options, found.span)?.unwrap_or_default();
+        // Where the planner looks for the place of an import.
+        nodes.extend(options.import_node.map(|own| ("import", own)));
+        let group = self.session.property(found.value, "group");
+        let group = self.evaluated(group, found.span)?;
+        let alias = self.session.property(found.value, "alias");
+        let alias = self.evaluated(alias, found.span)?;
+        let order = self.session.property(found.value, "replaceOrder");
+        let order = self.evaluated(order, found.span)?;
+        let mut optional = |value: Option<Handle>| -> Result<Option<Arc<str>>, Stop> {
+            Ok(match value.map(|value| self.session.view(value)).transpose()? {
+                Some(View::String(text)) => Some(text),
+                _ => None,
+            })
+        };
+        let (group, alias, order) = (optional(group)?, optional(alias)?, optional(order)?);
+        let stack = found.stack.clone().or_else(|| self.default_stack.clone());
+        let target = found.target.clone().or_else(|| self.default_target.clone());
+        self.nodes.resources.push(SourceNode { span: found.span, key: None, children: children(nodes) });
+        let (Some(stack), Some(target)) = (stack, target) else {
+            self.homeless(found);
+            self.nodes.resources.pop();
+            return Ok(None);
+        };
+        Ok(Some(Resource {
+            label: found.label.as_ref().into(),
+            type_name: schema.type_name.clone(),
+            stack,
+            target: target.as_ref().into(),
+            group,
+            alias: alias.map(|alias| alias.as_ref().into()),
+            replace_order: order.and_then(|order| match &*order {
+                "deleteFirst" => Some(ReplaceOrder::DeleteFirst),
+                "createFirst" => Some(ReplaceOrder::CreateFirst),
+                _ => None,
+            }),
+            safeguards: options.safeguards,
+            import_id: options.import_id,
+            properties,
+            schema,
+            path: Path::of(["Resources"]).index(index),
+        }))
+    }
+}

@@ -1,0 +1,52 @@
+//! Reads stacks and named policies.
+
+use super::classes::text;
+use super::{Stop, Walk, children, node};
+use crate::{Policy, Stack};
+use formwork_model::{DiagnosticCode, Path, SourceNode, Span};
+use pkl_core::{Handle, View};
+
+impl Walk<'_, '_, '_> {
+    pub(super) fn stack(&mut self, value: Handle, span: Span, index: usize) -> Result<Stack, Stop> {
+        let label = self.session.property(value, "label")?;
+        let description = self.session.property(value, "description")?;
+        let policies = self.session.property(value, "Policies")?;
+        let policies = match self.session.view(policies)? {
+            View::Items(policies) => {
+                Some(policies.into_iter().map(|policy| self.json(policy)).collect::<Result<_, _>>()?)
+            }
+            _ => None,
+        };
+        let stack = Stack {
+            label: text(self.session, label)?,
+            description: match self.session.view(description)? {
+                View::String(text) => Some(text.as_ref().to_owned()),
+                _ => None,
+            },
+            policies,
+            safeguards: self.safeguards(value)?,
+            path: Path::of(["Stacks"]).index(index),
+        };
+        let members = [("Description", "description"), ("Policies", "policies")];
+        let members = members.into_iter().filter_map(|(key, name)| Some((key, self.own_node(value, name)?)));
+        let children = children(members);
+        self.nodes.stacks.push(SourceNode { span, key: None, children });
+        Ok(stack)
+    }
+
+    pub(super) fn policy(&mut self, value: Handle, span: Span, index: usize) -> Result<Option<Policy>, Stop> {
+        let label = self.session.property(value, "label")?;
+        let View::String(label) = self.session.view(label)? else {
+            self.report(
+                span,
+                DiagnosticCode::MissingProperty,
+                "A policy outside of a stack must have a label",
+            );
+            return Ok(None);
+        };
+        let rendered = self.session.call_method(value, "render", &[])?;
+        let config = self.json(rendered)?;
+        self.nodes.policies.push(node(span));
+        Ok(Some(Policy { label, config, path: Path::of(["Policies"]).index(index) }))
+    }
+}
