@@ -1,9 +1,12 @@
 //! The directory of a cloud: its log, read as far as it was written, and written one process at a time.
 
+use crate::kinds::{CustomKinds, Kind};
 use crate::line::{Caller, Event, Line};
 use crate::script::Script;
 use crate::state::State;
 use formwork_model::{Json, NativeId, Timestamp};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use serde_json::Map;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -12,6 +15,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 const LOG: &str = "log.jsonl";
 const SCRIPT: &str = "script.json";
+const TYPES: &str = "types.json";
 const LOCK: &str = "lock";
 
 /// Why a cloud can't be used.
@@ -91,10 +95,25 @@ impl Cloud {
     /// # Errors
     /// [`CloudError`] if the file can't be written.
     pub fn script(&self, script: &Script) -> Result<(), CloudError> {
-        let staging = self.directory.join(format!("{SCRIPT}.new"));
-        std::fs::write(&staging, serde_json::to_vec(script)?)?;
-        std::fs::rename(staging, self.directory.join(SCRIPT))?;
-        Ok(())
+        self.write_file(SCRIPT, script)
+    }
+
+    /// Adds a type, or replaces the one with the same name, for all processes.
+    ///
+    /// # Errors
+    /// [`CloudError`] if the file can't be read or written.
+    pub fn define(&self, kind: Kind) -> Result<(), CloudError> {
+        let mut kinds: CustomKinds = self.read_file(TYPES)?;
+        kinds.defined.insert(kind.name.clone(), kind);
+        self.write_file(TYPES, &kinds)
+    }
+
+    /// Sets whether an unknown type behaves like [`Kind::new`]. By default it is rejected.
+    ///
+    /// # Errors
+    /// [`CloudError`] if the file can't be read or written.
+    pub fn accept_any_type(&self, accepts_any: bool) -> Result<(), CloudError> {
+        self.write_file(TYPES, &CustomKinds { accepts_any, ..self.read_file(TYPES)? })
     }
 
     /// Puts an object there that nobody asked for; answers its id.
@@ -169,11 +188,12 @@ impl Cloud {
         work: impl FnOnce(&State, &Script, &mut Vec<(u64, Event)>) -> Result<T, CloudError>,
     ) -> Result<T, CloudError> {
         self.catch_up()?;
+        self.state.kinds = self.read_file(TYPES)?;
         let now = now();
         while let Some((at, call, events)) = self.state.due(now) {
             self.append(at, events.into_iter().map(|event| (call, event)).collect())?;
         }
-        let script = self.read_script()?;
+        let script = self.read_file(SCRIPT)?;
         let mut events = Vec::new();
         let done = work(&self.state, &script, &mut events)?;
         if !events.is_empty() {
@@ -217,10 +237,18 @@ impl Cloud {
         self.lines.push(line);
     }
 
-    fn read_script(&self) -> Result<Script, CloudError> {
-        match std::fs::read(self.directory.join(SCRIPT)) {
+    /// Replaces a file atomically, so that other processes never read a part of it.
+    fn write_file(&self, name: &str, contents: &impl Serialize) -> Result<(), CloudError> {
+        let staging = self.directory.join(format!("{name}.new"));
+        std::fs::write(&staging, serde_json::to_vec(contents)?)?;
+        std::fs::rename(staging, self.directory.join(name))?;
+        Ok(())
+    }
+
+    fn read_file<T: DeserializeOwned + Default>(&self, name: &str) -> Result<T, CloudError> {
+        match std::fs::read(self.directory.join(name)) {
             Ok(text) => Ok(serde_json::from_slice(&text)?),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Script::default()),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(T::default()),
             Err(error) => Err(error.into()),
         }
     }

@@ -1,16 +1,18 @@
-//! A provider that is none, as a plugin's process: what there is and what was asked are lines of a file in the
-//! directory that the target names, and a file beside it says what goes wrong.
+//! A fake provider for tests, usable as a plugin process or in-process. Its objects, its log of calls and its script of
+//! failures are files in one directory.
 //!
 //! ```text
-//! <directory>/log.jsonl     every call, effect and answer; the objects are what comes of its lines
-//! <directory>/script.json   which calls go how ([`Script`])
+//! <directory>/log.jsonl     every call, effect and answer; replaying it gives the objects
+//! <directory>/script.json   the calls that fail, wait or crash ([`Script`])
+//! <directory>/types.json    types that a test has added ([`Cloud::define`])
 //! <directory>/lock          held while a line is written
 //! ```
 //!
-//! **Architecture invariant:** an effect is on disk before its call is answered, and nothing of it is anywhere else:
-//! a process that is killed forgets nothing, and several at once see the same cloud.
+//! **Architecture invariant:** an effect is on disk before its call is answered, and is stored nowhere else. A killed
+//! process therefore loses nothing, and concurrent processes see the same cloud.
 
 mod cloud;
+mod handle;
 mod kinds;
 mod line;
 mod plugin;
@@ -18,6 +20,7 @@ mod script;
 mod state;
 
 pub use cloud::{Cloud, CloudError};
+pub use handle::{FakeCloud, Snapshot};
 pub use kinds::{
     CHILD, GRAND_CHILD, Kind, NAMED, NAMESPACE, RESOURCE, SERVICE, SETTLE_MILLIS, TIMEOUT_MILLIS, kind, kinds,
 };

@@ -163,6 +163,15 @@ pub enum Event {
         /// How.
         result: Box<ProgressResult>,
     },
+    /// A write has taken effect, and is reported as in progress until enough status requests have arrived.
+    Polling {
+        /// The id under which its status is requested.
+        request_id: String,
+        /// The client token, if the type supports tokens.
+        token: Option<String>,
+        /// The number of status requests still needed.
+        left: u32,
+    },
     /// The call was answered.
     Answered {
         /// The code of a failure.

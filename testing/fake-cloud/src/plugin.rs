@@ -1,9 +1,9 @@
 //! The plugin: calls for the clouds that targets name.
 
 use crate::cloud::{Cloud, CloudError, now};
-use crate::kinds::{NAMESPACE, kinds};
+use crate::kinds::{Kind, NAMESPACE, kinds};
 use crate::line::{Caller, Event, Write};
-use crate::script::{Pause, Rule, Script};
+use crate::script::{Outcome, Pause, Rule, Script};
 use crate::state::State;
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, OperationErrorCode, Secret, Timestamp, TypeName};
@@ -14,7 +14,7 @@ use formwork_plugin::{
 };
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
@@ -24,10 +24,27 @@ const NO_TOKEN: &str = "there is no token";
 /// How the process ends when it is told to crash.
 const CRASHED: i32 = 70;
 
-/// A [`ResourcePlugin`] for the clouds of any number of directories.
-#[derive(Debug, Default)]
+/// How often a waiting call checks whether it can continue.
+const RECHECK: Duration = Duration::from_millis(2);
+
+/// The fake cloud's [`ResourcePlugin`]. By default it serves the built-in types, and each target names its cloud with
+/// `Directory` and must have a `Token`.
+#[derive(Clone, Debug)]
 pub struct FakeCloudProcess {
-    clouds: Mutex<BTreeMap<String, Arc<Mutex<Cloud>>>>,
+    namespace: String,
+    types: Vec<PluginType>,
+    /// The cloud of all targets, if their configurations are ignored.
+    directory: Option<PathBuf>,
+    clouds: Arc<Mutex<BTreeMap<PathBuf, Arc<Mutex<Cloud>>>>>,
+}
+
+impl Default for FakeCloudProcess {
+    fn default() -> Self {
+        let served =
+            |kind: Kind| PluginType { name: kind.name.as_str().into(), capabilities: kind.capabilities() };
+        let types = kinds().map(served).into();
+        Self { namespace: NAMESPACE.to_owned(), types, directory: None, clouds: Arc::default() }
+    }
 }
 
 /// One call.
@@ -47,6 +64,22 @@ struct Call<'a> {
 type Done<T> = (Vec<Event>, T);
 
 impl FakeCloudProcess {
+    /// Creates a plugin for the cloud in one directory, for tests that bring their own types. It ignores the
+    /// configuration of targets, reports no scope, and announces no types until [`serving`](Self::serving) is called.
+    pub fn at(namespace: &str, directory: impl Into<PathBuf>) -> Self {
+        let (namespace, directory) = (namespace.to_owned(), Some(directory.into()));
+        Self { namespace, types: Vec::new(), directory, clouds: Arc::default() }
+    }
+
+    /// Announces a type with default capabilities and this timeout.
+    #[must_use]
+    pub fn serving(mut self, type_name: &str, timeout_millis: u64) -> Self {
+        let mut served = PluginType::new(type_name);
+        served.capabilities.timeout_millis = timeout_millis;
+        self.types.push(served);
+        self
+    }
+
     /// Notes a call, and lets happen to it what happens before its effect; `None` if its target shows no token.
     async fn receive<'a>(
         &self,
@@ -58,7 +91,8 @@ impl FakeCloudProcess {
     ) -> Result<Option<Call<'a>>, PluginError> {
         let config = target.expose();
         let member = |name: &str| config[name].as_str().filter(|text| !text.is_empty());
-        let (Some(directory), Some(_)) = (member("Directory"), member("Token")) else { return Ok(None) };
+        let configured = || member("Token").and(member("Directory")).map(Path::new);
+        let Some(directory) = self.directory.as_deref().or_else(configured) else { return Ok(None) };
         let mut call = Call {
             cloud: self.cloud(directory).map_err(failed)?,
             operation,
@@ -71,16 +105,16 @@ impl FakeCloudProcess {
             script: Script::default(),
         };
         call.note().map_err(failed)?;
-        pause(call.rule.before).await;
+        call.pause(call.rule.before).await?;
         Ok(Some(call))
     }
 
-    fn cloud(&self, directory: &str) -> Result<Arc<Mutex<Cloud>>, CloudError> {
+    fn cloud(&self, directory: &Path) -> Result<Arc<Mutex<Cloud>>, CloudError> {
         let mut clouds = self.clouds.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(cloud) = clouds.get(directory) {
             return Ok(Arc::clone(cloud));
         }
-        let cloud = Arc::new(Mutex::new(Cloud::open(Path::new(directory))?));
+        let cloud = Arc::new(Mutex::new(Cloud::open(directory)?));
         clouds.insert(directory.to_owned(), Arc::clone(&cloud));
         Ok(cloud)
     }
@@ -106,7 +140,14 @@ impl FakeCloudProcess {
                 state.write(type_name.as_str(), &write, &call.caller, &call.rule.outcome, at);
             (events, Some(answer))
         };
-        match call.answer(done, |answer| answer.as_ref().and_then(|answer| answer.error_code)).await? {
+        let mut answer = call.take_effect(done)?;
+        if matches!(call.rule.outcome, Outcome::Delayed { .. })
+            && let Some(request_id) = answer.as_ref().and_then(|answer| answer.request_id.clone())
+        {
+            answer = Some(call.wait_until(|state, _| state.result_of(&request_id, operation)).await?);
+        }
+        call.finish(answer.as_ref().and_then(|answer| answer.error_code)).await?;
+        match answer {
             Some(answer) => Ok(answer),
             // Nobody waits for it any more.
             None => pending().await,
@@ -149,31 +190,61 @@ impl Call<'_> {
         work: impl FnOnce(&State, Timestamp) -> Done<T>,
         code: impl FnOnce(&T) -> Option<OperationErrorCode>,
     ) -> Result<T, PluginError> {
+        let answer = self.take_effect(work)?;
+        self.finish(code(&answer)).await?;
+        Ok(answer)
+    }
+
+    fn take_effect<T>(&self, work: impl FnOnce(&State, Timestamp) -> Done<T>) -> Result<T, PluginError> {
         let number = self.number;
         let answer = self.with(|state, events| {
             let (happened, answer) = work(state, now());
             events.extend(happened.into_iter().map(|event| (number, event)));
             answer
         });
-        let answer = answer.map_err(failed)?;
-        pause(self.rule.after).await;
-        let answered = Event::Answered { code: code(&answer) };
-        self.with(|_, events| events.push((number, answered))).map_err(failed)?;
-        Ok(answer)
+        answer.map_err(failed)
+    }
+
+    /// Runs the pause after the effect, and logs that the call was answered.
+    async fn finish(&self, code: Option<OperationErrorCode>) -> Result<(), PluginError> {
+        self.pause(self.rule.after).await?;
+        self.with(|_, events| events.push((self.number, Event::Answered { code }))).map_err(failed)
+    }
+
+    async fn pause(&self, pause: Pause) -> Result<(), PluginError> {
+        match pause {
+            Pause::None => {}
+            Pause::For(millis) => tokio::time::sleep(Duration::from_millis(millis)).await,
+            Pause::Hang => pending().await,
+            Pause::Crash => std::process::exit(CRASHED),
+            Pause::Disconnect => {
+                let reason = "the connection ended without an answer".to_owned();
+                return Err(PluginError::Lost { namespace: NAMESPACE.to_owned(), reason });
+            }
+            Pause::WhileScripted => {
+                self.wait_until(|_, script| (!script.rules.contains(&self.rule)).then_some(())).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until `ready` returns a value.
+    async fn wait_until<T>(&self, ready: impl Fn(&State, &Script) -> Option<T>) -> Result<T, PluginError> {
+        loop {
+            let found = {
+                let mut cloud = self.cloud.lock().unwrap_or_else(PoisonError::into_inner);
+                cloud.alone(|state, script, _| Ok(ready(state, script))).map_err(failed)?
+            };
+            if let Some(found) = found {
+                return Ok(found);
+            }
+            tokio::time::sleep(RECHECK).await;
+        }
     }
 
     fn with<T>(&self, work: impl FnOnce(&State, &mut Vec<(u64, Event)>) -> T) -> Result<T, CloudError> {
         let mut cloud = self.cloud.lock().unwrap_or_else(PoisonError::into_inner);
         cloud.alone(|state, _, events| Ok(work(state, events)))
-    }
-}
-
-async fn pause(pause: Pause) {
-    match pause {
-        Pause::None => {}
-        Pause::For(millis) => tokio::time::sleep(Duration::from_millis(millis)).await,
-        Pause::Hang => pending().await,
-        Pause::Crash => std::process::exit(CRASHED),
     }
 }
 
@@ -202,16 +273,18 @@ fn members(properties: Json) -> serde_json::Map<String, Json> {
 #[async_trait]
 impl ResourcePlugin for FakeCloudProcess {
     fn namespace(&self) -> &str {
-        NAMESPACE
+        &self.namespace
     }
 
     fn types(&self) -> Vec<PluginType> {
-        let types = kinds().into_iter();
-        types.map(|kind| PluginType { name: kind.name.into(), capabilities: kind.capabilities() }).collect()
+        self.types.clone()
     }
 
     /// The cloud's directory with all links resolved. The call is not logged, and no script applies to it.
     async fn scope(&self, _: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
+        if self.directory.is_some() {
+            return Ok(Scope::default());
+        }
         let directory = request.target_config.expose()["Directory"].as_str().unwrap_or_default();
         let resolved = std::fs::canonicalize(directory).map_err(|error| failed(error.into()))?;
         Ok(Scope::new(resolved.to_string_lossy()))
@@ -272,7 +345,7 @@ impl ResourcePlugin for FakeCloudProcess {
         let Some(call) = received else {
             return Ok(ProgressResult::failure(operation, OperationErrorCode::AccessDenied, NO_TOKEN));
         };
-        let found = |state: &State, _| (Vec::new(), state.status(&request_id, &call.rule.outcome));
+        let found = |state: &State, _| state.status(&request_id, &call.rule.outcome);
         call.answer(found, |answer| answer.error_code).await
     }
 

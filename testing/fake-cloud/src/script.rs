@@ -59,6 +59,10 @@ pub enum Pause {
     Hang,
     /// The process ends.
     Crash,
+    /// The call fails as if the connection to the provider had been lost.
+    Disconnect,
+    /// The call waits until its rule is removed from the script.
+    WhileScripted,
 }
 
 /// What comes of a call.
@@ -77,6 +81,12 @@ pub enum Outcome {
     /// It answers `IN_PROGRESS`, and takes effect later.
     Later {
         /// When, in milliseconds from its arrival.
+        millis: u64,
+    },
+    /// It takes effect later and answers then. The effect happens even if the caller's process has died meanwhile, as
+    /// with a request that is already on its way to a provider.
+    Delayed {
+        /// The delay in milliseconds.
         millis: u64,
     },
     /// A create makes nothing, and answers `ALREADY_EXISTS` with the id of the object that is in the way.
@@ -105,6 +115,34 @@ pub struct Told {
 }
 
 impl Rule {
+    /// Creates a rule that matches every call and changes nothing yet.
+    pub fn any() -> Self {
+        Self { times: u32::MAX, ..Self::default() }
+    }
+
+    /// Creates a rule that matches every call of one operation.
+    pub fn on(operation: Operation) -> Self {
+        Self { operation: Some(operation), ..Self::any() }
+    }
+
+    /// Matches only calls for the resource with this label.
+    #[must_use]
+    pub fn label(self, label: &str) -> Self {
+        Self { label: Some(label.to_owned()), ..self }
+    }
+
+    /// Rejects the call without any effect.
+    #[must_use]
+    pub fn refuse(self, code: OperationErrorCode, message: &str) -> Self {
+        Self { outcome: Outcome::Refuse(Told { code, message: message.to_owned() }), ..self }
+    }
+
+    /// Lets the call take effect, and loses its answer.
+    #[must_use]
+    pub fn drop_answer(self) -> Self {
+        Self { after: Pause::Disconnect, ..self }
+    }
+
     /// Whether it is for a call.
     fn fits(&self, operation: Option<Operation>, type_name: &str, label: Option<&str>) -> bool {
         self.operation.is_none_or(|wanted| Some(wanted) == operation)

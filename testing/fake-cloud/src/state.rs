@@ -1,6 +1,6 @@
 //! What comes of the log's lines, and what a call does to it. No I/O in here.
 
-use crate::kinds::{Kind, kind, kinds};
+use crate::kinds::{CustomKinds, Kind, first_changed, kinds};
 use crate::line::{Caller, Event, Line, Write};
 use crate::script::{Outcome, Told};
 use formwork_model::{Json, NativeId, OperationErrorCode as Code, Timestamp, TypeName, same};
@@ -38,6 +38,9 @@ pub struct State {
     pending: BTreeMap<String, Pending>,
     /// How they ended.
     ended: BTreeMap<String, ProgressResult>,
+    /// Writes that have taken effect but still need status requests: their token and that number, by request id.
+    polling: BTreeMap<String, (Option<String>, u32)>,
+    pub(crate) kinds: CustomKinds,
     /// How many calls each rule of the script counted.
     pub(crate) used: BTreeMap<String, u32>,
     pub(crate) calls: u64,
@@ -93,6 +96,10 @@ impl State {
                     self.ended.insert(request_id.clone(), (**result).clone());
                 }
             }
+            Event::Polling { request_id, left: 0, .. } => drop(self.polling.remove(request_id)),
+            Event::Polling { request_id, token, left } => {
+                self.polling.insert(request_id.clone(), (token.clone(), *left));
+            }
             Event::Received { rule: None, .. }
             | Event::Expired
             | Event::Repeated
@@ -124,11 +131,19 @@ impl State {
         let (request_id, pending) = due.min_by_key(|(_, pending)| (pending.due, pending.call))?;
         let Pending { call, due, type_name, write, caller } = pending;
         let mut events = Vec::new();
-        let result = match kind(type_name) {
-            Some(kind) => self.carry_out(&kind, write, caller, &mut events),
+        let kind = self.kinds.get(type_name);
+        let result = match &kind {
+            Some(kind) => self.carry_out(kind, write, caller, &mut events),
             None => unknown(write.operation(), type_name),
         };
-        let token = remembers(type_name, caller).filter(|_| result.error_code.is_none());
+        let token = self.remembers(type_name, caller).filter(|_| result.error_code.is_none());
+        if let Some(kind) = kind.filter(|kind| kind.polls > 0 && result.error_code.is_none()) {
+            events.push(Event::Polling {
+                request_id: request_id.clone(),
+                token: token.clone(),
+                left: kind.polls,
+            });
+        }
         events.push(Event::Settled { request_id: Some(request_id.clone()), token, result: Box::new(result) });
         Some((*due, *call, events))
     }
@@ -143,7 +158,7 @@ impl State {
         now: Timestamp,
     ) -> (Vec<Event>, ProgressResult) {
         let operation = write.operation();
-        let token = remembers(type_name, caller);
+        let token = self.remembers(type_name, caller);
         let known = token.as_ref().and_then(|token| self.known(token, operation));
         if let Outcome::Refuse(told) = outcome {
             // A request that was carried out was valid: asked for again, it can't be found invalid now.
@@ -151,7 +166,9 @@ impl State {
                 return (Vec::new(), failure(operation, told, write));
             }
         }
-        let Some(kind) = kind(type_name) else { return (Vec::new(), unknown(operation, type_name)) };
+        let Some(kind) = self.kinds.get(type_name) else {
+            return (Vec::new(), unknown(operation, type_name));
+        };
         if let Some(known) = known {
             return (vec![Event::Repeated], known);
         }
@@ -159,7 +176,7 @@ impl State {
             let refused = ProgressResult::failure(operation, Code::AlreadyExists, "the name is taken");
             return (Vec::new(), ProgressResult { native_id: Some(native_id.as_str().into()), ..refused });
         }
-        if let Outcome::Later { millis } = outcome {
+        if let Outcome::Later { millis } | Outcome::Delayed { millis } = outcome {
             let request_id = format!("request-{}", self.lines);
             let answer = ProgressResult::in_progress(operation, &request_id, write.native_id().cloned());
             let (due, type_name) = (now.plus(*millis), type_name.to_owned());
@@ -185,6 +202,17 @@ impl State {
             }
             _ => done,
         };
+        if kind.polls > 0 && result.error_code.is_none() {
+            let request_id = format!("request-{}", self.lines);
+            let answer = ProgressResult::in_progress(operation, &request_id, result.native_id.clone());
+            events.push(Event::Polling {
+                request_id: request_id.clone(),
+                token: token.clone(),
+                left: kind.polls,
+            });
+            events.push(Event::Settled { request_id: Some(request_id), token, result: Box::new(result) });
+            return (events, answer);
+        }
         if token.is_some() {
             events.push(Event::Settled { request_id: None, token, result: Box::new(result.clone()) });
         }
@@ -200,8 +228,26 @@ impl State {
                 let native_id = pending.write.native_id().cloned();
                 Some(ProgressResult::in_progress(operation, request_id, native_id))
             }
-            None => self.outcomes.get(token).cloned(),
+            None => match self.polling.iter().find(|(_, (own, _))| own.as_deref() == Some(token)) {
+                Some((request_id, _)) => self.result_of(request_id, operation),
+                None => self.outcomes.get(token).cloned(),
+            },
         }
+    }
+
+    /// Returns the result of a request that has taken effect. It is "in progress" while status requests are needed.
+    pub(crate) fn result_of(&self, request_id: &str, operation: Operation) -> Option<ProgressResult> {
+        let result = self.ended.get(request_id)?;
+        Some(if self.polling.contains_key(request_id) {
+            ProgressResult::in_progress(operation, request_id, result.native_id.clone())
+        } else {
+            ProgressResult { operation, ..result.clone() }
+        })
+    }
+
+    /// Returns the token under which a call's outcome is stored, if its type supports tokens.
+    fn remembers(&self, type_name: &str, caller: &Caller) -> Option<String> {
+        caller.token.clone().filter(|_| self.kinds.get(type_name).is_some_and(|kind| kind.knows_tokens()))
     }
 
     fn carry_out(
@@ -227,16 +273,16 @@ impl State {
         events: &mut Vec<Event>,
     ) -> Result<ProgressResult, Refusal> {
         let properties = kind.made_of(sent, None);
-        let native_id = match kind.named_by {
+        let native_id = match &kind.named_by {
             Some(property) => NativeId::from(text(&properties, property)?),
-            None => NativeId::from(format!("{}-{}", short(kind.name), self.lines)),
+            None => self.mint(&kind.name),
         };
         if self.objects.contains_key(&native_id) {
             return Err((Code::AlreadyExists, format!("`{native_id}` exists already")));
         }
         self.refuse_twin(kind, &properties)?;
         self.refuse_unknown(kind, &properties)?;
-        if let Some(property) = kind.parent {
+        if let Some(property) = &kind.parent {
             let parent = text(&properties, property)?;
             if !self.objects.contains_key(&NativeId::from(parent)) {
                 return Err((
@@ -250,7 +296,7 @@ impl State {
             native_id.clone(),
             kind.shown(&native_id, &properties),
         );
-        let (type_name, caller) = (kind.name.to_owned(), caller.clone());
+        let (type_name, caller) = (kind.name.clone(), caller.clone());
         events.push(Event::Created { type_name, native_id, properties, caller });
         Ok(result)
     }
@@ -264,15 +310,19 @@ impl State {
         events: &mut Vec<Event>,
     ) -> Result<ProgressResult, Refusal> {
         let missing = || (Code::NotFound, format!("`{native_id}` does not exist"));
-        let object = self.object(kind.name, native_id).ok_or_else(missing)?;
+        let object = self.object(&kind.name, native_id).ok_or_else(missing)?;
         let properties = kind.made_of(sent, Some(&object.properties));
-        if let Some(property) = kind.changed_for_good(&object.properties, &properties) {
+        if let Some(property) = first_changed(&kind.create_only, &object.properties, &properties) {
             return Err((Code::InvalidRequest, format!("`{property}` cannot be changed")));
         }
         self.refuse_unknown(kind, &properties)?;
+        if first_changed(&kind.replaces, &object.properties, &properties).is_some() {
+            let created = self.create(kind, &properties, caller, events)?;
+            return Ok(ProgressResult { operation: Operation::Update, ..created });
+        }
         let result =
             ProgressResult::success(Operation::Update, native_id.clone(), kind.shown(native_id, &properties));
-        let (type_name, native_id, caller) = (kind.name.to_owned(), native_id.clone(), caller.clone());
+        let (type_name, native_id, caller) = (kind.name.clone(), native_id.clone(), caller.clone());
         events.push(Event::Updated { type_name, native_id, properties, caller });
         Ok(result)
     }
@@ -284,11 +334,11 @@ impl State {
         caller: &Caller,
         events: &mut Vec<Event>,
     ) -> Result<ProgressResult, Refusal> {
-        if self.object(kind.name, native_id).is_some() {
+        if self.object(&kind.name, native_id).is_some() {
             if let Some(child) = self.children(native_id).next() {
                 return Err((Code::InvalidRequest, format!("`{child}` is in `{native_id}`")));
             }
-            let (type_name, caller) = (kind.name.to_owned(), caller.clone());
+            let (type_name, caller) = (kind.name.clone(), caller.clone());
             events.push(Event::Deleted { type_name, native_id: native_id.clone(), caller });
         }
         Ok(ProgressResult::deleted(native_id.clone()))
@@ -296,12 +346,11 @@ impl State {
 
     /// What is in an object.
     pub fn children<'a>(&'a self, native_id: &'a NativeId) -> impl Iterator<Item = &'a NativeId> {
-        let parents: Vec<(&str, &str)> =
-            kinds().iter().filter_map(|kind| Some((kind.name, kind.parent?))).collect();
+        let all = kinds().into_iter().chain(self.kinds.defined.values().cloned());
+        let parents: BTreeMap<String, String> =
+            all.filter_map(|kind| Some((kind.name, kind.parent?))).collect();
         let is_in = move |object: &Object| {
-            let property =
-                parents.iter().find(|(name, _)| *name == object.type_name).map(|(_, property)| *property);
-            property.is_some_and(|property| {
+            parents.get(&object.type_name).is_some_and(|property| {
                 object.properties.get(property) == Some(&Json::from(native_id.as_str()))
             })
         };
@@ -314,7 +363,7 @@ impl State {
 
     fn refuse_unknown(&self, kind: &Kind, properties: &Map<String, Json>) -> Result<(), Refusal> {
         let is_unknown = |id: &str| !self.objects.contains_key(&NativeId::from(id));
-        let named = kind.refers.iter().filter_map(|name| Some((name, properties.get(*name)?.as_str()?)));
+        let named = kind.refers.iter().filter_map(|name| Some((name, properties.get(name)?.as_str()?)));
         match named.into_iter().find(|(_, id)| is_unknown(id)) {
             Some((name, id)) => {
                 Err((Code::InvalidRequest, format!("`{name}` is `{id}`, which does not exist")))
@@ -324,7 +373,7 @@ impl State {
     }
 
     fn refuse_twin(&self, kind: &Kind, properties: &Map<String, Json>) -> Result<(), Refusal> {
-        let Some(unique) = kind.unique else { return Ok(()) };
+        let Some(unique) = &kind.unique else { return Ok(()) };
         let is_twin = |object: &Object| {
             object.type_name == kind.name
                 && match (object.properties.get(unique), properties.get(unique)) {
@@ -352,7 +401,7 @@ impl State {
         }
         let mut versions = self.versions.get(native_id).into_iter().flatten();
         let version = versions.rfind(|(at, _)| *at <= seen).and_then(|(_, object)| object.as_ref());
-        match (version, kind(type_name.as_str())) {
+        match (version, self.kinds.get(type_name.as_str())) {
             (Some(object), Some(kind)) if object.type_name == kind.name => {
                 let properties = kind.shown(native_id, &object.properties);
                 ReadResult::present(type_name.clone(), native_id.clone(), properties)
@@ -361,20 +410,25 @@ impl State {
         }
     }
 
-    /// How a call goes that was accepted.
-    pub(crate) fn status(&self, request_id: &str, outcome: &Outcome) -> ProgressResult {
+    /// Answers a status request.
+    pub(crate) fn status(&self, request_id: &str, outcome: &Outcome) -> (Vec<Event>, ProgressResult) {
         let operation = Operation::CheckStatus;
+        let in_progress = |native_id| ProgressResult::in_progress(operation, request_id, native_id);
         if let Outcome::Refuse(told) | Outcome::Half(told) | Outcome::Deny(told) = outcome {
-            return ProgressResult::failure(operation, told.code, &told.message);
+            return (Vec::new(), ProgressResult::failure(operation, told.code, &told.message));
         }
         if let Some(pending) = self.pending.get(request_id) {
-            return ProgressResult::in_progress(operation, request_id, pending.write.native_id().cloned());
+            return (Vec::new(), in_progress(pending.write.native_id().cloned()));
         }
         let Some(result) = self.ended.get(request_id) else {
             let message = format!("there is no request `{request_id}`");
-            return ProgressResult::failure(operation, Code::NotFound, message);
+            return (Vec::new(), ProgressResult::failure(operation, Code::NotFound, message));
         };
-        ProgressResult { operation, ..result.clone() }
+        let finished = ProgressResult { operation, ..result.clone() };
+        let Some((token, left)) = self.polling.get(request_id) else { return (Vec::new(), finished) };
+        let polled =
+            Event::Polling { request_id: request_id.to_owned(), token: token.clone(), left: left - 1 };
+        (vec![polled], if *left > 1 { in_progress(result.native_id.clone()) } else { finished })
     }
 
     /// A page of the ids of a type, of what there was at a moment. What is in something is listed in that alone.
@@ -386,8 +440,8 @@ impl State {
         size: u32,
         parameters: &BTreeMap<String, Json>,
     ) -> ListResult {
-        let parent = kind(type_name).and_then(|kind| kind.parent);
-        let is_below = |object: &Object| match parent {
+        let parent = self.kinds.get(type_name).and_then(|kind| kind.parent);
+        let is_below = |object: &Object| match &parent {
             Some(property) => {
                 parameters.get(property).is_some_and(|parent| object.properties.get(property) == Some(parent))
             }
@@ -433,9 +487,4 @@ fn failure(operation: Operation, told: &Told, write: &Write) -> ProgressResult {
         |message: String, (name, text): (&String, &str)| message.replace(&format!("{{{name}}}"), text);
     let message = texts.fold(told.message.clone(), quoted).replace("{password}", "");
     ProgressResult::failure(operation, told.code, message)
-}
-
-/// The token that a call's outcome is kept under, if its type knows tokens.
-fn remembers(type_name: &str, caller: &Caller) -> Option<String> {
-    caller.token.clone().filter(|_| kind(type_name).is_some_and(|kind| kind.knows_tokens()))
 }

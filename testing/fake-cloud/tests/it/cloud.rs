@@ -4,11 +4,12 @@
 
 use formwork_model::{Json, OperationErrorCode, Secret, Timestamp};
 use formwork_plugin::{
-    CallContext, CreateRequest, ListRequest, Operation, OperationStatus, ProgressResult, ReadRequest,
-    ResourcePlugin as _, StatusRequest, UpdateRequest,
+    CallContext, CreateRequest, ListRequest, Operation, OperationStatus, PluginError, ProgressResult,
+    ReadRequest, ResourcePlugin as _, StatusRequest, UpdateRequest,
 };
 use formwork_plugin_fake_cloud::{
-    CHILD, Cloud, Event, FakeCloudProcess, GRAND_CHILD, NAMED, Outcome, RESOURCE, Rule, Script, Told,
+    CHILD, Cloud, Event, FakeCloudProcess, GRAND_CHILD, Kind, NAMED, Outcome, Pause, RESOURCE, Rule, Script,
+    Told,
 };
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -286,4 +287,105 @@ async fn a_rule_has_its_calls_and_no_more_in_any_process() {
         answers.push(process.create(&Site::context(token), request).await.unwrap().error_code);
     }
     assert_eq!(answers, [None, Some(OperationErrorCode::Throttling), None]);
+}
+
+const CUSTOM: &str = "FAKE::Custom::Thing";
+
+#[tokio::test]
+async fn an_unknown_type_is_rejected_until_it_is_defined_or_any_type_is_accepted() {
+    let site = Site::new();
+    let rejected = Some(OperationErrorCode::InvalidRequest);
+    assert_eq!(site.create(1, CUSTOM, json!({})).await.error_code, rejected);
+    site.cloud().define(Kind::new(CUSTOM).write_only(&["key"]).defaults_to("zone", 1)).unwrap();
+    let created = site.create(2, CUSTOM, json!({ "key": "k" })).await;
+    assert_eq!(site.read(CUSTOM, &id(&created)).await, Ok(json!({ "zone": 1 })));
+    assert_eq!(site.create(3, "FAKE::Other::Thing", json!({})).await.error_code, rejected);
+    site.cloud().accept_any_type(true).unwrap();
+    assert_eq!(site.create(4, "FAKE::Other::Thing", json!({})).await.error_code, None);
+}
+
+#[tokio::test]
+async fn a_polled_write_takes_effect_at_once_and_finishes_at_its_last_poll() {
+    let site = Site::new();
+    site.cloud().define(Kind::new(CUSTOM).tokens().polls(2)).unwrap();
+    let begun = site.create(1, CUSTOM, json!({})).await;
+    assert_eq!(begun.operation_status, OperationStatus::InProgress);
+    assert_eq!(site.read(CUSTOM, &id(&begun)).await, Ok(json!({})));
+    assert_eq!(site.create(1, CUSTOM, json!({})).await, begun, "the token names the same request");
+    for expected in [OperationStatus::InProgress, OperationStatus::Success, OperationStatus::Success] {
+        let request = StatusRequest {
+            resource_type: CUSTOM.into(),
+            request_id: begun.request_id.clone().unwrap(),
+            native_id: None,
+            target_config: site.target(),
+        };
+        let status = site.plugin.status(&Site::context(0), request).await.unwrap();
+        assert_eq!((status.operation_status, &status.native_id), (expected, &begun.native_id));
+    }
+    assert_eq!(site.cloud().look().unwrap().0.objects.len(), 1);
+}
+
+#[tokio::test]
+async fn a_delayed_write_answers_after_its_effect() {
+    let site = Site::new();
+    site.rule(Rule { outcome: Outcome::Delayed { millis: 20 }, ..Rule::default() });
+    let created = site.create(1, NAMED, json!({ "name": "a" })).await;
+    assert_eq!((created.operation, created.operation_status), (Operation::Create, OperationStatus::Success));
+    assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
+}
+
+#[tokio::test]
+async fn a_delayed_write_takes_effect_although_its_caller_is_gone() {
+    let site = Site::new();
+    site.rule(Rule { outcome: Outcome::Delayed { millis: 1_000 }, ..Rule::default() });
+    let call = site.create(1, NAMED, json!({ "name": "a" }));
+    assert!(tokio::time::timeout(Duration::ZERO, call).await.is_err());
+    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
+}
+
+#[tokio::test]
+async fn a_held_call_continues_when_its_rule_is_removed() {
+    let site = Site::new();
+    site.rule(Rule { before: Pause::WhileScripted, ..Rule::default() });
+    let mut call = std::pin::pin!(site.create(1, NAMED, json!({ "name": "a" })));
+    assert!(tokio::time::timeout(Duration::from_millis(50), &mut call).await.is_err());
+    assert!(site.cloud().look().unwrap().0.objects.is_empty());
+    site.script(&Script::default());
+    assert_eq!(id(&call.await), "a");
+}
+
+#[tokio::test]
+async fn a_dropped_answer_is_a_lost_plugin_and_the_effect_stays() {
+    let site = Site::new();
+    site.rule(Rule::any().drop_answer());
+    let request = CreateRequest {
+        resource_type: NAMED.into(),
+        properties: Secret::new(json!({ "name": "a" })),
+        target_config: Secret::new(json!({})),
+        secret_paths: Vec::new(),
+    };
+    let lost = FakeCloudProcess::at("FAKE", site.directory.path()).create(&Site::context(1), request).await;
+    assert!(matches!(lost, Err(PluginError::Lost { .. })), "{lost:?}");
+    assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
+}
+
+#[tokio::test]
+async fn an_update_that_replaces_returns_a_new_object_and_leaves_the_old_one() {
+    let site = Site::new();
+    site.cloud().define(Kind::new(CUSTOM).replaces(&["size"])).unwrap();
+    let old = id(&site.create(1, CUSTOM, json!({ "size": 1 })).await);
+    let request = UpdateRequest {
+        resource_type: CUSTOM.into(),
+        native_id: old.as_str().into(),
+        prior_properties: Json::Null,
+        desired_properties: Secret::new(json!({ "size": 2 })),
+        patch_document: Secret::new(Json::Null),
+        target_config: site.target(),
+        secret_paths: Vec::new(),
+        kept_paths: Vec::new(),
+    };
+    let new = id(&site.plugin.update(&Site::context(2), request).await.unwrap());
+    assert_eq!(site.read(CUSTOM, &new).await, Ok(json!({ "size": 2 })));
+    assert_eq!(site.read(CUSTOM, &old).await, Ok(json!({ "size": 1 })));
 }
