@@ -1,17 +1,26 @@
-//! What every plugin must keep, as a suite that anyone can run ([`conformance`]), and
-//! [`FakeCloud`], a provider whose record lives outside the engine's process.
+//! Test suites for plugins: [`conformance`] checks the contract of each call, and [`lifecycle`] takes resources from
+//! creation to deletion.
 //!
-//! **Architecture invariant:** [`FakeCloud`] shares no memory with its callers. They reach it over a
-//! Unix socket, so that killing them can't change what it remembers.
+//! The default feature `fake-cloud` adds `FakeCloud`, a scriptable provider behind a Unix socket. It is deprecated in
+//! favour of the crate `formwork-plugin-fake-cloud`.
 
 mod calls;
+#[cfg(feature = "fake-cloud")]
+#[expect(deprecated, reason = "it defines the deprecated items")]
 mod cloud;
 pub mod conformance;
 pub mod lifecycle;
+#[cfg(feature = "fake-cloud")]
+#[expect(deprecated, reason = "it defines the deprecated items")]
 mod plugin;
 
 pub use calls::{Calls, Ended};
-pub use cloud::{
-    Answering, Behaviour, CloudObject, CloudType, FakeCloud, LogLine, Moment, Outcome, Pause, Rule, Snapshot,
+#[cfg(feature = "fake-cloud")]
+#[expect(deprecated, reason = "it stays available to those who use it")]
+pub use {
+    cloud::{
+        Answering, Behaviour, CloudObject, CloudType, FakeCloud, LogLine, Moment, Outcome, Pause, Rule,
+        Snapshot,
+    },
+    plugin::FakeCloudPlugin,
 };
-pub use plugin::FakeCloudPlugin;

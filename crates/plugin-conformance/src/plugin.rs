@@ -13,6 +13,7 @@ use tokio::net::UnixStream;
 
 /// A [`ResourcePlugin`] in front of a [`FakeCloud`](crate::FakeCloud), in this process or another.
 #[derive(Clone, Debug)]
+#[deprecated(note = "use `FakeCloudProcess::at` from formwork-plugin-fake-cloud (testing/fake-cloud)")]
 pub struct FakeCloudPlugin {
     namespace: String,
     socket: PathBuf,

@@ -1,6 +1,6 @@
-//! SIGKILL at random moments: a child process runs an engine on SQLite against a fake cloud that
-//! lives here, in the parent, and is killed again and again. In the end what the cloud logged is
-//! held against the ledger and its journals: INV-1, INV-2, INV-3, and INV-12, INV-13 on the way out.
+//! SIGKILL at random moments. A child process runs an engine on SQLite against the fake cloud and is killed again and
+//! again. A write that the cloud has received takes effect even if the child dies first. In the end the cloud's log is
+//! compared with the ledger and its journals: INV-1, INV-2, INV-3, and INV-12, INV-13 on the way out.
 //!
 //! No step waits for a time to pass: the moments are counted in lines of the cloud's log, so a slow
 //! machine only takes longer.
@@ -18,20 +18,22 @@ use formwork_model::{
 };
 use formwork_planner::{PlanOutput, PlanRequest, plan};
 use formwork_plugin::Operation;
-use formwork_plugin_conformance::{CloudType, FakeCloud, FakeCloudPlugin, LogLine, Moment, Pause, Rule};
+use formwork_plugin_fake_cloud::{
+    Event, FakeCloud, FakeCloudProcess, Kind as CloudKind, Line, Outcome, Pause, Rule,
+};
 use formwork_store::{SqliteOptions, SqliteStore, Store};
 use serde_json::json;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path as FilePath, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// How many kills a run has.
 const KILLS: &str = "FORMWORK_SIGKILLS";
 /// The seed of a run, to repeat it as far as it can be repeated.
 const SEED: &str = "FORMWORK_SIGKILL_SEED";
-/// Set for the child: the directory with its store and the cloud's socket.
+/// Set for the child: the directory with its store and the cloud's files.
 const DIRECTORY: &str = "FORMWORK_SIGKILL_DIRECTORY";
 /// Set for the last child, which brings everything to an end.
 const LAST: &str = "FORMWORK_SIGKILL_LAST";
@@ -54,13 +56,17 @@ fn no_kill_loses_doubles_or_orphans_an_object() {
     for _ in 0..kills {
         let mut child = Running::start(directory.path(), dice.next(), false);
         let lines = writes(&cloud.snapshot().log) + usize::try_from(dice.below(60)).expect("few");
-        let mut ended = None;
-        let moved = cloud.wait_for(PATIENCE, |log| {
-            ended = child.child.try_wait().expect("the child can be waited for");
-            writes(log) > lines || ended.is_some()
-        });
-        assert!(ended.is_none(), "the child ended by itself: {ended:?}\n{}", child.words());
-        assert!(moved, "the child does nothing\n{}", child.words());
+        let began = Instant::now();
+        loop {
+            let moved = writes(&cloud.snapshot().log) > lines;
+            let ended = child.child.try_wait().expect("the child can be waited for");
+            assert!(ended.is_none(), "the child ended by itself: {ended:?}\n{}", child.words());
+            if moved {
+                break;
+            }
+            assert!(began.elapsed() < PATIENCE, "the child does nothing\n{}", child.words());
+            std::thread::sleep(Duration::from_millis(1));
+        }
         child.kill();
     }
     let mut last = Running::start(directory.path(), dice.next(), true);
@@ -81,21 +87,28 @@ fn child() {
 }
 
 fn cloud(directory: &FilePath) -> FakeCloud {
-    let cloud = FakeCloud::start(directory.join("socket")).expect("the socket is free");
-    cloud.define(CloudType::new(TYPES[0]).tokens());
-    cloud.define(CloudType::new(TYPES[1]).tokens().polls(2));
-    cloud.define(CloudType::new(TYPES[2]).named_by("name"));
-    cloud.define(CloudType::new(TYPES[3]).unique(&["name"]));
+    let cloud = FakeCloud::open(&directory.join("cloud"));
+    cloud.define(CloudKind::new(TYPES[0]).tokens());
+    cloud.define(CloudKind::new(TYPES[1]).tokens().polls(2));
+    cloud.define(CloudKind::new(TYPES[2]).named_by("name"));
+    cloud.define(CloudKind::new(TYPES[3]).unique("name"));
     // Some time between arrival, effect and answer, so that kills fall between them.
-    let pause = Pause::For(Duration::from_millis(3));
-    cloud.script(Rule::any().before(pause).after(pause));
+    cloud.script(Rule { outcome: Outcome::Delayed { millis: 3 }, after: Pause::For(3), ..Rule::any() });
     cloud
 }
 
-/// How many lines of the log are about calls that may change something.
-fn writes(log: &[LogLine]) -> usize {
-    let is_write = |operation| matches!(operation, Operation::Create | Operation::Update | Operation::Delete);
-    log.iter().filter(|line| line.operation.is_some_and(is_write)).count()
+/// Counts the arrivals, effects and answers of calls that may change something.
+fn writes(log: &[Line]) -> usize {
+    let mut calls = BTreeSet::new();
+    let counts = |line: &&Line| match &line.event {
+        Event::Received {
+            operation: Some(Operation::Create | Operation::Update | Operation::Delete),
+            ..
+        } => calls.insert(line.call),
+        Event::Answered { .. } => calls.contains(&line.call),
+        event => event.effect_for().is_some(),
+    };
+    log.iter().filter(counts).count()
 }
 
 struct Running {
@@ -180,7 +193,7 @@ impl Host {
         let store = SqliteStore::open(directory.join("store"), &SqliteOptions::default());
         let store = Arc::new(store.expect("the store opens"));
         let registry = Registry::new();
-        let plugin = FakeCloudPlugin::new("Cloud", directory.join("socket"));
+        let plugin = FakeCloudProcess::at("Cloud", directory.join("cloud"));
         registry.register(Arc::new(plugin), TYPES.map(TypeName::from)).expect("the types are free");
         let key = InstanceKey::from_bytes([7; 32]);
         let mut options = EngineOptions::new(format!("pid-{}", std::process::id()).into());
@@ -420,13 +433,17 @@ fn judge(cloud: &FakeCloud, directory: &FilePath) {
         (reader.rows(&stack).await.expect("the store reads"), intents)
     });
     let snapshot = cloud.snapshot();
-    let effects: Vec<&LogLine> = snapshot.log.iter().filter(|line| line.moment.is_effect()).collect();
+    let effects: Vec<&Line> = snapshot.log.iter().filter(|line| line.event.effect_for().is_some()).collect();
     let mut created: BTreeSet<&str> = BTreeSet::new();
     for line in &effects {
-        let token = line.token.as_deref().expect("every effect is a call's");
+        let token = line
+            .event
+            .effect_for()
+            .and_then(|caller| caller.token.as_deref())
+            .expect("every effect is a call's");
         let intent = intents.get(token).unwrap_or_else(|| panic!("INV-1: no intent for {line:?}"));
         assert!(*intent <= line.at, "INV-1: the effect is older than its intent: {line:?}");
-        if let Moment::Created { .. } = &line.moment {
+        if let Event::Created { .. } = &line.event {
             assert!(created.insert(token), "INV-2: two objects for one token: {line:?}");
         }
     }
@@ -445,6 +462,6 @@ fn judge(cloud: &FakeCloud, directory: &FilePath) {
     let there: BTreeSet<NativeId> = snapshot.objects.keys().cloned().collect();
     assert_eq!(owned, there, "INV-3: the ledger and the provider");
     assert!(rows.iter().all(|row| row.intent.is_none()), "INV-3: nothing is left open");
-    let kinds = effects.iter().filter(|line| matches!(line.moment, Moment::Created { .. })).count();
+    let kinds = effects.iter().filter(|line| matches!(line.event, Event::Created { .. })).count();
     println!("{} effects, {kinds} objects made, {} calls logged", effects.len(), snapshot.log.len());
 }

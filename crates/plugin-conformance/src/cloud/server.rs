@@ -16,6 +16,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// A scriptable provider behind a Unix socket. It lives as long as this handle, whatever happens to
 /// the processes that call it.
 #[derive(Debug)]
+#[deprecated(note = "use `FakeCloud` from formwork-plugin-fake-cloud (testing/fake-cloud)")]
 pub struct FakeCloud {
     shared: Arc<Shared>,
     socket: PathBuf,

@@ -1,6 +1,5 @@
 //! The suite passes a plugin that keeps its contracts and names each contract that one breaks.
 
-use crate::support::Fixture;
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, OperationErrorCode, TypeName};
 use formwork_plugin::{
@@ -8,12 +7,28 @@ use formwork_plugin::{
     ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
 };
 use formwork_plugin_conformance::conformance::{Case, Contract, Ear, Listener, Verdict, run};
-use formwork_plugin_conformance::{CloudType, FakeCloudPlugin, Rule};
+use formwork_plugin_fake_cloud::{FakeCloud, FakeCloudProcess, Kind, Outcome, Rule, Told};
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
+
+struct Fixture {
+    cloud: FakeCloud,
+    plugin: FakeCloudProcess,
+    _directory: tempfile::TempDir,
+}
+
+impl Fixture {
+    /// Creates a cloud that accepts any type.
+    fn new() -> Self {
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let cloud = FakeCloud::open(directory.path());
+        cloud.accept_any_type(true);
+        Self { cloud, plugin: FakeCloudProcess::at("Fake", directory.path()), _directory: directory }
+    }
+}
 
 fn case(kind: &str) -> Case {
     Case::new(kind, json!({"name": "a", "size": 1, "password": "hush"}))
@@ -25,12 +40,12 @@ fn case(kind: &str) -> Case {
 }
 
 /// A cloud that serves these types and no others.
-fn strict(types: &[CloudType]) -> Fixture {
+fn strict(types: &[Kind]) -> Fixture {
     let fixture = Fixture::new();
     for kind in types {
         fixture.cloud.define(kind.clone());
     }
-    fixture.cloud.serve_only_defined();
+    fixture.cloud.accept_any_type(false);
     fixture
 }
 
@@ -41,8 +56,8 @@ fn broken(report: &formwork_plugin_conformance::conformance::Report) -> BTreeSet
 #[tokio::test]
 async fn the_fake_cloud_keeps_every_contract_and_is_left_empty() {
     let fixture = strict(&[
-        CloudType::new("Fake::A").tokens().write_only(&["password"]).defaults_to("zone", 1),
-        CloudType::new("Fake::Slow").polls(3).write_only(&["password"]),
+        Kind::new("Fake::A").tokens().write_only(&["password"]).defaults_to("zone", 1),
+        Kind::new("Fake::Slow").polls(3).write_only(&["password"]),
     ]);
     let report = run(&fixture.plugin, &[case("Fake::A").tokens(), case("Fake::Slow")]).await;
     assert!(report.is_conformant(), "{report}");
@@ -56,7 +71,7 @@ async fn the_fake_cloud_keeps_every_contract_and_is_left_empty() {
 
 #[tokio::test]
 async fn a_type_that_replaces_on_update_conforms_and_is_left_empty() {
-    let fixture = strict(&[CloudType::new("Fake::A").replaces(&["size"]).write_only(&["password"])]);
+    let fixture = strict(&[Kind::new("Fake::A").replaces(&["size"]).write_only(&["password"])]);
     let report = run(&fixture.plugin, &[case("Fake::A")]).await;
     assert!(report.is_conformant(), "{report}");
     assert_eq!(fixture.cloud.snapshot().objects.len(), 0);
@@ -64,7 +79,7 @@ async fn a_type_that_replaces_on_update_conforms_and_is_left_empty() {
 
 #[tokio::test]
 async fn a_token_that_is_claimed_and_not_known_is_found_out() {
-    let fixture = strict(&[CloudType::new("Fake::A").write_only(&["password"])]);
+    let fixture = strict(&[Kind::new("Fake::A").write_only(&["password"])]);
     let report = run(&fixture.plugin, &[case("Fake::A").tokens()]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::TokenRepeats]), "{report}");
     assert_eq!(fixture.cloud.snapshot().objects.len(), 0, "the second object is deleted too");
@@ -72,7 +87,7 @@ async fn a_token_that_is_claimed_and_not_known_is_found_out() {
 
 #[tokio::test]
 async fn a_create_that_fails_breaks_one_contract_and_the_rest_is_not_tried() {
-    let fixture = strict(&[CloudType::new("Fake::A").write_only(&["password"])]);
+    let fixture = strict(&[Kind::new("Fake::A").write_only(&["password"])]);
     fixture.cloud.script(Rule::on(Operation::Create).refuse(OperationErrorCode::AccessDenied, "no"));
     let report = run(&fixture.plugin, &[case("Fake::A")]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::CreateAnswers]));
@@ -81,7 +96,7 @@ async fn a_create_that_fails_breaks_one_contract_and_the_rest_is_not_tried() {
 
 #[tokio::test]
 async fn a_call_that_never_ends_is_given_up() {
-    let fixture = strict(&[CloudType::new("Fake::A").polls(u32::MAX)]);
+    let fixture = strict(&[Kind::new("Fake::A").polls(u32::MAX)]);
     let case = case("Fake::A").patience(Duration::from_millis(200), Duration::from_millis(1));
     let began = Instant::now();
     let report = run(&fixture.plugin, &[case]).await;
@@ -92,7 +107,8 @@ async fn a_call_that_never_ends_is_given_up() {
 
 #[tokio::test]
 async fn what_a_broken_call_made_is_deleted() {
-    let half = Rule::on(Operation::Create).fail_half_way(OperationErrorCode::InternalFailure, "boom");
+    let told = Told { code: OperationErrorCode::InternalFailure, message: "boom".to_owned() };
+    let half = Rule { outcome: Outcome::Half(told), ..Rule::on(Operation::Create) };
     for (rule, how) in [(Some(half), How::Conforms), (None, How::NoProperties), (None, How::ServesAnything)] {
         let fixture = if how == How::ServesAnything { Fixture::new() } else { strict(&[fake()]) };
         if let Some(rule) = rule {
@@ -108,8 +124,8 @@ async fn what_a_broken_call_made_is_deleted() {
     }
 }
 
-fn fake() -> CloudType {
-    CloudType::new("Fake::A").write_only(&["password"])
+fn fake() -> Kind {
+    Kind::new("Fake::A").write_only(&["password"])
 }
 
 /// A case with a target that is reached with a secret.
@@ -132,7 +148,7 @@ fn sensitive() -> Case {
 
 /// A plugin that breaks one contract on its way to a good one.
 struct Broken {
-    inner: FakeCloudPlugin,
+    inner: FakeCloudProcess,
     how: How,
     reading: AtomicUsize,
     left: AtomicBool,
@@ -383,13 +399,14 @@ impl ResourcePlugin for Broken {
     }
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
-        let first = request.page_token.is_none();
+        // The token of a page is the last id of the page before it.
+        let listed_before = request.page_token.clone();
         let mut page = self.inner.list(context, request).await?;
         match self.how {
             How::EndlessPages => {
                 page = ListResult::page(Vec::new(), Some("more".into()));
             }
-            How::RepeatsPages if !first => page.native_ids = vec![NativeId::from("a-1")],
+            How::RepeatsPages => page.native_ids.extend(listed_before.as_deref().map(NativeId::from)),
             _ => {}
         }
         Ok(page)

@@ -1,5 +1,5 @@
-//! The fake cloud, and the conformance suite tried on it.
+//! The conformance suite, tried on good and broken plugins.
 
-mod cloud;
 mod conformance;
-mod support;
+#[cfg(feature = "fake-cloud")]
+mod deprecated_cloud;

@@ -10,7 +10,7 @@ use formwork_plugin::{
     PluginError, ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
 };
 use formwork_plugin_conformance::lifecycle::{Phase, Scenario, ScenarioReport, run};
-use formwork_plugin_conformance::{CloudType, FakeCloud, FakeCloudPlugin};
+use formwork_plugin_fake_cloud::{FakeCloud, FakeCloudProcess, Kind as CloudKind};
 use formwork_plugin_test::Bench;
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ enum How {
 }
 
 struct Wrong {
-    inner: FakeCloudPlugin,
+    inner: FakeCloudProcess,
     how: How,
 }
 
@@ -206,9 +206,9 @@ fn scenario() -> Scenario {
 
 async fn report(how: How) -> ScenarioReport {
     let directory = tempfile::tempdir().expect("a temporary directory");
-    let cloud = FakeCloud::start(directory.path().join("cloud.sock")).expect("a socket");
-    cloud.define(CloudType::new(THING).write_only(&["token"]));
-    let plugin = Wrong { inner: FakeCloudPlugin::new("Fake", cloud.socket()), how };
+    let cloud = FakeCloud::open(directory.path());
+    cloud.define(CloudKind::new(THING).write_only(&["token"]));
+    let plugin = Wrong { inner: FakeCloudProcess::at("Fake", directory.path()), how };
     let served = vec![(Arc::new(plugin) as Arc<dyn ResourcePlugin>, vec![THING.into()])];
     let bench = Bench::open(Arc::new(things(how)), served).await.expect("it opens");
     let report = run(&bench, &scenario()).await;

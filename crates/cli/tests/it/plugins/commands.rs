@@ -6,7 +6,7 @@ use crate::plugins::formae::{HEAD, apply, bucket, forma, inventory, names, proje
 use crate::plugins::real;
 use formwork_model::OperationErrorCode;
 use formwork_plugin::Operation;
-use formwork_plugin_conformance::{FakeCloud, Pause, Rule};
+use formwork_plugin_fake_cloud::{FakeCloud, Pause, Rule};
 use serde_json::{Value, json};
 use std::fs;
 
@@ -234,7 +234,7 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     let agent = home.agent();
     let second = "  new storage.Bucket { label = \"two\"; name = formae.embed(\"after-\\(new storage.BucketResolvable { label = \"one\" }.name)\") }\n";
     home.write("main.pkl", forma(&(bucket("one", "size = 1") + second)));
-    cloud.script(Rule::on(Operation::Create).label("one").before(Pause::UntilReleased));
+    cloud.script(Rule { before: Pause::WhileScripted, ..Rule::on(Operation::Create).label("one") });
     let applying =
         home.command(&["apply", "main.pkl", "--mode", "reconcile", "--yes"]).spawn().expect("it starts");
     wait_for("the first call", || !cloud.snapshot().log.is_empty());
@@ -252,7 +252,6 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     });
     let status = home.json(&["command", "status", &id, "--output-consumer", "machine"]);
     assert_eq!(status["Commands"][0]["State"], "Canceling", "what is under way is awaited: {status:#}");
-    cloud.release();
     cloud.unscript();
     let ran = finish(applying).exits(1);
     assert!(ran.stderr.contains("CANCELED") || ran.stderr.contains("canceled"), "{}", ran.stderr);

@@ -3,7 +3,7 @@
 
 use crate::common::{Home, text, wait_for};
 use crate::plugins::processes::{BUCKET, SCHEMA, script, write_program};
-use formwork_plugin_conformance::{FakeCloud, Moment, Pause, Rule};
+use formwork_plugin_fake_cloud::{Event, FakeCloud, Pause, Rule};
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,10 +11,11 @@ use std::os::unix::fs::PermissionsExt as _;
 /// A home with a plugin for a cloud.
 pub(crate) fn world() -> (Home, FakeCloud) {
     let mut home = Home::new();
-    let socket = home.path().join("cloud");
-    let cloud = FakeCloud::start(&socket).expect("it starts");
+    let directory = home.path().join("cloud");
+    let cloud = FakeCloud::open(&directory);
+    cloud.accept_any_type(true);
     home.set("FORMWORK_LOG", "warn");
-    home.set("FAKE_CLOUD", socket.display().to_string());
+    home.set("FAKE_CLOUD", directory.display().to_string());
     home.set("TMPDIR", home.path().display().to_string());
     fs::create_dir_all(home.path().join(".config/formwork")).expect("made");
     let config = json!({ "fake": { "environment": ["FAKE_CLOUD"] } });
@@ -56,7 +57,7 @@ fn template(size: u32) -> String {
 }
 
 pub(crate) fn effects(cloud: &FakeCloud) -> usize {
-    cloud.snapshot().log.iter().filter(|line| line.moment.is_effect()).count()
+    cloud.snapshot().log.iter().filter(|line| line.event.effect_for().is_some()).count()
 }
 
 #[test]
@@ -80,8 +81,8 @@ fn a_formation_deploys_changes_and_deletes_what_a_plugin_serves() {
 
     home.run(&["delete-formation", "--formation-id", id]).ok();
     assert!(cloud.snapshot().objects.is_empty());
-    let refused = |moment: &Moment| matches!(moment, Moment::Answered { code: Some(_) });
-    assert!(!cloud.snapshot().log.iter().any(|line| refused(&line.moment)));
+    let refused = |event: &Event| matches!(event, Event::Answered { code: Some(_) });
+    assert!(!cloud.snapshot().log.iter().any(|line| refused(&line.event)));
 }
 
 #[test]
@@ -186,7 +187,7 @@ fn recovery_says_until_when_it_waits_and_for_what() {
     let created = home.deploy("site", "one.json", &[]);
     let id = text(&created, "id").to_owned();
     home.write("two.json", template(2));
-    cloud.script(Rule::on(formwork_plugin::Operation::Update).after(Pause::UntilReleased).times(1));
+    cloud.script(Rule { after: Pause::Hang, times: 1, ..Rule::on(formwork_plugin::Operation::Update) });
     let arguments = ["update-formation", "--formation-id", &id, "--template-file", "two.json"];
     let mut child = home.command(&arguments).spawn().expect("it starts");
     wait_for("the update to reach the cloud", || effects(&cloud) > 2);

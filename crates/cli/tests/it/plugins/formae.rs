@@ -4,7 +4,7 @@ use super::common::Home;
 use crate::plugins::deployed::{effects, world};
 use crate::plugins::processes::{BUCKET, SCHEMA};
 use formwork_model::OperationErrorCode;
-use formwork_plugin_conformance::{CloudType, FakeCloud, Rule};
+use formwork_plugin_fake_cloud::{FakeCloud, Kind, Rule};
 use serde_json::{Value, json};
 use std::fs;
 
@@ -134,7 +134,7 @@ fn what_was_changed_out_of_band_is_not_overwritten_unasked() {
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     apply(&home, &[]).ok();
     let id = cloud.snapshot().objects.keys().next().expect("one").clone();
-    cloud.edit(&id, |properties| properties["size"] = json!(7));
+    cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(7))));
 
     let refused = apply(&home, &[]).exits(3);
     let (_, told) = refused.stderr.split_once("error[").expect("it says where");
@@ -143,7 +143,7 @@ fn what_was_changed_out_of_band_is_not_overwritten_unasked() {
 
     home.write("main.pkl", forma(&bucket("one", "size = 7")));
     apply(&home, &[]).ok();
-    cloud.edit(&id, |properties| properties["size"] = json!(8));
+    cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(8))));
     apply(&home, &["--force"]).ok();
     assert_eq!(cloud.snapshot().objects[&id].properties["size"], json!(7));
 }
@@ -371,7 +371,7 @@ fn what_a_targets_version_has_not_is_refused_at_its_line() {
 #[test]
 fn what_a_provider_does_not_answer_in_full_is_kept() {
     let (home, cloud) = project();
-    cloud.define(CloudType::new(BUCKET).write_only(&["name"]));
+    cloud.define(Kind::new(BUCKET).write_only(&["name"]));
     home.write("main.pkl", forma(&bucket("one", "size = 1")));
     apply(&home, &[]).ok();
     assert_eq!(inventory(&home, "resources")[0]["Label"], json!("one"));

@@ -3,7 +3,7 @@
 use crate::common::{Home, text};
 use crate::plugins::deployed::effects;
 use crate::plugins::formae::{apply, bucket, forma, names, project};
-use formwork_plugin_conformance::FakeCloud;
+use formwork_plugin_fake_cloud::FakeCloud;
 use serde_json::{Value, json};
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -35,7 +35,10 @@ fn carry_out(home: &Home) -> crate::common::Ran {
 
 fn passwords(cloud: &FakeCloud) -> Vec<String> {
     let objects = cloud.snapshot().objects;
-    objects.values().map(|object| text(&object.properties, "password").to_owned()).collect()
+    objects
+        .values()
+        .map(|object| object.properties["password"].as_str().expect("a password").to_owned())
+        .collect()
 }
 
 #[test]
@@ -121,7 +124,7 @@ fn a_plan_that_rests_on_what_changed_is_refused() {
     // Out of band: a plan that would overwrite it is not written, one that was is not carried out.
     home.write("main.pkl", forma(&bucket("one", "size = 4")));
     plan(&home, &[]).ok();
-    cloud.edit(&id, |properties| properties["size"] = json!(7));
+    cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(7))));
     carry_out(&home).exits(3);
     plan(&home, &[]).exits(3);
     assert_eq!(cloud.snapshot().objects[&id].properties["size"], json!(7));

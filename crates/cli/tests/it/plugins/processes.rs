@@ -2,7 +2,7 @@
 
 use crate::plugins::talkative::Talkative;
 use formwork_plugin::{About, ResourcePlugin};
-use formwork_plugin_conformance::FakeCloudPlugin;
+use formwork_plugin_fake_cloud::FakeCloudProcess;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
@@ -44,37 +44,37 @@ fn serve(name: &'static str, plugin: impl ResourcePlugin) {
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn fake() {
-    let socket = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", FakeCloudPlugin::new("FAKE", socket).serving(&[BUCKET]).within(2_000));
+    let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
+    serve("fake", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000));
 }
 
 /// Its calls may take long enough that a busy machine can start a command meanwhile.
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn patient() {
-    let socket = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", FakeCloudPlugin::new("FAKE", socket).serving(&[BUCKET]).within(15_000));
+    let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
+    serve("fake", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 15_000));
 }
 
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn talkative() {
-    let socket = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
-    serve("fake", Talkative(FakeCloudPlugin::new("FAKE", socket).serving(&[BUCKET]).within(2_000)));
+    let directory = std::env::var_os("FAKE_CLOUD").expect("the operator gives it");
+    serve("fake", Talkative(FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000)));
 }
 
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn rival() {
     // It is only asked what it serves.
-    let socket = std::env::var_os("FAKE_CLOUD").unwrap_or_default();
-    serve("rival", FakeCloudPlugin::new("FAKE", socket).serving(&[BUCKET]).within(2_000));
+    let directory = std::env::var_os("FAKE_CLOUD").unwrap_or_default();
+    serve("rival", FakeCloudProcess::at("FAKE", directory).serving(BUCKET, 2_000));
 }
 
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn fake_cloud() {
-    serve("fake-cloud", formwork_plugin_fake_cloud::FakeCloudProcess::default());
+    serve("fake-cloud", FakeCloudProcess::default());
 }
 
 #[test]

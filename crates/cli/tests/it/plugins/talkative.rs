@@ -5,10 +5,10 @@ use formwork_plugin::{
     CallContext, CreateRequest, DeleteRequest, ListRequest, ListResult, PluginError, PluginType,
     ProgressResult, ReadRequest, ReadResult, ResourcePlugin, StatusRequest, UpdateRequest,
 };
-use formwork_plugin_conformance::FakeCloudPlugin;
+use formwork_plugin_fake_cloud::FakeCloudProcess;
 
 /// Logs the properties of what it creates, as it was told them.
-pub(crate) struct Talkative(pub(crate) FakeCloudPlugin);
+pub(crate) struct Talkative(pub(crate) FakeCloudProcess);
 
 #[async_trait]
 impl ResourcePlugin for Talkative {

@@ -2,7 +2,7 @@
 
 use crate::common::{Home, Ran, finish, signal, wait_for};
 use crate::plugins::processes::{BUCKET, SCHEMA, repository, script, write_program};
-use formwork_plugin_conformance::{CloudType, FakeCloud, Rule};
+use formwork_plugin_fake_cloud::{FakeCloud, Kind, Rule};
 use formwork_store::testing::TestPostgres;
 use rustix::process::Signal;
 use serde_json::Value;
@@ -105,9 +105,9 @@ resources:
 
 /// The source of a plugin for a cloud.
 fn source(home: &Home) -> FakeCloud {
-    let socket = home.path().join("cloud");
-    let cloud = FakeCloud::start(&socket).expect("it starts");
-    cloud.define(CloudType::new(BUCKET).write_only(&["password"]));
+    let cloud = FakeCloud::open(&home.path().join("cloud"));
+    cloud.accept_any_type(true);
+    cloud.define(Kind::new(BUCKET).write_only(&["password"]));
     let place = home.path().join("source");
     fs::create_dir_all(place.join("schema/pkl")).expect("made");
     fs::create_dir_all(place.join("scenarios")).expect("made");
@@ -121,9 +121,9 @@ fn source(home: &Home) -> FakeCloud {
 }
 
 fn try_source(home: &Home, more: &[&str]) -> Ran {
-    let socket = home.path().join("cloud").display().to_string();
+    let directory = home.path().join("cloud").display().to_string();
     let arguments = ["plugin", "test", "source", "--env", "FAKE_CLOUD", "--json"];
-    home.run_with(&[&arguments, more].concat(), &[("FAKE_CLOUD", &socket)])
+    home.run_with(&[&arguments, more].concat(), &[("FAKE_CLOUD", &directory)])
 }
 
 #[test]
@@ -133,7 +133,7 @@ fn a_broken_plugin_fails_at_what_is_broken() {
     let sound = try_source(&home, &[]).exits(1).json();
     // The cloud takes objects of any type.
     assert_eq!(broken(&sound), BTreeSet::from(["unknown-type-fails".to_owned()]), "{sound:#}");
-    cloud.define(CloudType::new(BUCKET));
+    cloud.define(Kind::new(BUCKET));
     let shown = try_source(&home, &[]).exits(1).json();
     assert_eq!(
         broken(&shown),
@@ -152,9 +152,9 @@ fn without_scenarios_it_is_told_what_was_not_tried() {
     fs::remove_dir_all(home.path().join("source/scenarios")).expect("removed");
     let report = try_source(&home, &[]).ok().json();
     assert_eq!((&report["passed"], &report["untried"]), (&true.into(), &serde_json::json!([BUCKET])));
-    let socket = home.path().join("cloud").display().to_string();
+    let directory = home.path().join("cloud").display().to_string();
     let line = ["plugin", "test", "source", "--env", "FAKE_CLOUD"];
-    let told = home.run_with(&line, &[("FAKE_CLOUD", &socket)]).ok().stdout;
+    let told = home.run_with(&line, &[("FAKE_CLOUD", &directory)]).ok().stdout;
     assert!(told.contains("passed: 1 kept, 0 broken, 1 not tried"), "{told}");
     assert!(told.contains("--scenarios DIR"), "{told}");
 }
@@ -163,7 +163,7 @@ fn without_scenarios_it_is_told_what_was_not_tried() {
 fn a_plugin_that_writes_secrets_fails_at_that_alone() {
     let home = home();
     let cloud = source(&home);
-    cloud.serve_only_defined();
+    cloud.accept_any_type(false);
     let silent = try_source(&home, &[]).ok().json();
     assert_eq!(verdicts(&silent, SECRECY), [(BUCKET, "kept")], "{silent:#}");
     write_program(&home.path().join("source/fake"), &script("talkative"));
@@ -202,9 +202,9 @@ fn a_trial_that_is_stopped_leaves_no_directories() {
         let home = home();
         let cloud = source(&home);
         cloud.script(Rule::any().drop_answer());
-        let socket = home.path().join("cloud").display().to_string();
+        let directory = home.path().join("cloud").display().to_string();
         let mut command = home.command(&["plugin", "test", "source", "--env", "FAKE_CLOUD"]);
-        let child = command.env("FAKE_CLOUD", socket).spawn().expect("it starts");
+        let child = command.env("FAKE_CLOUD", directory).spawn().expect("it starts");
         wait_for("a call", || !cloud.snapshot().log.is_empty());
         assert!(
             scratch(&home).iter().any(|name| name.starts_with("formwork-plugin-")),

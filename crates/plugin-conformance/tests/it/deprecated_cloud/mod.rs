@@ -1,11 +1,14 @@
-//! What the fake cloud remembers, and how its scripts go.
+//! The deprecated `FakeCloud` of this crate keeps working for those who use it.
+#![expect(deprecated, reason = "it is the subject of these tests")]
 
-use crate::support::{Fixture, context};
+mod support;
+
 use formwork_model::Timestamp;
 use formwork_plugin::{Operation, OperationErrorCode, OperationStatus, PluginError};
 use formwork_plugin_conformance::{CloudType, LogLine, Moment, Pause, Rule};
 use serde_json::json;
 use std::time::{Duration, Instant};
+use support::{Fixture, context};
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
