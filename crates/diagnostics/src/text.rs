@@ -1,5 +1,7 @@
 //! Makes text safe to print on a terminal, and measures it.
 
+use unicode_width::UnicodeWidthChar as _;
+
 /// Returns the text as one line that is safe to print. Control characters and bidirectional overrides are
 /// replaced with visible symbols, and a tab with four spaces.
 pub fn clean(text: &str) -> String {
@@ -35,20 +37,34 @@ pub(crate) fn push_visible(out: &mut String, character: char) -> usize {
     1
 }
 
-/// How many columns terminals give a character: an approximation by block.
+/// Returns the number of terminal columns that a character occupies. A control character counts as one, like the
+/// symbol that [`clean`] shows in its place.
 pub fn width(character: char) -> usize {
-    match character {
-        '\u{300}'..='\u{36f}' | '\u{200b}'..='\u{200d}' | '\u{fe00}'..='\u{fe0f}' => 0,
-        '\u{1100}'..='\u{115f}'
-        | '\u{2e80}'..='\u{a4cf}'
-        | '\u{ac00}'..='\u{d7a3}'
-        | '\u{f900}'..='\u{faff}'
-        | '\u{fe30}'..='\u{fe6f}'
-        | '\u{ff00}'..='\u{ff60}'
-        | '\u{ffe0}'..='\u{ffe6}'
-        | '\u{1f300}'..='\u{1f64f}'
-        | '\u{1f900}'..='\u{1f9ff}'
-        | '\u{20000}'..='\u{3fffd}' => 2,
-        _ => 1,
+    character.width().unwrap_or(1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn assert_width(characters: &str, columns: usize) {
+        for character in characters.chars() {
+            assert_eq!(width(character), columns, "{character:?}");
+        }
+    }
+
+    #[test]
+    fn east_asian_characters_and_emoji_are_two_columns_wide() {
+        assert_width("漢あ한Ａ￥\u{20000}😀🤖🚀✅⭐🪣", 2);
+    }
+
+    #[test]
+    fn combining_marks_and_joiners_have_no_width() {
+        assert_width("\u{301}\u{200b}\u{200d}\u{fe0f}\u{5b0}\u{e31}\u{20d7}\u{3099}", 0);
+    }
+
+    #[test]
+    fn letters_symbols_and_controls_are_one_column_wide() {
+        assert_width("aäЖｱ…→✓\u{241b}\u{fffd}\u{1b}", 1);
     }
 }
