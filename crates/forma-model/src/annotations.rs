@@ -1,6 +1,8 @@
-//! What a declaration says that the values sent do not: kept as the metadata of its row, so that `extract` can say it again.
+//! Details of a declaration that the sent values do not show. They are stored in the row's metadata, so that
+//! `extract` can reproduce them.
 //!
-//! Nothing is kept here that the row does not hold in the clear anyway: the literal parts of a secret text are secret.
+//! The metadata holds nothing that the row does not already hold in the clear. The literal parts of a secret string
+//! count as secret.
 
 use crate::extract::{Observed, ObservedLeaf, ObservedPart, elements, from_declared, from_stored};
 use crate::references;
@@ -16,10 +18,10 @@ use std::sync::Arc;
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Annotations {
-    /// A name that groups resources as their author likes.
+    /// The name of the group that the author put the resource in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub group: Option<Arc<str>>,
-    /// What comes first in a replacement, if the declaration says so.
+    /// The replacement order, if the declaration sets one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub replace_order: Option<ReplaceOrder>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -30,7 +32,7 @@ pub struct Annotations {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) enum Form {
     SetOnce,
-    /// A text with references, as on the wire.
+    /// A string with embedded references, in wire format.
     Embed(String),
 }
 
@@ -39,13 +41,13 @@ pub(crate) enum Form {
 #[serde(untagged)]
 pub(crate) enum Step {
     Key(Arc<str>),
-    /// An index, and the element's scalar members. A set that is only reordered is not sent again, so that the index
-    /// alone may mean another element of what was sent.
+    /// An array index with the element's scalar members. A reordered set is not sent again, so the index alone may
+    /// point to another element of the sent value.
     Element(usize, BTreeMap<Arc<str>, Json>),
 }
 
 impl Annotations {
-    /// Those of a row; none if its metadata is of another shape.
+    /// Returns the annotations of a row, or empty ones if its metadata has another shape.
     pub fn of_row(row: &Row) -> Self {
         row.metadata.as_ref().and_then(|metadata| Self::deserialize(metadata).ok()).unwrap_or_default()
     }
@@ -67,7 +69,7 @@ impl Annotations {
         Self { values: values.into_values().collect(), ..Self::default() }
     }
 
-    /// Gives a patch of the row what these say of all that it does not name.
+    /// Copies into a patch the annotations of every property that the patch does not set.
     pub fn patch(mut self, patch: &mut ResourceDesired) {
         let own = patch.metadata.as_ref().and_then(|it| Self::deserialize(it).ok()).unwrap_or_default();
         let is_named = |key: &Arc<str>| patch.properties.child(&Segment::Key(Arc::clone(key))).is_some();
@@ -83,7 +85,7 @@ impl Annotations {
         (self != Self::default()).then(|| serde_json::json!(self))
     }
 
-    /// What was sent, in the form in which it was declared.
+    /// Returns the sent properties with their declared forms (`setOnce`, embedded references) restored.
     pub fn restored(&self, sent: &Stored, project: &ProjectId) -> Observed {
         let mut properties = from_stored(sent);
         for (steps, form) in &self.values {

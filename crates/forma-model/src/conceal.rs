@@ -1,4 +1,4 @@
-//! Source text as it may be drawn: without what is written where a secret is.
+//! Masks secrets in source text before it is shown in a diagnostic.
 
 use formwork_model::{SourceFile, SourceMap};
 use std::ops::Range;
@@ -7,8 +7,8 @@ use std::ops::Range;
 const SECRETS: [&str; 5] = [".opaque", "SecretValue", "platform.Secret", "headers", "Authorization"];
 const FENCE: &str = "\"\"\"";
 
-/// Files of which nobody knows what they mean, since something is wrong with them: what stands between quotes on a line
-/// that speaks of a secret is blank, as is a text of several lines that begins or ends on one.
+/// Masks likely secrets in files that could not be evaluated. It masks the quoted text on each line that mentions a
+/// secret, and each multi-line string that starts or ends on such a line.
 pub fn concealed(sources: SourceMap) -> SourceMap {
     let conceal = |file: SourceFile| {
         if !SECRETS.iter().any(|word| file.text.contains(word)) {
@@ -42,7 +42,7 @@ fn passages(text: &str) -> Vec<Range<usize>> {
     all
 }
 
-/// Blanks what stands between quotes in a part of a text. The text keeps its length, so that all places stay.
+/// Masks the quoted text in a range. The text keeps its length in bytes, so source locations stay valid.
 pub fn blank(text: &mut String, range: Range<usize>) {
     let Some(inside) = text.get(range.clone()) else { return };
     let mut quoted = false;

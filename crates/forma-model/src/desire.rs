@@ -1,4 +1,4 @@
-//! From what a forma declares to what should exist.
+//! Converts a forma into the planner's desired state.
 
 use crate::Annotations;
 use crate::forma::{Forma, Resource, Target};
@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-/// How a forma is applied.
+/// The settings for converting a forma into desired state.
 #[derive(Clone, Copy)]
 pub struct DesireRequest<'a> {
-    /// To which project.
+    /// The project that the forma is applied to.
     pub project: &'a ProjectId,
-    /// Whether it is all that its stacks have.
+    /// Whether the forma replaces the contents of its stacks or only patches them.
     pub mode: Mode,
-    /// What a failed step means for the rest.
+    /// The reaction to a failed step.
     pub on_failure: OnFailure,
-    /// The types that exist.
+    /// The available resource types.
     pub catalog: &'a dyn Catalog,
 }
 
@@ -35,19 +35,18 @@ impl fmt::Debug for DesireRequest<'_> {
     }
 }
 
-/// The id of a project's stack of some name. It follows from the name, so that a plan for a stack that does not exist
-/// yet has it already.
+/// Returns the id of a stack. It is derived from the project and label, so a plan can use it before the stack exists.
 pub fn stack_id(project: &ProjectId, label: &str) -> StackId {
     StackId::new(format!("stk_{}", &sha256_hex(format!("{project}\n{label}").as_bytes())[..24]))
 }
 
-/// Whether a stack is one of formae: their targets' included.
+/// Whether a stack belongs to formae. This includes the stack that holds a project's targets.
 pub fn is_forma_stack(stack: &StackId) -> bool {
     stack.as_str().starts_with("stk_") || formwork_model::is_target_stack(stack)
 }
 
-/// What should exist once a forma is applied: a stack for each that has resources in it, and the project's targets. The
-/// order of declarations means nothing, so stacks, resources and targets are in that of their names.
+/// Returns the desired state of a forma: each stack that has resources in it, and the project's targets. Declaration
+/// order has no meaning, so stacks, resources and targets are sorted by name.
 pub fn desired(forma: &Forma, request: &DesireRequest<'_>) -> Desired {
     let mut stacks: BTreeMap<&str, Vec<ResourceDesired>> = BTreeMap::new();
     let mut resources: Vec<&Resource> = forma.resources.iter().collect();
@@ -148,12 +147,12 @@ fn resource_desired(resource: &Resource, catalog: &dyn Catalog) -> ResourceDesir
     }
 }
 
-/// Where a resource's properties stand in the source map.
+/// Returns the path of a resource's properties in the source map.
 pub fn properties_path(resource: &Path) -> Path {
     resource.key("Properties")
 }
 
-/// The properties with what is a credential by its place made a secret, and what a row notes of their form.
+/// Marks the type's sensitive properties as secret, and returns them with the annotations for the row.
 fn guarded(
     mut properties: Expr,
     type_name: &formwork_model::TypeName,
@@ -174,8 +173,8 @@ fn guard(properties: &mut Expr, rules: &dyn TypeRules) {
 }
 
 impl Forma {
-    /// Makes a secret of what is a credential by its place, such as a tool's header, so that it is not shown or drawn.
-    /// No schema says that of the platform's types; `catalog` is asked for only if there are any.
+    /// Marks credentials in platform resources, such as a tool's headers, as secret so that they are never shown.
+    /// Their Pkl schema does not mark them. `catalog` is called only if the forma has such resources.
     pub fn guard_credentials<C: Catalog>(&mut self, catalog: impl Fn() -> Arc<C>) {
         for resource in self.resources.iter_mut().filter(|it| crate::platform::has(it.type_name.as_str())) {
             if let Some(rules) = catalog().get(&resource.type_name) {

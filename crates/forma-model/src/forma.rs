@@ -1,7 +1,7 @@
-//! A forma as evaluated: what it declares, with the place of each value.
+//! An evaluated forma: its declarations, with the source location of each value.
 //!
-//! This is between the language and [`Desired`](formwork_model::Desired): references name labels, stacks and targets
-//! by what their author wrote, and nothing of it was compared with what exists.
+//! This form lies between Pkl and [`Desired`](formwork_model::Desired). References use the labels that the author
+//! wrote, and nothing has been compared with the state yet.
 
 use crate::Safeguards;
 use crate::conceal::blank;
@@ -14,13 +14,13 @@ use indexmap::IndexMap;
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// What a forma declares.
+/// The declarations of a forma.
 ///
-/// [`source_map`](Self::source_map) has the places under the paths of the JSON that a forma is put out as:
+/// [`source_map`](Self::source_map) is indexed by the paths of the forma's JSON form, such as
 /// `Resources[0].Properties.BucketName`.
 #[derive(Clone, Debug, Default)]
 pub struct Forma {
-    /// What is said to a person before it is applied.
+    /// The message shown before the forma is applied.
     pub description: Option<Description>,
     /// Values that can be given on the command line, by name.
     pub properties: IndexMap<Arc<str>, Json>,
@@ -40,7 +40,7 @@ pub struct Forma {
     pub outputs: IndexMap<Arc<str>, Expr>,
     /// The resources that the user singles out for this apply.
     pub selection: Selection,
-    /// Where everything was declared.
+    /// The source location of each declaration.
     pub source_map: Arc<SourceMap>,
 }
 
@@ -71,7 +71,7 @@ impl Forma {
         named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
     }
 
-    /// The files as they may be drawn: what stands between quotes where a secret is written is blank.
+    /// Returns the source files with the quoted text of each secret masked, for use in diagnostics.
     pub fn drawable(&self) -> SourceMap {
         let mut spans: Vec<Span> = Vec::new();
         let configs = self.targets.iter().map(|it| (Cow::Owned(it.shown_config()), it.path.key("Config")));
@@ -109,21 +109,21 @@ fn holds_secret(leaf: &ExprLeaf) -> bool {
     }
 }
 
-/// What is said to a person before a forma is applied.
+/// A message shown before a forma is applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Description {
-    /// What.
+    /// The text of the message.
     pub text: String,
-    /// Whether the person must agree.
+    /// Whether the user must confirm it.
     pub confirm: bool,
 }
 
-/// A name with its place.
+/// A label with its source location.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Named {
     /// The name.
     pub label: Arc<str>,
-    /// Where it stands in the source map.
+    /// Its path in the source map.
     pub path: Path,
 }
 
@@ -132,13 +132,13 @@ pub struct Named {
 pub struct Stack {
     /// Its name.
     pub label: Arc<str>,
-    /// What it is for; `None` leaves what was said before.
+    /// Its description. `None` keeps the stored one.
     pub description: Option<String>,
-    /// Its own policies, and `{"$ref": "policy://…"}` for those that it shares; `None` if nothing is said.
+    /// Its inline policies, and `{"$ref": "policy://…"}` for shared ones. `None` if it sets no policies.
     pub policies: Option<Vec<Json>>,
     /// The flags that its resources inherit.
     pub safeguards: Safeguards,
-    /// Where it stands in the source map.
+    /// Its path in the source map.
     pub path: Path,
 }
 
@@ -147,19 +147,19 @@ pub struct Stack {
 pub struct Target {
     /// Its name.
     pub label: TargetName,
-    /// The namespace of the types that can be there.
+    /// The namespace of its resource types.
     pub namespace: Arc<str>,
-    /// What the plugin must know to reach it.
+    /// The plugin's configuration for this target.
     pub config: Expr,
-    /// What the annotations of the configuration's class say of its keys.
+    /// The hints from the annotations of the configuration's class.
     pub config_schema: Option<ConfigSchema>,
     /// The keys that lead to each value of the configuration that is secret by its type.
     pub secret_keys: Vec<Vec<String>>,
     /// Whether resources are discovered there.
     pub discoverable: bool,
-    /// When its resources are given up if it can't be reached.
+    /// The rule for removing its resources from the state when it is unreachable.
     pub reaping: Option<Json>,
-    /// Where it stands in the source map.
+    /// Its path in the source map.
     pub path: Path,
 }
 
@@ -168,9 +168,9 @@ pub struct Target {
 pub struct Policy {
     /// Its name.
     pub label: Arc<str>,
-    /// The policy as it is put out.
+    /// The policy in its JSON form.
     pub config: Json,
-    /// Where it stands in the source map.
+    /// Its path in the source map.
     pub path: Path,
 }
 
@@ -185,11 +185,11 @@ pub struct Resource {
     pub stack: Arc<str>,
     /// Its target; empty for a type of the [platform](crate::platform).
     pub target: TargetName,
-    /// A name that groups resources as their author likes.
+    /// The name of the group that the author put it in.
     pub group: Option<Arc<str>>,
     /// The label that it had before.
     pub alias: Option<Label>,
-    /// What comes first when it is replaced; `None`: as its type says.
+    /// Its replacement order. `None` uses the default of its type.
     pub replace_order: Option<ReplaceOrder>,
     /// Its own `protect` and `retain`.
     pub safeguards: Safeguards,
@@ -197,18 +197,18 @@ pub struct Resource {
     pub import_id: Option<NativeId>,
     /// Its properties by the keys that the provider knows.
     pub properties: Expr,
-    /// What is known of its type; one for all resources of a class.
+    /// The schema of its type, shared by all resources of a class.
     pub schema: Arc<TypeSchema>,
-    /// Where it stands in the source map.
+    /// Its path in the source map.
     pub path: Path,
 }
 
-/// What a forma says of a resource type.
+/// The schema of a resource type, as a forma carries it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TypeSchema {
     /// The type.
     pub type_name: TypeName,
-    /// What is put out of it.
+    /// The part of the schema that is included in the JSON form.
     pub schema: Schema,
     /// Hints of objects within mappings, with `*` for each key.
     pub member_hints: IndexMap<String, FieldHint>,

@@ -1,4 +1,4 @@
-//! Secrets that a value's place implies, though its declaration does not say so, and the masks that stand for secrets.
+//! Values that are secret because of their property's type or hint, and the masks that replace secrets in output.
 
 use crate::extract::FieldHint;
 use crate::forma::{Forma, Resource, Target, TypeSchema};
@@ -108,7 +108,7 @@ impl Target {
         })
     }
 
-    /// Makes secrets of the secret-typed strings in this target's `config`, as it is about to be planned.
+    /// Marks the secret-typed strings in this target's `config` as secret, before it is planned.
     ///
     /// A value that an earlier release `stored` in the clear stays so until it changes: as a secret it would look changed,
     /// which may replace the target.
@@ -135,7 +135,7 @@ impl Target {
 }
 
 impl Forma {
-    /// An error for each mask that stands where a secret belongs, as when the output of `eval` is applied.
+    /// Returns an error for each mask in place of a secret, as happens when the output of `eval` is applied.
     pub fn masks(&self) -> Vec<Diagnostic> {
         let configs = self
             .targets

@@ -1,4 +1,4 @@
-//! References: to whom they are, and how they stand within texts.
+//! References in wire format, on their own and embedded in strings.
 //!
 //! This is the only module that reads the wire format of resolvables and embedded values.
 
@@ -54,15 +54,15 @@ impl Envelope {
         })
     }
 
-    /// Whether it is to a property of a resource.
+    /// Whether it refers to a property of a resource.
     pub fn is_of_resource(&self) -> bool {
         !matches!(self.type_name.as_deref(), Some(STACK | TARGET | POLICY))
     }
 
-    /// The reference, once the stack of its resource is known.
+    /// Converts it to a [`Ref`]. Set the stack of its resource first.
     ///
     /// # Errors
-    /// What is missing of it.
+    /// A message if the label is missing or the property cannot be referred to.
     pub fn resolved(&self, project: &ProjectId) -> Result<Ref, String> {
         let property = self.property.as_deref().unwrap_or_default();
         let type_name = platform::type_name(self.type_name.as_deref().unwrap_or_default());
@@ -147,7 +147,7 @@ pub(crate) fn template(parts: &[Part]) -> String {
     text
 }
 
-/// A path as the wire has it.
+/// Formats a path with dots, as on the wire.
 pub fn dotted(path: &Path) -> String {
     let segment = |segment: &Segment| match segment {
         Segment::Key(key) => {
@@ -165,7 +165,7 @@ pub fn dotted(path: &Path) -> String {
     path.segments().iter().map(segment).collect::<Vec<_>>().join(".")
 }
 
-/// A dotted path; a backslash takes a dot's meaning.
+/// Parses a dotted path. A backslash escapes the next character.
 pub fn path(text: &str) -> Path {
     let mut segments = Vec::new();
     let mut segment = String::new();
@@ -181,15 +181,15 @@ pub fn path(text: &str) -> Path {
     segments.into_iter().collect()
 }
 
-/// Whether a text has a reference in it, or a part of one.
+/// Whether a string contains an embedded reference, or part of one.
 pub fn has_frame(text: &str) -> bool {
     text.contains([OPENING, CLOSING])
 }
 
-/// A text with references in it as a value: plain if there are none.
+/// Parses a string with embedded references. The result is a plain string if there are none.
 ///
 /// # Errors
-/// What is wrong with a frame, or what `resolve` says.
+/// A message if an embedded reference is malformed, or the error of `resolve`.
 pub fn parts(
     template: &str,
     resolve: &mut dyn FnMut(Envelope) -> Result<Ref, String>,

@@ -3,7 +3,7 @@
 use formwork_model::DeletionPolicy;
 use serde::{Deserialize, Serialize};
 
-/// What keeps an object from being deleted. `None` is a flag that is not set, and is inherited.
+/// The flags that keep an object from being deleted. `None` means that the flag is not set and is inherited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "PascalCase")]
 pub struct Safeguards {

@@ -12,10 +12,11 @@ use std::sync::Arc;
 /// The writing side of a store. Everything it acknowledges is durable.
 #[async_trait]
 pub trait Store: Send + Sync + 'static {
-    /// The reading side: a type without write methods, for what must not write (INV-5).
+    /// Returns the read-only side, for code that must not write (INV-5).
     fn reader(&self) -> Arc<dyn Reader>;
 
-    /// Rises with every stored event; a subscription waits on it and then reads from its cursor.
+    /// Returns a counter that increases with every stored event. A subscription waits on it and then reads from its
+    /// cursor.
     fn event_signal(&self) -> tokio::sync::watch::Receiver<u64>;
 
     /// Begins an operation: takes the leases of its stacks in id order, checks that the plan's
@@ -41,8 +42,8 @@ pub trait Store: Send + Sync + 'static {
     /// [`StoreError::LeaseLost`] if they are no longer held.
     async fn renew(&self, guard: &LeaseGuard, ttl_millis: u64) -> Result<(), StoreError>;
 
-    /// Takes over an unfinished operation whose leases have run out, or whose owner is `dead`:
-    /// new fences, so that whatever the old owner still sends is rejected.
+    /// Takes over an unfinished operation whose leases have expired or whose owner is `dead`. The leases get new
+    /// fences, so later writes of the old owner are rejected.
     ///
     /// # Errors
     /// [`StoreError`].
@@ -67,46 +68,46 @@ pub trait Store: Send + Sync + 'static {
         job: DomainJob,
     ) -> Result<Json, DomainFailure>;
 
-    /// Keeps a plan so that it can be shown and applied by its hash: for 30 days, if not more than
-    /// 1000 newer ones are kept. Saved again, it is as new.
+    /// Saves a plan so that it can be shown and applied by its hash. It is kept for 30 days, or until 1000 newer
+    /// plans exist. Saving it again resets its age.
     ///
     /// # Errors
     /// [`StoreError`].
     async fn save_plan(&self, plan: SavedPlan) -> Result<(), StoreError>;
 
-    /// Writes what was observed, by compare-and-set on generation; rows under a lease are skipped.
-    /// Answers how many were written.
+    /// Stores observations, by compare-and-set on the generation. Rows under a lease are skipped. Returns the number
+    /// written.
     ///
     /// # Errors
     /// [`StoreError`].
     async fn observe(&self, observations: Vec<ObservationWrite>) -> Result<usize, StoreError>;
 
-    /// Appends to the audit what has no effect to be written with: a refusal.
+    /// Appends an audit record that belongs to no other write, such as a denial.
     ///
     /// # Errors
     /// [`StoreError`].
     async fn audit(&self, record: AuditRecord) -> Result<(), StoreError>;
 
-    /// Deletes journals and slots of operations that ended before `before`, at most `most` of
-    /// them. Answers how many operations it cleaned.
+    /// Deletes the journals and slots of up to `most` operations that ended before `before`. Returns the number of
+    /// operations.
     ///
     /// # Errors
     /// [`StoreError`].
     async fn compact(&self, before: Timestamp, most: usize) -> Result<usize, StoreError>;
 }
 
-/// What `begin` stores.
+/// The input of [`Store::begin`].
 #[derive(Clone, Debug)]
 pub struct Begin {
     /// The operation, `Running`.
     pub operation: OperationRecord,
-    /// Who runs it.
+    /// The process that runs it.
     pub owner: OwnerId,
-    /// For how long the leases are taken.
+    /// The duration of the leases.
     pub ttl_millis: u64,
-    /// The plan it carries out.
+    /// The plan that it applies.
     pub plan: Arc<Plan>,
-    /// Its secret inputs, sealed.
+    /// Its secret inputs, encrypted.
     pub slots: Vec<(SlotId, Sealed)>,
     /// Its new rows; inserted with revision 1.
     pub new_rows: Vec<Row>,
@@ -116,17 +117,17 @@ pub struct Begin {
     pub events: Vec<Event>,
     /// Records of `control` that belong to it (the formation with its new status).
     pub objects: Vec<ObjectWrite>,
-    /// Objects that must be there (the project it is in); one that is missing is a
+    /// Objects that must exist, such as its project. A missing one gives
     /// [`DomainError::NotFound`](crate::DomainError::NotFound).
     pub requires: Vec<String>,
-    /// The decisions that let it begin.
+    /// The access decisions that allowed it.
     pub audit: Vec<AuditRecord>,
-    /// Objects that it will take over: one that is another row's is a
-    /// [`StoreError::Owned`](crate::StoreError::Owned). From here on no other row can claim it.
+    /// The provider objects that it imports. One that belongs to another row gives
+    /// [`StoreError::Owned`](crate::StoreError::Owned). From then on no other row can claim them.
     pub claims: Vec<Claim>,
 }
 
-/// An object that is to become a row's.
+/// A row's claim on a provider object that it is about to import.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Claim {
     /// The row.
@@ -137,8 +138,8 @@ pub struct Claim {
     pub elsewhere: Vec<RowId>,
 }
 
-/// An object at a provider, as rows are found by it: those that have it now, those that had it and
-/// have not deleted it yet, and those that are making it.
+/// A provider object, as a key for finding rows: those that own it, those that replaced it but have not deleted it
+/// yet, and those that are creating it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OwnedObject {
     /// The provider's id.
@@ -147,19 +148,18 @@ pub struct OwnedObject {
     pub type_name: TypeName,
 }
 
-/// How a `begin` went.
+/// The result of [`Store::begin`].
 #[derive(Debug)]
 pub enum Begun {
     /// The operation runs, under this guard.
     Running(LeaseGuard),
     /// Another operation holds one of the stacks.
     Held(LeaseHolder),
-    /// The ledger moved on since the plan was made: the first step that rests on something that
-    /// is no longer so.
+    /// The ledger changed since the plan was made. Holds the first step that is affected.
     Moved(StepId),
 }
 
-/// How a take-over went.
+/// The result of [`Store::take_over`].
 #[derive(Debug)]
 pub enum TakenOver {
     /// The operation is ours, under this guard.
@@ -170,8 +170,7 @@ pub enum TakenOver {
     Nothing,
 }
 
-/// The right to write for an operation: its stacks with the fences they were taken under. Made by
-/// stores only.
+/// The right to write for an operation: its stacks and the fences of their leases. Only stores create guards.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseGuard {
     /// The operation.
@@ -190,30 +189,29 @@ impl LeaseGuard {
     }
 }
 
-/// Who holds a stack.
+/// The holder of a stack's lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseHolder {
-    /// Which stack.
+    /// The stack.
     pub stack: StackId,
-    /// For which operation.
+    /// The operation that holds the lease.
     pub operation: OperationId,
-    /// Which process.
+    /// The process that runs the operation.
     pub owner: OwnerId,
-    /// Since when.
+    /// When the lease was granted.
     pub since: Timestamp,
-    /// Until when, unless renewed.
+    /// When the lease expires unless it is renewed.
     pub expires_at: Timestamp,
 }
 
-/// What a commit stores.
+/// The writes of one [`Store::commit`].
 #[derive(Clone, Debug, Default)]
 pub struct Unit {
-    /// Facts, numbered on from the last unit.
+    /// Journal entries, numbered consecutively after those of the last unit.
     pub entries: Vec<JournalEntry>,
-    /// Rows as the facts leave them; each write raises the row's revision by one. Their direct
-    /// references are stored with them.
+    /// The rows after these entries. Each write increments the row's revision and stores its direct references.
     pub rows: Vec<Row>,
-    /// What people see.
+    /// Progress events for users.
     pub events: Vec<Event>,
     /// Secrets that rows keep from now on.
     pub row_slots: Vec<RowSlot>,
@@ -230,18 +228,18 @@ pub struct RowSlot {
     pub row: RowId,
     /// The slot.
     pub slot: SlotId,
-    /// The sealed plaintext; `None` wipes it.
+    /// The encrypted value; `None` deletes it.
     pub sealed: Option<Sealed>,
 }
 
-/// How an operation ended.
+/// The outcome of an operation.
 #[derive(Clone, Debug)]
 pub struct Finish {
     /// Succeeded or failed.
     pub status: OperationStatus,
     /// Why it failed.
     pub failure: Option<Failure>,
-    /// When.
+    /// When it ended.
     pub at: Timestamp,
 }
 
@@ -254,15 +252,15 @@ pub struct SavedPlan {
     pub project: ProjectId,
     /// The plan.
     pub plan: Arc<Plan>,
-    /// Its secret inputs, sealed.
+    /// Its secret inputs, encrypted.
     pub slots: Vec<(SlotId, Sealed)>,
-    /// What `control` needs to apply it.
+    /// The request that `control` needs to apply it.
     pub request: Json,
     /// When it was made.
     pub created_at: Timestamp,
 }
 
-/// What an observer saw of a row's object.
+/// The result of reading a row's object from its provider.
 #[derive(Clone, Debug)]
 pub struct ObservationWrite {
     /// The row.
@@ -271,29 +269,29 @@ pub struct ObservationWrite {
     pub generation: formwork_model::Generation,
     /// The object.
     pub native_id: NativeId,
-    /// What was seen.
+    /// The properties that were read.
     pub properties: Stored,
-    /// Whether that is drift.
+    /// Whether they show drift.
     pub drifted: bool,
-    /// When.
+    /// When they were read.
     pub at: Timestamp,
 }
 
-/// A line of the audit.
+/// A record of the audit log.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AuditRecord {
-    /// When.
+    /// The time of the request.
     pub at: Timestamp,
-    /// Who.
+    /// The caller.
     pub actor: String,
-    /// In which project.
+    /// The project, if any.
     pub project: Option<ProjectId>,
-    /// Did, or was refused, what.
+    /// The action that was requested.
     pub action: String,
-    /// To what.
+    /// The object of the action.
     pub subject: String,
     /// Whether it was allowed.
     pub allowed: bool,
-    /// Further facts; redacted.
+    /// Further details, with secrets redacted.
     pub detail: Json,
 }

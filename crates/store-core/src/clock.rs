@@ -1,12 +1,12 @@
-//! Where a store without a clock of its own gets the time from.
+//! Clocks for stores whose database has none.
 
 use formwork_model::Timestamp;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Tells the time. Leases run out by the clock of the store that keeps them.
+/// A source of the current time. Leases expire by the clock of their store.
 pub trait Clock: Send + Sync + 'static {
-    /// Now.
+    /// Returns the current time.
     fn now(&self) -> Timestamp;
 }
 

@@ -14,19 +14,19 @@ pub struct StoredObject {
     pub id: String,
     /// Its type.
     pub type_name: String,
-    /// Its project; `None` for what is global.
+    /// Its project; `None` for a global object.
     pub project: Option<ProjectId>,
-    /// Its document. Secrets in it are sealed by whoever writes it.
+    /// Its document. The writer encrypts any secrets in it.
     pub doc: Json,
-    /// Rises with every change, from 1.
+    /// Starts at 1 and increases with every change.
     pub version: u64,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
     /// When it last changed.
     pub updated_at: Timestamp,
 }
 
-/// An object to be made.
+/// An object to create.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct NewObject {
     /// Its public id.
@@ -39,7 +39,7 @@ pub struct NewObject {
     pub doc: Json,
     /// The keys under which it must be unique.
     pub keys: Vec<UniqueKey>,
-    /// What it refers to.
+    /// Its links to other objects.
     pub links: Vec<Link>,
 }
 
@@ -52,19 +52,19 @@ pub struct UniqueKey {
     pub value: String,
 }
 
-/// That an object refers to another.
+/// A reference from one object to another.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Link {
-    /// Which property (`ai_provider_id`).
+    /// The property that holds the reference, such as `ai_provider_id`.
     pub field: String,
     /// The id it holds.
     pub to: String,
 }
 
-/// A change of an object: document, keys and links as they are from now on.
+/// The new document, keys and links of an object.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct ObjectChange {
-    /// Which object.
+    /// The id of the object.
     pub id: String,
     /// The version it must have; `None` is any.
     pub expected_version: Option<u64>,
@@ -80,11 +80,11 @@ pub struct ObjectChange {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ObjectWrite {
-    /// Makes one.
+    /// Creates an object.
     Insert(NewObject),
-    /// Changes one.
+    /// Updates an object.
     Update(ObjectChange),
-    /// Deletes one; one that is not there is no error.
+    /// Deletes an object. A missing object is not an error.
     Delete {
         /// Its id.
         id: String,
@@ -99,10 +99,10 @@ pub trait DomainTx {
     /// The object with this id.
     fn get(&mut self, id: &str) -> Result<Option<StoredObject>, DomainError>;
 
-    /// Makes an object.
+    /// Creates an object.
     ///
     /// # Errors
-    /// [`DomainError::KeyTaken`] names the key and who has it.
+    /// [`DomainError::KeyTaken`] names the key and its owner.
     fn insert(&mut self, object: NewObject) -> Result<StoredObject, DomainError>;
 
     /// Changes an object.
@@ -111,7 +111,7 @@ pub trait DomainTx {
     /// [`DomainError::NotFound`], [`DomainError::VersionConflict`], [`DomainError::KeyTaken`].
     fn update(&mut self, change: ObjectChange) -> Result<StoredObject, DomainError>;
 
-    /// Deletes an object with its keys and its own links. Answers whether it was there.
+    /// Deletes an object with its keys and its own links. Returns whether it existed.
     fn delete(&mut self, id: &str) -> Result<bool, DomainError>;
 
     /// The object that has this unique key.
@@ -125,7 +125,7 @@ pub trait DomainTx {
     /// The objects that refer to this id: their ids, types and the property, at most `most`, by id.
     fn links_to(&mut self, id: &str, most: usize) -> Result<Vec<(String, String, String)>, DomainError>;
 
-    /// Appends to the audit, if the transaction succeeds.
+    /// Appends to the audit log if the transaction succeeds.
     fn audit(&mut self, record: AuditRecord) -> Result<(), DomainError>;
 
     /// A page of a type's objects, oldest first.

@@ -1,4 +1,4 @@
-//! How a store fails.
+//! The errors of a store.
 
 use formwork_model::{Label, NativeId, OperationId, RowId, StackId};
 
@@ -54,7 +54,7 @@ pub enum StoreError {
         /// Rows that refer to it, by stack and label; of very many, the first.
         by: Vec<Referrer>,
     },
-    /// An object that is to become a row's is another row's already.
+    /// An object that is being imported already belongs to another row.
     #[error("another resource has the object `{native_id}`")]
     Owned {
         /// The row that was to have it.
@@ -62,7 +62,7 @@ pub enum StoreError {
         /// The object.
         native_id: NativeId,
     },
-    /// An object written along with a unit could not be.
+    /// An object that belongs to a unit could not be written.
     #[error(transparent)]
     Object(#[from] DomainError),
 }
@@ -84,7 +84,7 @@ fn listed(by: &[Referrer]) -> String {
     listed.join(", ")
 }
 
-/// Why a job over objects failed: nothing was changed.
+/// The error of a job over objects. Nothing was changed.
 #[derive(Debug, thiserror::Error)]
 pub enum DomainError {
     /// There is no such object.
@@ -113,7 +113,7 @@ pub enum DomainError {
         /// The id of the object that has it.
         by: String,
     },
-    /// The job refused, for a reason of its own.
+    /// The job itself rejected the request.
     #[error("{message}")]
     Refused {
         /// The wire code (`AGENT_NOT_FOUND`).
@@ -128,7 +128,7 @@ pub enum DomainError {
     Fault(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 
-/// Why [`Store::domain`](crate::Store::domain) failed.
+/// The error of [`Store::domain`](crate::Store::domain).
 #[derive(Debug, thiserror::Error)]
 pub enum DomainFailure {
     /// The job failed; nothing was changed.

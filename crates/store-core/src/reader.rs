@@ -9,18 +9,18 @@ use formwork_model::{
 };
 use std::sync::Arc;
 
-/// Which objects to list.
+/// The filter and page of a list of objects.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListQuery {
-    /// Of which type.
+    /// The type of the objects.
     pub type_name: String,
-    /// In which projects; empty is all.
+    /// The projects to search. Empty means all.
     pub projects: Vec<ProjectId>,
     /// Only those that link to this id through this field.
     pub linked: Option<Link>,
-    /// How many to answer.
+    /// The maximum number of objects to return.
     pub limit: usize,
-    /// How many to pass over.
+    /// The number of objects to skip.
     pub offset: usize,
 }
 
@@ -31,7 +31,7 @@ pub struct OpenOperation {
     pub id: OperationId,
     /// Its record, or why it can't be read.
     pub record: Result<OperationRecord, StoreError>,
-    /// Who holds its leases.
+    /// The holder of its leases.
     pub holder: Option<LeaseHolder>,
 }
 
@@ -40,7 +40,7 @@ pub struct OpenOperation {
 pub struct Page<T> {
     /// The items of this page.
     pub items: Vec<T>,
-    /// How many there are in all.
+    /// The number of items on all pages.
     pub total: usize,
 }
 
@@ -53,8 +53,7 @@ pub trait Reader: Send + Sync + 'static {
     /// One row.
     async fn row(&self, id: &RowId) -> Result<Option<Row>, StoreError>;
 
-    /// The rows, of whichever stack, that have an object, or that an operation began to give it to, by
-    /// id. Which of them have it, the rows say.
+    /// The rows of any stack that own or have claimed a provider object, sorted by id. Read a row to find out which.
     async fn owners(&self, object: &OwnedObject) -> Result<Vec<RowId>, StoreError>;
 
     /// The rows outside a stack that refer directly to rows of it: `(referrer, referred)`.
@@ -107,7 +106,7 @@ pub trait Reader: Send + Sync + 'static {
         limit: usize,
     ) -> Result<Vec<Event>, StoreError>;
 
-    /// Who holds a stack.
+    /// The holder of a stack's lease.
     async fn lease(&self, stack: &StackId) -> Result<Option<LeaseHolder>, StoreError>;
 
     /// One object.
@@ -127,7 +126,7 @@ pub trait Reader: Send + Sync + 'static {
     /// The objects that refer to this id: their ids, types and the property, at most `most`.
     async fn links_to(&self, id: &str, most: usize) -> Result<Vec<(String, String, String)>, StoreError>;
 
-    /// A page of the audit, newest first.
+    /// A page of the audit log, newest first.
     async fn audit_log(
         &self,
         project: Option<&ProjectId>,
@@ -135,6 +134,7 @@ pub trait Reader: Send + Sync + 'static {
         offset: usize,
     ) -> Result<Page<AuditRecord>, StoreError>;
 
-    /// A digest over ledger, journal, events and objects: equal exactly if they are (INV-5).
+    /// A digest of the ledger, journals, events and objects. Two digests are equal exactly if those contents are
+    /// (INV-5).
     async fn logical_digest(&self) -> Result<String, StoreError>;
 }

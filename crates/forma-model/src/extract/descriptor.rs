@@ -18,7 +18,7 @@ pub struct ResourceDescriptor {
     /// The version of the provider's API, if the package has a tree for each.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// What the type is.
+    /// The description of the type.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// Its properties.
@@ -29,7 +29,7 @@ pub struct ResourceDescriptor {
     pub names: IndexMap<String, String>,
     /// The keys, not nested, that must have a value and have one if none is declared.
     pub defaults: Vec<String>,
-    /// What is said of each key.
+    /// The description of each key.
     pub descriptions: IndexMap<String, String>,
 }
 
@@ -39,7 +39,7 @@ pub struct ResourceDescriptor {
 pub struct Schema {
     /// The property that identifies a resource.
     pub identifier: String,
-    /// The keys that can be set, those of nested objects dotted.
+    /// The keys that can be set, with dotted paths for nested objects.
     pub fields: Vec<String>,
     /// The hint of each key.
     pub hints: IndexMap<String, FieldHint>,
@@ -47,11 +47,11 @@ pub struct Schema {
     pub discoverable: bool,
     /// Whether resources are extracted.
     pub extractable: bool,
-    /// Whether a resource may be created anew on another target.
+    /// Whether a resource may be recreated on another target.
     pub portable: bool,
     /// The type of the parent; empty if there is none.
     pub parent: String,
-    /// Which of the parent's properties are carried by which of the child's.
+    /// The properties of the child that hold properties of the parent.
     pub parent_mappings: Vec<ParentMapping>,
 }
 
@@ -70,7 +70,7 @@ pub struct ParentMapping {
 #[serde(rename_all = "PascalCase")]
 #[expect(clippy::struct_excessive_bools, reason = "the flags mirror the hints of `@formae`")]
 pub struct FieldHint {
-    /// Another value needs another resource.
+    /// Changing the value replaces the resource.
     pub create_only: bool,
     /// Never read back.
     pub write_only: bool,
@@ -80,19 +80,19 @@ pub struct FieldHint {
     pub required_on_create: bool,
     /// Is sent with every update.
     pub required_on_update: bool,
-    /// The provider chooses a value where there is none.
+    /// The provider chooses a value if none is set.
     pub has_provider_default: bool,
     /// A secret.
     pub opaque: bool,
     /// The older form of the edge kind.
     pub attaches_to: bool,
-    /// What references in it mean for the order of work.
+    /// The effect of references in this property on the order of steps.
     pub edge_kind: String,
     /// The property that identifies an element of an entity set.
     pub index_field: String,
     /// How a collection is compared.
     pub update_method: String,
-    /// The format of a text.
+    /// The format of a string.
     pub format: String,
 }
 
@@ -104,7 +104,7 @@ pub struct ConfigDescriptor {
     pub module: String,
     /// The class.
     pub class: String,
-    /// What it is.
+    /// The description of the configuration.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub description: Option<String>,
     /// Its properties.
@@ -117,12 +117,12 @@ pub struct ConfigDescriptor {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct ConfigField {
-    /// The property of Pkl that it comes from, where it has one that can be set.
+    /// The Pkl property that it comes from, if there is a settable one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
     /// Whether it must be set.
     pub required: bool,
-    /// What it can be (`String`, `Boolean`, `Int`, `Number`); anything if it is empty.
+    /// The allowed types (`String`, `Boolean`, `Int`, `Number`). Empty allows any type.
     pub kinds: Vec<String>,
 }
 
@@ -138,6 +138,6 @@ pub struct ConfigSchema {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct ConfigHint {
-    /// Another value needs another target.
+    /// Changing the value replaces the target.
     pub create_only: bool,
 }

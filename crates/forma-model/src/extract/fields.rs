@@ -1,9 +1,9 @@
-//! The keys that can be set in a resource of some type.
+//! The settable keys of a resource type.
 
 use super::Schema;
 use std::collections::BTreeSet;
 
-/// The fields of a type, those of nested objects dotted. The resource itself is the field without a name.
+/// The fields of a type, with dotted paths for nested objects. The empty path is the resource itself.
 #[derive(Clone, Debug)]
 pub struct Fields(pub BTreeSet<String>);
 
@@ -13,7 +13,7 @@ impl Fields {
         Self(schema.fields.iter().cloned().collect())
     }
 
-    /// What a key of a field's object is called.
+    /// Returns the dotted path of `key` within the field `outer`.
     pub fn within(outer: &str, key: &str) -> String {
         if outer.is_empty() { key.to_owned() } else { format!("{outer}.{key}") }
     }
@@ -23,7 +23,7 @@ impl Fields {
         self.0.contains(field)
     }
 
-    /// Whether a field is an object with fields of its own; anything else may have keys of all kinds.
+    /// Whether a field is an object with declared fields. Any other field may have arbitrary keys.
     pub fn is_object(&self, field: &str) -> bool {
         let prefix = format!("{field}.");
         field.is_empty()

@@ -1,30 +1,30 @@
-//! Values as they exist: data, references, and where secrets are. No secret itself is in them.
+//! The values of existing resources: data, references, and the positions of secrets. They never contain a secret.
 
 use formwork_model::{Expr, ExprLeaf, Json, Leaf, Part, Ref, Stored, StoredLeaf, Tree};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// A value as it exists.
+/// A value of an existing resource.
 pub type Observed = Tree<ObservedLeaf>;
 
-/// What can stand for a value of what exists.
+/// A part of an [`Observed`] value that is not plain data.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ObservedLeaf {
-    /// What a property of something else gave.
+    /// A reference to a property of another resource.
     Reference {
         /// To what.
         to: Ref,
         /// What it gave, if that is known and no secret.
         gave: Option<Json>,
     },
-    /// A text with references in it.
+    /// A string with embedded references.
     Template {
         /// Its pieces.
         parts: Vec<ObservedPart>,
         /// The text that came of it, if that is known and no secret.
         gave: Option<Json>,
     },
-    /// A secret, whoever has it.
+    /// A secret. Its value is not included.
     Secret,
     /// A value that was written once and is kept.
     Once(Box<Observed>),
@@ -41,12 +41,12 @@ pub enum ObservedPart {
     Reference(Ref),
 }
 
-/// A declared value as one that exists.
+/// Converts a declared value, dropping the values of secrets.
 pub fn from_declared(value: &Expr) -> Observed {
     mapped(value.try_map(&mut |_, leaf| Ok::<_, Infallible>(Some(declared_leaf(leaf)))))
 }
 
-/// What a row keeps of a value.
+/// Converts a value stored in a row, dropping the values of secrets.
 pub fn from_stored(value: &Stored) -> Observed {
     mapped(value.try_map(&mut |_, leaf| Ok::<_, Infallible>(Some(Observed::Leaf(stored_leaf(leaf))))))
 }
@@ -102,7 +102,7 @@ fn stored_leaf(leaf: &StoredLeaf) -> ObservedLeaf {
     }
 }
 
-/// The elements of an array; `None` if a value is none.
+/// Returns the elements of an array, or `None` if the value is not an array.
 pub fn elements(value: &Observed) -> Option<Vec<Observed>> {
     match value {
         Observed::Plain(Json::Array(items)) => Some(items.iter().cloned().map(Observed::Plain).collect()),

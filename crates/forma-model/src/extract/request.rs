@@ -1,4 +1,4 @@
-//! What is to be written, and what came of it.
+//! The input and result of writing an extract.
 
 use super::{ClassShape, Observed};
 use crate::platform;
@@ -6,38 +6,38 @@ use formwork_model::{Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// The stack of what nobody is in charge of.
+/// The name of the pseudo-stack of unmanaged resources.
 pub const UNMANAGED: &str = "$unmanaged";
 
-/// What exists, and how it is to be written.
+/// The objects to write, and the options for writing them.
 #[derive(Clone, Debug)]
 pub struct ExtractRequest<'a> {
-    /// What is known of the resources' classes.
+    /// The classes of the resources' schema packages.
     pub packages: &'a [PackageShapes],
-    /// What modules write before `formae.pkl` when they import it: `@formae/`.
+    /// The import prefix of `formae.pkl`: `@formae/`.
     pub formae: &'a str,
-    /// The stacks. One that a resource is in but is not here is named as existing already.
+    /// The stacks to declare. Any other stack of a resource is referred to as an existing one.
     pub stacks: &'a [FoundStack],
-    /// The targets. One that a resource is on but is not here is named as existing already.
+    /// The targets to declare. Any other target of a resource is referred to as an existing one.
     pub targets: &'a [FoundTarget],
-    /// The policies that have names.
+    /// The named policies.
     pub policies: &'a [FoundPolicy],
     /// The resources.
     pub resources: &'a [FoundResource],
-    /// The name of the stack for resources that nobody is in charge of.
+    /// The stack in which unmanaged resources are declared.
     pub new_stack: &'a str,
-    /// What stands for a secret.
+    /// The placeholder to write for secrets.
     pub secrets: SecretsAs,
-    /// In how many files.
+    /// The division into files.
     pub split: Split,
 }
 
-/// What is known of a schema package's classes.
+/// The classes of a schema package.
 #[derive(Clone, Debug)]
 pub struct PackageShapes {
     /// The name that the package is imported by, without `@`.
     pub name: String,
-    /// What modules write before the path of one of its modules: `@aws/`.
+    /// The import prefix of its modules, such as `@aws/`.
     pub prefix: String,
     /// Its classes, narrowed to one version of its API if it has several.
     pub classes: Vec<ClassShape>,
@@ -50,20 +50,21 @@ impl PackageShapes {
     }
 }
 
-/// What stands for a secret, which is never in the text.
+/// The placeholder for a secret. The secret itself is never written.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SecretsAs {
     /// A value that must be given on the command line.
     #[default]
     Asked,
-    /// The stored value. Where there is none and the property's type has no placeholder for one, it is asked for.
+    /// The stored value. If there is none and the property's type has no placeholder for one, the value must be given
+    /// on the command line.
     Kept,
 }
 
-/// In how many files a forma is.
+/// The division of a forma into files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Split {
-    /// One.
+    /// A single file.
     #[default]
     None,
     /// One for each stack.
@@ -77,9 +78,9 @@ pub enum Split {
 pub struct FoundStack {
     /// Its name.
     pub label: Arc<str>,
-    /// What it is for.
+    /// Its description.
     pub description: Option<String>,
-    /// Its own policies, and `{"$ref": "policy://…"}` for those that it shares; `None` if nothing is said.
+    /// Its inline policies, and `{"$ref": "policy://…"}` for shared ones. `None` if it sets no policies.
     pub policies: Option<Vec<Json>>,
 }
 
@@ -88,13 +89,13 @@ pub struct FoundStack {
 pub struct FoundTarget {
     /// Its name.
     pub label: TargetName,
-    /// The namespace of the types that can be there.
+    /// The namespace of its resource types.
     pub namespace: Arc<str>,
-    /// What the plugin must know to reach it.
+    /// The plugin's configuration for this target.
     pub config: Observed,
     /// Whether resources are discovered there.
     pub discoverable: bool,
-    /// When its resources are given up if it can't be reached.
+    /// The rule for removing its resources from the state when it is unreachable.
     pub reaping: Option<Json>,
 }
 
@@ -103,7 +104,7 @@ pub struct FoundTarget {
 pub struct FoundPolicy {
     /// Its name.
     pub label: Arc<str>,
-    /// The policy as a forma puts it out.
+    /// The policy in its JSON form.
     pub config: Json,
 }
 
@@ -114,36 +115,36 @@ pub struct FoundResource {
     pub label: Label,
     /// Its type.
     pub type_name: TypeName,
-    /// Its stack; `None` or [`UNMANAGED`] if nobody is in charge of it.
+    /// Its stack; `None` or [`UNMANAGED`] if it is unmanaged.
     pub stack: Option<Arc<str>>,
     /// Its target.
     pub target: TargetName,
-    /// The version of the API that its target speaks, if the schema has several.
+    /// The API version of its target, if the schema has several.
     pub version: Option<String>,
     /// The provider's id.
     pub native_id: Option<NativeId>,
-    /// A name that groups resources as their author likes.
+    /// The name of the group that the author put it in.
     pub group: Option<Arc<str>>,
     /// The label that it had before.
     pub alias: Option<Label>,
-    /// What comes first when it is replaced, if that is said.
+    /// Its replacement order, if one was declared.
     pub replace_order: Option<ReplaceOrder>,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
 }
 
 impl FoundResource {
-    /// Its stack, if somebody is in charge of it.
+    /// Returns its stack if it is managed.
     pub fn managed_stack(&self) -> Option<&str> {
         self.stack.as_deref().filter(|stack| *stack != UNMANAGED)
     }
 
-    /// Whether it lives at a target, as those of the platform do not.
+    /// Whether it has a target. Platform resources have none.
     pub fn has_target(&self) -> bool {
         !self.target.as_str().is_empty()
     }
 
-    /// A report on the property at a path; on all of it if that is empty.
+    /// Creates a report about the property at `path`, or about the whole resource if `path` is empty.
     pub fn report(&self, path: String, loss: Loss, message: impl Into<String>) -> Report {
         Report {
             label: self.label.as_str().to_owned(),
@@ -155,7 +156,7 @@ impl FoundResource {
         }
     }
 
-    /// Whether a schema of this version, or of none, can be its own.
+    /// Whether a schema with this version, or without one, applies to the resource.
     pub fn is_of(&self, version: Option<&str>) -> bool {
         version.zip(self.version.as_deref()).is_none_or(|(version, own)| version == own)
     }
@@ -166,7 +167,7 @@ impl FoundResource {
 pub struct Extracted {
     /// Its files, `main.pkl` first.
     pub files: Vec<ExtractedFile>,
-    /// What it does not tell, or not as it is.
+    /// The omissions and differences.
     pub reports: Vec<Report>,
 }
 
@@ -179,38 +180,38 @@ pub struct ExtractedFile {
     pub text: String,
 }
 
-/// Something that a forma does not tell, or not as it is.
+/// An omission or difference in an extract.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Report {
-    /// What the thing is called: the label of a resource, stack, target or policy.
+    /// The label of the resource, stack, target or policy.
     pub label: String,
     /// The type of a resource.
     pub type_name: Option<String>,
     /// The stack of a resource.
     pub stack: Option<String>,
-    /// Which property it is about, by its wire path; empty if the whole thing.
+    /// The wire path of the property. Empty if the report is about the whole object.
     pub path: String,
-    /// What became of it.
+    /// The kind of omission or difference.
     pub loss: Loss,
-    /// Why, as a sentence without a full stop.
+    /// The reason, as a sentence without a full stop.
     pub message: String,
 }
 
-/// What became of something that can't be told.
+/// The kind of an omission or difference in an extract.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Loss {
     /// It is not in the forma.
     LeftOut,
     /// The property is not in the forma.
     PropertyLeftOut,
-    /// A placeholder is there.
+    /// A placeholder replaces a secret.
     Secret {
         /// The property that must be given on the command line, unless what the resource has is kept.
         flag: Option<String>,
     },
-    /// It is told with another label.
+    /// It is written under another label.
     Renamed,
-    /// It is told, but not by its class.
+    /// It is written without its class.
     Untyped,
     /// The forma evaluates to another value than the source has.
     Differs,
@@ -239,8 +240,8 @@ impl Loss {
     }
 }
 
-/// The managed resources that are left out of a stack which the forma declares with others: reconciling deletes them.
-/// `resources` may or may not have those that are left out.
+/// Reports the managed resources that were left out of a stack which the forma does declare: reconciling would delete
+/// them. `resources` may or may not include those that were left out.
 pub fn deletions(reports: &[Report], resources: &[FoundResource]) -> Vec<Report> {
     let left_out = || reports.iter().filter(|report| report.loss == Loss::LeftOut);
     let gone: BTreeSet<_> =

@@ -1,4 +1,4 @@
-//! What the classes of a schema package are made of, as the package's `writer.pkl` puts it out.
+//! The structure of a schema package's classes, as `writer.pkl` reports it.
 
 use serde::Deserialize;
 use serde_json::Value as Json;
@@ -7,18 +7,18 @@ use serde_json::Value as Json;
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct ClassShape {
-    /// The class among all others.
+    /// Its unique id.
     pub id: String,
     /// Its name.
     pub name: String,
     /// The package's module that declares it; `None` if it is another package's.
     pub module: Option<String>,
-    /// Whether there are no objects of this very class.
+    /// Whether the class is abstract.
     #[serde(rename = "Abstract")]
     pub is_abstract: bool,
     /// The class that it extends.
     pub superclass: Option<String>,
-    /// Its resource type, if it is one's class.
+    /// Its resource type, if it is a resource class.
     #[serde(rename = "Type")]
     pub type_name: Option<String>,
     /// Whether resources of that type are extracted.
@@ -28,7 +28,7 @@ pub struct ClassShape {
     pub keeps: bool,
     /// The properties whose values are sent.
     pub members: Vec<MemberShape>,
-    /// What a reference to a resource of this class can be asked for.
+    /// The properties that a reference to such a resource can select.
     pub references: Vec<ReferenceShape>,
     /// Where the computed keys come from, if this is a plain class such as a configuration or a tag.
     pub sources: Vec<SourceShape>,
@@ -43,7 +43,7 @@ pub struct MemberShape {
     pub name: String,
     /// Its key on the wire.
     pub key: String,
-    /// What values it takes.
+    /// The values that it accepts.
     #[serde(rename = "Type")]
     pub takes: TypeShape,
     /// Whether it is a secret.
@@ -55,19 +55,19 @@ pub struct MemberShape {
     pub required: bool,
     /// Whether it can be set.
     pub settable: bool,
-    /// How what is sent is made from the value.
+    /// The transformation from the declared value to the sent one.
     pub sent: String,
-    /// Whether it has a value if nothing is said.
+    /// Whether it has a value when it is not set.
     pub valued: bool,
-    /// Whether a body adds to nothing that the property has by itself.
+    /// Whether the property has no contents of its own that an amending body would add to.
     pub amendable: bool,
-    /// Whether [`default`](Self::default) is what it has if nothing is said, whatever else is.
+    /// Whether it always has the value [`default`](Self::default) when it is not set, regardless of other properties.
     pub has_default: bool,
-    /// What is sent if nothing is said.
+    /// The value that is sent when it is not set.
     pub default: Json,
 }
 
-/// What values a property takes.
+/// The values that a property accepts.
 #[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct TypeShape {
@@ -75,35 +75,35 @@ pub struct TypeShape {
     pub alternatives: Vec<Alternative>,
 }
 
-/// One of the kinds of values that a property takes.
+/// One member of a property's union type.
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct Alternative {
-    /// Which.
+    /// The kind of value.
     pub kind: Kind,
     /// The class of an object.
     pub class: Option<String>,
-    /// The text that a literal is.
+    /// The string of a literal type.
     pub literal: Option<String>,
-    /// What the members of a collection are.
+    /// The element type of a collection.
     pub element: Option<TypeShape>,
 }
 
-/// A kind of values.
+/// A kind of value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Any text.
+    /// Any string.
     Text,
-    /// One text.
+    /// One particular string.
     Literal,
     /// Whole numbers.
     Int,
     /// Numbers with a fraction.
     Float,
-    /// Both.
+    /// Integers and floats.
     Number,
-    /// Truth values.
+    /// Booleans.
     Boolean,
     /// A `Listing`.
     Listing,
@@ -117,7 +117,7 @@ pub enum Kind {
     Map,
     /// An object of a class.
     Object,
-    /// An object without one.
+    /// An object without a class.
     Dynamic,
     /// Anything.
     Any,
@@ -125,9 +125,9 @@ pub enum Kind {
     Reference,
     /// A value that may be secret.
     Secret,
-    /// A text with references.
+    /// A string with embedded references.
     Embedded,
-    /// What can't be sent.
+    /// A value that cannot be sent.
     Other,
 }
 
@@ -139,23 +139,23 @@ pub struct ReferenceShape {
     pub name: String,
     /// The path of the property.
     pub property: String,
-    /// What can be asked for in it.
+    /// The selectors that the reference supports.
     pub kind: ReferenceKind,
 }
 
-/// What a reference can be asked for.
+/// The selectors that a reference supports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReferenceKind {
-    /// Nothing within it.
+    /// None.
     Value,
-    /// What it has for a key.
+    /// A key.
     Mapping,
     /// Its elements.
     Listing,
-    /// A value in the JSON text that it is.
+    /// A path into the JSON string that it holds.
     Secret,
-    /// The secret that it has for a key, and nothing else.
+    /// A key, which is required and selects a secret.
     Secrets,
 }
 
@@ -167,15 +167,15 @@ pub struct SourceShape {
     pub key: String,
     /// The properties that it depends on.
     pub members: Vec<String>,
-    /// What is put before the only property's value; `None` if the key isn't made so.
+    /// The string before the value of its single source property. `None` if the key is not computed that way.
     pub prefix: Option<String>,
-    /// What is put behind it.
+    /// The string after that value.
     pub suffix: Option<String>,
-    /// What values the only property takes.
+    /// The values that the single source property accepts.
     #[serde(rename = "Type")]
     pub takes: Option<TypeShape>,
     /// Whether that property is a secret.
     pub opaque: bool,
-    /// What it has if nothing is said.
+    /// Its value when nothing is set.
     pub bare: Json,
 }

@@ -1,4 +1,4 @@
-//! Whether what a forma declares is there in the version of the API that its target speaks.
+//! Checks that a forma uses only types and fields that exist in the API versions of its targets.
 
 use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionError, speaks};
 use crate::desire::properties_path;
@@ -7,11 +7,11 @@ use crate::{Forma, Resource, Schemas};
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Path, Segment, TargetName};
 use std::collections::BTreeMap;
 
-/// Finds the types and fields that the version of a resource's target does not have, and versions without a schema, each
-/// at its place. `existing` has the targets that are known besides the forma's own; a resource at any other is passed over.
+/// Reports the types and fields that the version of a resource's target lacks, and versions without a schema.
+/// `existing` has the known targets besides the forma's own. Resources on any other target are skipped.
 ///
 /// # Errors
-/// Why a schema can't be read, in words.
+/// A message if a schema cannot be read.
 pub fn check(forma: &Forma, existing: Configs, schemas: &dyn Schemas) -> Result<Diagnostics, String> {
     let manifests = schemas.versions();
     let mut configs = existing;

@@ -1,11 +1,11 @@
-//! What a package's resource types are in one version of its API and in another.
+//! Compares a package's resource types in two versions of its API.
 
 use crate::extract::ResourceDescriptor;
 use serde::Serialize;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is otherwise in a later version.
+/// The differences between an earlier and a later version.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct SchemaDiff {
     /// The types that only the later one has, sorted.
@@ -16,7 +16,7 @@ pub struct SchemaDiff {
     pub changed: Vec<TypeDiff>,
 }
 
-/// What is otherwise of a type. A field within an object that is new, or gone, is not listed beside that.
+/// The differences in one type. The fields inside an added or removed object are not listed separately.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TypeDiff {
     /// The type.
@@ -26,14 +26,13 @@ pub struct TypeDiff {
     pub added: Vec<String>,
     /// The fields that only the earlier version has, sorted.
     pub removed: Vec<String>,
-    /// The fields that have another name.
+    /// The renamed fields.
     pub renamed: Vec<Renamed>,
-    /// The fields that are treated otherwise, sorted.
+    /// The fields whose hints changed, sorted.
     pub changed: Vec<ChangedField>,
 }
 
-/// A field with another name: what goes under the one and comes under the other, at the same place, is described in the
-/// same words and treated the same.
+/// A renamed field: a removed and an added field of the same object that have the same description and hints.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Renamed {
     /// Its earlier name.
@@ -42,28 +41,28 @@ pub struct Renamed {
     pub to: String,
 }
 
-/// A field that is treated otherwise.
+/// A field whose hints changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ChangedField {
     /// The field.
     pub field: String,
-    /// The hints that are otherwise.
+    /// The changed hints.
     pub hints: Vec<ChangedHint>,
 }
 
-/// A hint that is otherwise.
+/// A changed hint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ChangedHint {
     /// The name of the `FieldHint` field.
     pub hint: String,
-    /// What it is in the earlier version.
+    /// Its value in the earlier version.
     pub before: Value,
-    /// What it is in the later version.
+    /// Its value in the later version.
     pub after: Value,
 }
 
 impl SchemaDiff {
-    /// What is otherwise in the types of a later version.
+    /// Compares the types of an earlier and a later version.
     pub fn between(before: &[ResourceDescriptor], after: &[ResourceDescriptor]) -> Self {
         let (before, after) = (by_name(before), by_name(after));
         let only = |left: &BTreeMap<&str, &ResourceDescriptor>, right: &BTreeMap<&str, _>| {
@@ -77,7 +76,7 @@ impl SchemaDiff {
         }
     }
 
-    /// Whether nothing is otherwise.
+    /// Whether there are no differences.
     pub fn is_empty(&self) -> bool {
         self.added.is_empty() && self.removed.is_empty() && self.changed.is_empty()
     }
@@ -127,7 +126,7 @@ fn topmost<'a>(fields: impl Iterator<Item = &'a String>) -> BTreeSet<String> {
     fields.iter().filter(|field| !is_within(field)).map(|field| (*field).clone()).collect()
 }
 
-/// Pairs of a field that goes and one that comes which are the same but for their names, where that is clear.
+/// Pairs each removed field with an added one that differs only in name, if the match is unambiguous.
 fn renamed(
     before: &ResourceDescriptor,
     after: &ResourceDescriptor,

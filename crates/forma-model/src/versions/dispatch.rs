@@ -1,4 +1,4 @@
-//! Which modules an extract reads, and with which of them it writes each target's resources.
+//! Selects the schema modules that an extract reads, and the API version for each target.
 
 use super::{Narrowing, SchemaManifest, Speaker, VersionError, Versions, resolve, speaks};
 use formwork_model::{Expr, TargetName};
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 /// The namespace and the configuration of each target.
 pub type Configs = BTreeMap<TargetName, (String, Expr)>;
 
-/// Where the project of an extracted forma takes its schema packages from.
+/// The source of the schema packages in an extracted project.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SchemaLocation {
     /// From the plugins that are installed, each narrowed to one version.
@@ -25,10 +25,10 @@ pub struct Dispatch {
 }
 
 impl Dispatch {
-    /// The versions for resources at these targets. `manifests` has the packages that are versioned, by namespace.
+    /// Selects the versions for resources on these targets. `manifests` has the versioned packages, by namespace.
     ///
     /// # Errors
-    /// A target says a version that its package does not have, or two say different ones of a local package.
+    /// A target sets a version that its package lacks, or two targets set different versions of a local package.
     pub fn of(
         configs: &Configs,
         manifests: &BTreeMap<String, SchemaManifest>,
@@ -58,7 +58,7 @@ impl Dispatch {
         self.namespaces.get(&namespace.to_uppercase()).map_or_else(Narrowing::none, Narrowing::to)
     }
 
-    /// The version that a target speaks, if its package has several.
+    /// Returns the API version of a target, if its package has several.
     pub fn version(&self, target: &TargetName) -> Option<&str> {
         self.targets.get(target).map(String::as_str)
     }

@@ -1,4 +1,4 @@
-//! Which versions a package has: the names of its directories say so.
+//! The versions of a package, taken from the names of its directories.
 
 use std::cmp::Ordering;
 
@@ -7,13 +7,13 @@ use std::cmp::Ordering;
 pub struct SchemaManifest {
     /// The names of the directories, lowest version first.
     pub versions: Vec<String>,
-    /// The version of targets that say none: the highest.
+    /// The default version, which is the highest.
     pub default: String,
 }
 
 impl SchemaManifest {
-    /// The manifest of a package whose directory has directories of these names; `None` if no name is a version's, so
-    /// that the package has one schema for all.
+    /// Builds the manifest from the names of a package's directories. Returns `None` if none is a version, in which
+    /// case the package has a single schema.
     pub fn of<'a>(directories: impl IntoIterator<Item = &'a str>) -> Option<Self> {
         let mut versions: Vec<String> =
             directories.into_iter().filter(|name| is_version(name)).map(str::to_owned).collect();
@@ -44,7 +44,7 @@ pub fn is_version(name: &str) -> bool {
     !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit()) && more != Some("")
 }
 
-/// How two versions are ordered: number by number, what has a pre-release tag before what has none.
+/// Compares two versions number by number. A version with a pre-release tag comes before the same one without.
 pub fn version_order(left: &str, right: &str) -> Ordering {
     let (left_core, left_tag) = parts(left);
     let (right_core, right_tag) = parts(right);

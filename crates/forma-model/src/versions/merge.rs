@@ -1,12 +1,13 @@
-//! One description of a type for all versions of its API.
+//! Merges the descriptors of a type across API versions.
 
 use super::version_order;
 use crate::extract::ResourceDescriptor;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-/// Each type once, by name, as it is planned at a target of any version: with every field that some version has, treated
-/// as the newest of those says, and required only where all versions require it.
+/// Returns one descriptor for each type, sorted by name, that suits a target of any version. It has every field of
+/// any version, with the hints of the newest version that has it. A field is required only if all versions require
+/// it.
 pub fn merged(mut types: Vec<ResourceDescriptor>) -> Vec<ResourceDescriptor> {
     types.sort_by(|left, right| match (&left.version, &right.version) {
         (Some(left), Some(right)) => version_order(right, left),

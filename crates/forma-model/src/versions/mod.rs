@@ -1,9 +1,9 @@
 //! Schema packages with one tree of modules for each version of an API.
 //!
-//! Which versions there are ([`SchemaManifest`]), which one a namespace's targets speak ([`resolve`]), which modules that
-//! leaves an extract ([`Dispatch`], [`Narrowing`]), what a forma says that its targets' versions lack ([`check`]), what a
-//! type is across versions ([`merged`]), what of a package's layout makes trouble ([`pitfalls`]), and how two versions
-//! differ ([`SchemaDiff`]).
+//! [`SchemaManifest`] lists the versions, and [`resolve`] picks the one that a namespace's targets use. [`Dispatch`]
+//! and [`Narrowing`] select the modules for an extract. [`check()`] finds types and fields that a target's version
+//! lacks, [`merged`] combines a type across versions, [`pitfalls()`] finds layout mistakes, and [`SchemaDiff`]
+//! compares two versions.
 
 mod check;
 mod diff;

@@ -1,8 +1,8 @@
-//! Which modules of a package are looked at.
+//! Selects the modules of a package to read.
 
 use super::is_version;
 
-/// What of a package's modules counts: all, or those of one version with the ones that all versions share.
+/// A selection of a package's modules: all of them, or those of one version plus the shared ones.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub struct Narrowing {
     version: Option<String>,
@@ -46,7 +46,7 @@ impl Narrowing {
         self.globs().iter().map(|glob| format!("@{package}/{glob}")).collect()
     }
 
-    /// Whether a module, by its path in the package, counts.
+    /// Whether the module at this path in the package is selected.
     pub fn contains(&self, module: &str) -> bool {
         let Some(version) = &self.version else { return true };
         match module.split_once('/') {
@@ -55,7 +55,7 @@ impl Narrowing {
         }
     }
 
-    /// The version that a module is of, if it is of one.
+    /// Returns the version that a module belongs to, if any.
     pub fn version_of(module: &str) -> Option<&str> {
         module.split('/').find(|segment| is_version(segment))
     }

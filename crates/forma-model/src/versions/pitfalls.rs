@@ -3,7 +3,7 @@
 use super::is_version;
 use std::collections::BTreeSet;
 
-/// A part of a layout that makes trouble.
+/// A mistake in a package's layout.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Pitfall {
     /// A module of the root has the name of one in a version's tree, so that whoever imports both gets longer names.
@@ -16,7 +16,7 @@ pub enum Pitfall {
         /// The first module of a version's tree that has its name.
         versioned: String,
     },
-    /// A directory that is meant as a version is not seen as one.
+    /// A directory looks like a version but is not recognised as one.
     #[error("`{directory}/` is not seen as a version: call it `{should_be}`")]
     VersionName {
         /// The directory.
@@ -26,7 +26,7 @@ pub enum Pitfall {
     },
 }
 
-/// What makes trouble in a package with modules of these paths, relative to the package.
+/// Finds the layout mistakes of a package, given the relative paths of its modules.
 pub fn pitfalls<'a>(modules: impl IntoIterator<Item = &'a str>) -> Vec<Pitfall> {
     let modules: BTreeSet<&str> = modules.into_iter().collect();
     let mut found = BTreeSet::new();

@@ -1,15 +1,15 @@
-//! Which version each namespace's targets speak.
+//! Determines the API version that each namespace's targets use.
 
 use super::SchemaManifest;
 use formwork_model::{Expr, Json, Segment, TargetName};
 use std::collections::BTreeMap;
 
-/// A target, as far as it says which version of its API it speaks.
+/// The parts of a target that determine its API version.
 #[derive(Clone, Debug)]
 pub struct Speaker<'a> {
     /// The target.
     pub target: &'a TargetName,
-    /// The namespace of the types that live there.
+    /// The namespace of its resource types.
     pub namespace: &'a str,
     /// Its configuration, as it is sent to the plugin.
     pub config: &'a Expr,
@@ -18,7 +18,7 @@ pub struct Speaker<'a> {
 /// The version of each namespace that has one, by namespace.
 pub type Versions = BTreeMap<String, String>;
 
-/// Why no version can be chosen.
+/// An error in choosing a version.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum VersionError {
     /// One package can be narrowed to one version only.
@@ -52,7 +52,7 @@ pub enum VersionError {
 }
 
 impl VersionError {
-    /// What a person can do about it.
+    /// Returns a hint on how to fix it.
     pub fn hint(&self) -> String {
         match self {
             Self::Conflict { .. } => {
@@ -63,7 +63,7 @@ impl VersionError {
     }
 }
 
-/// The keys under which a configuration says its version, whatever its class is.
+/// The configuration keys that set the API version.
 pub const VERSION_KEYS: [&str; 2] = ["ApiVersion", "apiVersion"];
 
 /// The version of each namespace: the one that its targets set, or else the package's default. A namespace without one
@@ -72,7 +72,7 @@ pub const VERSION_KEYS: [&str; 2] = ["ApiVersion", "apiVersion"];
 /// `manifests` has the packages that are versioned, by namespace. Only namespaces that a target has are resolved.
 ///
 /// # Errors
-/// Two targets of a namespace say different versions, or one says a version that its package does not have.
+/// Two targets of a namespace set different versions, or one sets a version that its package lacks.
 pub fn resolve(
     targets: &[Speaker<'_>],
     manifests: &BTreeMap<String, SchemaManifest>,
@@ -108,11 +108,11 @@ pub fn resolve(
     Ok(versions)
 }
 
-/// The version that one target speaks, with the versions that there are: what its configuration says, or else the
-/// package's default; `None` if its package isn't versioned, or if only a reference knows the version.
+/// Returns the manifest and the API version of a target: the configured version, or else the package's default.
+/// Returns `None` if the package is not versioned or the version comes from a reference.
 ///
 /// # Errors
-/// It says one that its package does not have.
+/// The target sets a version that its package lacks.
 pub fn speaks<'m>(
     speaker: &Speaker<'_>,
     manifests: &'m BTreeMap<String, SchemaManifest>,
@@ -142,7 +142,7 @@ fn manifest_of<'m>(
 /// What a configuration says of its version.
 enum Said {
     Nothing,
-    /// What a reference resolves to.
+    /// The version comes from a reference.
     Later,
     Version(String),
 }

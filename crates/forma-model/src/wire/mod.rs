@@ -18,13 +18,13 @@ use serde::Deserialize;
 use std::collections::HashMap;
 use std::sync::Arc;
 
-/// Why a JSON text is no forma.
+/// An error in reading a forma from JSON.
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
-    /// It is of another shape.
+    /// The JSON has the wrong shape.
     #[error("this is no forma in JSON")]
     Shape(#[from] serde_json::Error),
-    /// A resource whose type nothing is said of.
+    /// A resource's type has no schema.
     #[error("the resource `{label}` has no `Schema`, and `Schemas` has none of its type `{type_name}`")]
     NoSchema {
         /// The resource.
@@ -32,7 +32,7 @@ pub enum WireError {
         /// Its type.
         type_name: String,
     },
-    /// A value that means nothing.
+    /// A value is invalid.
     #[error("{path}: {message}")]
     Value {
         /// Where.
@@ -128,26 +128,26 @@ fn yes() -> bool {
     true
 }
 
-/// The forma that a JSON text is.
+/// Reads a forma from JSON text.
 ///
 /// # Errors
-/// It is none.
+/// The text is not a valid forma.
 pub fn read(text: &[u8], project: &ProjectId) -> Result<Forma, WireError> {
     from_document(serde_json::from_slice(text)?, project)
 }
 
-/// The forma that a JSON value is.
+/// Reads a forma from a JSON value.
 ///
 /// # Errors
-/// It is none.
+/// The value is not a valid forma.
 pub fn from_json(json: Json, project: &ProjectId) -> Result<Forma, WireError> {
     from_document(serde_json::from_value(json)?, project)
 }
 
-/// One value, as [`write_value`] wrote it.
+/// Reads one value that [`write_value`] wrote.
 ///
 /// # Errors
-/// It has a reference that is incomplete.
+/// The value has an incomplete reference.
 pub fn read_value(json: Json, project: &ProjectId) -> Result<Expr, WireError> {
     Reader { project, shared: HashMap::new(), known: HashMap::new() }.value(json, &Path::root())
 }
@@ -247,7 +247,7 @@ impl Reader<'_> {
         })
     }
 
-    /// The schema of a resource: each is held once, however many resources bring it along.
+    /// Returns the schema of a resource. Equal schemas are shared.
     fn schema(
         &mut self,
         own: Option<Schema>,

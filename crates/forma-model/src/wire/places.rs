@@ -1,8 +1,8 @@
-//! The places of a forma's values, beside its JSON.
+//! The source locations of a forma's values, sent alongside its JSON.
 //!
-//! All nodes stand in one text of numbers, each before what is in it: seven numbers, then its members, each after the
-//! position of its name. Nested like the values they would be too deep for readers of JSON, and as a JSON array they would
-//! take a reader several times the time and memory of the forma itself.
+//! All nodes are encoded in one string of numbers, in pre-order: seven numbers for a node, then its members, each
+//! preceded by the index of its name. Nested JSON would be too deep for JSON parsers, and a JSON array would take
+//! several times the time and memory of the forma itself.
 
 use formwork_model::{Children, Json, Members, SourceFile, SourceMap, SourceNode, Span};
 use indexmap::IndexSet;
@@ -16,7 +16,7 @@ const DEEPEST: usize = 256;
 /// How many bytes the names of all members may have together. Each is hashed, and a short text can use a long one often.
 const MOST_NAMED: usize = 256 << 20;
 
-/// The places of a forma's values.
+/// The encoded source locations of a forma's values.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(rename_all = "PascalCase", deny_unknown_fields)]
 pub struct Places {
@@ -32,7 +32,7 @@ struct File {
     text: Arc<str>,
 }
 
-/// Why a list is none of places.
+/// The error for a malformed encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the places of the forma are not well formed")]
 pub struct Malformed;
@@ -41,7 +41,7 @@ pub struct Malformed;
 const NONE: (u32, u32) = (1, 0);
 
 impl Places {
-    /// The places of a source map.
+    /// Encodes a source map.
     pub fn of(map: &SourceMap) -> Self {
         let files = map.files.iter().map(|file| File { name: file.name.clone(), text: file.text.clone() });
         let mut places = Self { files: files.collect(), ..Self::default() };
@@ -49,7 +49,7 @@ impl Places {
         places
     }
 
-    /// As JSON.
+    /// Returns the encoding as JSON.
     pub fn to_json(&self) -> Json {
         serde_json::to_value(self).unwrap_or_default()
     }
@@ -85,10 +85,10 @@ impl Places {
         self.nodes.push(' ');
     }
 
-    /// The source map.
+    /// Decodes the source map.
     ///
     /// # Errors
-    /// If the list is not one that [`of`](Self::of) makes.
+    /// The encoding was not produced by [`of`](Self::of).
     pub fn into_map(self) -> Result<SourceMap, Malformed> {
         let mut items = self.nodes.split_ascii_whitespace();
         let root = node(&mut items, &mut Names { all: self.names, left: MOST_NAMED }, 0)?;

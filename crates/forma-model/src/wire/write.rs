@@ -1,6 +1,6 @@
-//! A forma as JSON that says as much as its evaluated values do.
+//! Writes a forma as JSON without losing information.
 //!
-//! Secrets stand in it in the clear: it goes to whoever applies it, and nowhere else.
+//! The output of [`write()`] contains secrets in the clear. Send it only to the server that applies it.
 
 use crate::forma::{Forma, Resource, Target};
 use crate::references;
@@ -8,12 +8,12 @@ use formwork_model::{Expr, ExprLeaf, Json, Visibility};
 use serde_json::{Map, json};
 use std::borrow::Cow;
 
-/// A forma in JSON, each schema once.
+/// Writes a forma as JSON, with each schema once.
 pub fn write(forma: &Forma) -> Json {
     written(forma, Secrets::Clear)
 }
 
-/// The same as people may see it: what stands for a secret says so.
+/// Writes a forma as JSON for display, with its secrets masked.
 pub fn masked(forma: &Forma) -> Json {
     written(forma, Secrets::Masked)
 }

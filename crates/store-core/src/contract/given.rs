@@ -1,4 +1,4 @@
-//! Small records to test with.
+//! Small records for use in tests.
 
 use crate::{
     AuditRecord, Begin, Begun, Finish, LeaseGuard, Link, ListQuery, NewObject, ObservationWrite, OwnedObject,

@@ -1,19 +1,18 @@
-//! Faults that a store in memory can be told to have.
+//! Faults that tests can inject into the in-memory store.
 
 use crate::StoreError;
 
 /// A fault, for one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Fault {
-    /// Nothing is stored, and the caller learns of a fault.
+    /// Nothing is stored, and the call fails.
     FailBefore,
-    /// The write is stored and durable, and yet the caller learns of a fault: its outcome is
-    /// unknown to them.
+    /// The write is durable, but the call fails, so the caller does not know its outcome.
     FailAfter,
     /// The process dies in the middle of the write. A transaction is atomic, so nothing of it is
     /// there afterwards; until [`MemStore::crash`](crate::MemStore::crash) every call fails.
     Torn,
-    /// Just before the write a stranger takes the leases of its stacks over.
+    /// Another process takes over the leases of the write's stacks just before it.
     LeaseLost,
 }
 

@@ -34,7 +34,7 @@ pub enum Durability {
     None,
 }
 
-/// How a store in memory behaves.
+/// The options of an in-memory store.
 #[derive(Clone)]
 pub struct MemOptions {
     /// Its clock.
@@ -104,9 +104,8 @@ impl MemStore {
         Self { shared: Arc::new(shared) }
     }
 
-    /// Ends the process that has this store, and answers the store as the next one finds it: with
-    /// what was durable. Every later call through this handle or a clone of it fails. Faults that
-    /// are still scheduled, and the count of writes, pass to the new store.
+    /// Simulates a crash, and returns the store as the next process finds it, with only the durable writes. Every
+    /// later call through this handle or a clone of it fails. Scheduled faults and the count of writes carry over.
     #[must_use]
     pub fn crash(&self) -> Self {
         let mut inner = self.shared.lock();
@@ -118,24 +117,24 @@ impl MemStore {
         Self::with(self.shared.options.clone(), left)
     }
 
-    /// An independent store with the same contents, faults included; this one lives on.
+    /// Returns an independent copy, including scheduled faults.
     #[must_use]
     pub fn fork(&self) -> Self {
         Self::with(self.shared.options.clone(), self.shared.lock().clone())
     }
 
-    /// Makes durable what was acknowledged, under [`Durability::None`].
+    /// Makes the acknowledged writes durable, under [`Durability::None`].
     pub fn flush(&self) {
         self.shared.lock().flush(self.shared.options.durability);
     }
 
-    /// How many writes there were, failed ones included: every call of [`Store`](crate::Store)
-    /// that may change something counts one.
+    /// Returns the number of writes, including failed ones. Every call of [`Store`](crate::Store) that may change
+    /// something counts as one.
     pub fn writes(&self) -> u64 {
         self.shared.lock().writes
     }
 
-    /// Lets the next write fail that has no fault yet.
+    /// Schedules a fault for the next write that has none yet.
     pub fn fail_next(&self, fault: Fault) {
         let mut inner = self.shared.lock();
         let mut number = inner.writes;
@@ -145,7 +144,7 @@ impl MemStore {
         inner.faults.insert(number, fault);
     }
 
-    /// Lets the write with this number (from 0, see [`writes`](Self::writes)) fail.
+    /// Schedules a fault for the write with this number, counted from 0 like [`writes`](Self::writes).
     pub fn fail_at(&self, number: u64, fault: Fault) {
         self.shared.lock().faults.insert(number, fault);
     }

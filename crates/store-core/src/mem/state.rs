@@ -1,4 +1,4 @@
-//! All that a store in memory holds.
+//! The contents of the in-memory store.
 
 use super::table::Table;
 use crate::backend::Lease;

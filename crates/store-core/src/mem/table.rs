@@ -1,4 +1,4 @@
-//! A map that can go back to where its transaction began.
+//! A map that can roll back to the start of its transaction.
 
 use std::collections::BTreeMap;
 use std::ops::RangeBounds;

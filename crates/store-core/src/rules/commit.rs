@@ -1,4 +1,4 @@
-//! Units of a running operation, and what becomes of its history.
+//! Commits the units of a running operation, and compacts old journals.
 
 use super::{lease, objects, rows};
 use crate::backend::{Lease, Stored, Tables};

@@ -1,4 +1,4 @@
-//! The logical digest: what must not change when something only reads (INV-5).
+//! The logical digest, with which tests prove that a read-only command changed nothing (INV-5).
 
 use crate::backend::{Stored, Tables};
 use sha2::{Digest as _, Sha256};

@@ -1,5 +1,5 @@
-//! What a store promises, written once over [`Tables`](crate::backend::Tables): memory, SQLite and
-//! PostgreSQL only keep and find records.
+//! The rules of a store, written once against [`Tables`](crate::backend::Tables). The memory, SQLite and PostgreSQL
+//! backends only store and find records.
 
 mod begin;
 mod commit;

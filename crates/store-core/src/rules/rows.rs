@@ -1,4 +1,4 @@
-//! Writing ledger rows: revisions, references, and what observers may add.
+//! Writes ledger rows, with their revisions, references and observations.
 
 use crate::backend::{RowHead, Standing, Stored, Tables, is_going};
 use crate::{Claim, LeaseGuard, ObservationWrite, OwnedObject, StoreError};
