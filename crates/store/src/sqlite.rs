@@ -3,11 +3,8 @@
 //! Write-ahead log with `synchronous=FULL`: a commit is one fsync, and readers never wait for the
 //! writer. Several processes may use one file; their writers take turns.
 
-use crate::sql::{
-    Connection, Control, Dialect, Param, SqlReader, SqlRow, SqlStore, SqlTx, migrate, readers,
-    require_known_format,
-};
-use crate::{Clock, Reader, StoreError, SystemClock};
+use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
+use crate::{Clock, StoreError, SystemClock};
 use formwork_model::Timestamp;
 use formwork_store_core::backend::Stored;
 use rusqlite::config::DbConfig;
@@ -75,30 +72,6 @@ impl SqliteStore {
             .map(|_| SqliteConnection::open(path, Role::Reader, options))
             .collect::<Stored<_>>()?;
         Self::over(writer, readers)
-    }
-
-    /// Opens the reading side of a store for a command that only reads: `None` if there is no
-    /// store, which is not made then (INV-5).
-    ///
-    /// # Errors
-    /// [`StoreError::Newer`], [`StoreError::Fault`].
-    pub fn open_read_only(
-        path: impl AsRef<Path>,
-        options: &SqliteOptions,
-    ) -> Result<Option<Arc<dyn Reader>>, StoreError> {
-        let path = path.as_ref();
-        if !path.try_exists().map_err(|error| fault("opened the store", error))? {
-            return Ok(None);
-        }
-        let mut connection = SqliteConnection::open(path, Role::Reader, options)?;
-        connection.control(Control::Begin)?;
-        let is_store = connection.has_tables()? && require_known_format(&mut connection)? > 0;
-        connection.control(Control::RollBack)?;
-        if !is_store {
-            return Ok(None);
-        }
-        let reader: Arc<SqlReader> = readers(vec![connection])?;
-        Ok(Some(reader))
     }
 }
 
@@ -171,15 +144,6 @@ impl SqliteConnection {
     }
 
     /// Whether this is more than an empty file.
-    fn has_tables(&mut self) -> Stored<bool> {
-        let mut found = false;
-        self.query("SELECT 1 FROM sqlite_schema WHERE name = 'meta'", &[], &mut |_| {
-            found = true;
-            Ok(())
-        })?;
-        Ok(found)
-    }
-
     fn run<T>(
         &mut self,
         sql: &str,

@@ -23,11 +23,6 @@ impl SchemaManifest {
         Some(Self { versions, default })
     }
 
-    /// The manifest of a package with modules of these paths, relative to the package.
-    pub fn of_modules<'a>(paths: impl IntoIterator<Item = &'a str>) -> Option<Self> {
-        Self::of(paths.into_iter().filter_map(|path| path.split_once('/')).map(|(directory, _)| directory))
-    }
-
     /// The package's spelling of a version, whether it is given with its `v` or without.
     pub fn find(&self, version: &str) -> Option<&str> {
         let found = self.versions.iter().find(|it| {

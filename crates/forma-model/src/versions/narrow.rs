@@ -19,11 +19,6 @@ impl Narrowing {
         Self { version: Some(version.into()) }
     }
 
-    /// The version, if there is one.
-    pub fn version(&self) -> Option<&str> {
-        self.version.as_deref()
-    }
-
     /// The patterns that find the modules, relative to the package.
     ///
     /// A version's tree needs two patterns, because `**` does not match files in the directory where it starts.
@@ -39,20 +34,6 @@ impl Narrowing {
     pub fn shared_globs(&self) -> Vec<String> {
         let directories = if self.version.is_some() { &["[!v]*", "v[!0-9]*"][..] } else { &[] };
         directories.iter().flat_map(|it| [format!("{it}/*.pkl"), format!("{it}/**/*.pkl")]).collect()
-    }
-
-    /// The patterns as a module imports them: `@k8s/*.pkl`, …, `@k8s/v1.34/**/*.pkl`.
-    pub fn imports(&self, package: &str) -> Vec<String> {
-        self.globs().iter().map(|glob| format!("@{package}/{glob}")).collect()
-    }
-
-    /// Whether the module at this path in the package is selected.
-    pub fn contains(&self, module: &str) -> bool {
-        let Some(version) = &self.version else { return true };
-        match module.split_once('/') {
-            None => true,
-            Some((directory, _)) => directory == version,
-        }
     }
 
     /// Returns the version that a module belongs to, if any.

@@ -55,14 +55,6 @@ fn a_plugin_without_version_directories_has_no_manifest() {
 }
 
 #[test]
-fn layout_contract_is_read_from_module_paths() {
-    let manifest =
-        SchemaManifest::of_modules(["target.pkl", "v1.33/k8s.pkl", "v1.34/k8s.pkl", "v1.34/apps/x.pkl"]);
-    assert_eq!(manifest.unwrap().versions, ["v1.33", "v1.34"]);
-    assert_eq!(SchemaManifest::of_modules(["v1.pkl"]), None, "a module is no directory");
-}
-
-#[test]
 fn priority_1_the_api_version_of_a_target_in_both_spellings() {
     for key in ["ApiVersion", "apiVersion"] {
         assert_eq!(resolved(&[("prod", "K8S", json!({ key: "v1.34" }))]), Ok(k8s("v1.34")));
@@ -113,20 +105,13 @@ fn a_version_that_the_package_lacks_is_refused_with_those_that_it_has() {
 
 #[test]
 fn glob_code_block_without_versions_takes_everything() {
-    assert_eq!(Narrowing::none().imports("k8s"), ["@k8s/*.pkl", "@k8s/**/*.pkl"]);
-    assert!(Narrowing::none().contains("v1.33/k8s.pkl") && Narrowing::none().contains("a/b.pkl"));
+    assert_eq!(Narrowing::none().globs(), ["*.pkl", "**/*.pkl"]);
 }
 
 #[test]
 fn glob_code_block_with_a_version_takes_the_root_and_its_tree() {
     let narrowed = Narrowing::to("v1.34");
-    assert_eq!(narrowed.imports("k8s"), ["@k8s/*.pkl", "@k8s/v1.34/*.pkl", "@k8s/v1.34/**/*.pkl"]);
-    for module in ["target.pkl", "shared.pkl", "v1.34/k8s.pkl", "v1.34/apps/deployment.pkl"] {
-        assert!(narrowed.contains(module), "{module}");
-    }
-    for module in ["v1.35/k8s.pkl", "v1.3/k8s.pkl", "other/v1.34/k8s.pkl"] {
-        assert!(!narrowed.contains(module), "{module}");
-    }
+    assert_eq!(narrowed.globs(), ["*.pkl", "v1.34/*.pkl", "v1.34/**/*.pkl"]);
 }
 
 /// The dispatch for targets that say these versions and are called by them.

@@ -13,8 +13,7 @@ mod worker;
 
 pub use store::SqlStore;
 
-pub(crate) use schema::{Dialect, migrate, require_known_format};
-pub(crate) use store::{SqlReader, readers};
+pub(crate) use schema::{Dialect, migrate};
 pub(crate) use worker::{Connection, Control};
 
 use crate::StoreError;

@@ -147,7 +147,7 @@ fn list_operations(tx: &mut dyn SqlTx) -> Stored<()> {
 }
 
 /// The store's format, if this program knows it; 0 for one that has no tables yet.
-pub(crate) fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
+fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
     let mut found = Ok(0);
     tx.query("SELECT value FROM meta WHERE key = 'format'", &[], &mut |row| {
         let text = row.text(0)?;

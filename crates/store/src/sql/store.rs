@@ -39,13 +39,9 @@ impl<Database> SqlStore<Database> {
         writer.control(Control::Commit)?;
         let signal = watch::Sender::new(newest);
         let writer = Writer::start(writer, signal.clone()).map_err(no_thread)?;
-        Ok(Self { writer, reader: readers(reading)?, signal, database: PhantomData })
+        let reader = Arc::new(SqlReader { readers: Readers::start(reading).map_err(no_thread)? });
+        Ok(Self { writer, reader, signal, database: PhantomData })
     }
-}
-
-/// A reading side over connections that are ready.
-pub(crate) fn readers<C: Connection>(connections: Vec<C>) -> Stored<Arc<SqlReader>> {
-    Ok(Arc::new(SqlReader { readers: Readers::start(connections).map_err(no_thread)? }))
 }
 
 fn no_thread(error: std::io::Error) -> StoreError {

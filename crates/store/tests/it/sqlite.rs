@@ -92,41 +92,12 @@ fn a_missing_directory_is_an_error_and_not_made() {
     assert!(!directory.path().join("missing").exists());
 }
 
-#[tokio::test]
-async fn reading_where_there_is_no_store_makes_none() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("store.db");
-    let options = SqliteOptions::default();
-    assert!(SqliteStore::open_read_only(&path, &options).unwrap().is_none());
-    assert_eq!(directory.path().read_dir().unwrap().count(), 0);
-    std::fs::write(&path, "").unwrap();
-    assert!(SqliteStore::open_read_only(&path, &options).unwrap().is_none(), "an empty file is no store");
-}
-
-#[tokio::test]
-async fn a_read_only_store_reads_what_another_process_writes() {
-    let file = File::new();
-    let reader = SqliteStore::open_read_only(file.path(), &file.options).unwrap().unwrap();
-    assert!(insert(&*file.store, object("a", 1.into())).await);
-    assert!(reader.object("a").await.unwrap().is_some());
-    let path = file.path();
-    let File { store, directory, .. } = file;
-    drop((store, reader));
-    let reader = SqliteStore::open_read_only(&path, &SqliteOptions::default()).unwrap().unwrap();
-    assert!(reader.object("a").await.unwrap().is_some(), "also when nobody has it open");
-    drop(directory);
-}
-
 #[test]
 fn a_newer_format_is_refused_and_left_alone() {
     let file = File::new();
     tamper(&file.path(), "UPDATE meta SET value = '99' WHERE key = 'format'");
-    for refused in [
-        SqliteStore::open(file.path(), &file.options).map(drop),
-        SqliteStore::open_read_only(file.path(), &file.options).map(drop),
-    ] {
-        assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 4 })), "{refused:?}");
-    }
+    let refused = SqliteStore::open(file.path(), &file.options).map(drop);
+    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 4 })), "{refused:?}");
 }
 
 #[tokio::test]
