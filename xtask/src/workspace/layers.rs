@@ -10,14 +10,15 @@ const ALLOWED: &[(&str, &str)] = &[
     ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
         platform engine store diagnostics plugin-conformance pkl-test pkl-external pkl-http http \
         pkl-project pkl-format pkl-core pkl-parser"),
-    ("server", "api control forma platform engine-core"),
+    ("server", "api control forma-model platform engine-core"),
     ("api", "http"),
     ("config", "plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
-    ("control", "forma formation platform handler engine engine-core planner identity store-core iam plugin"),
+    ("control", "forma-model formation platform handler engine engine-core planner identity store-core iam plugin"),
     ("plugin-host", "forma plugin pkl-project pkl-core pkl-parser"),
-    ("forma", "absorb pkl-project pkl-format pkl-core pkl-data pkl-parser"),
+    ("forma", "forma-model absorb pkl-project pkl-format pkl-core pkl-data pkl-parser"),
+    ("forma-model", ""),
     ("formation", "absorb diagnostics"),
     ("absorb", ""),
     ("platform", "store-core iam json-schema plugin"),
