@@ -7,8 +7,8 @@ use crate::Safeguards;
 use crate::conceal::blank;
 use crate::extract::{ConfigSchema, FieldHint, Schema};
 use formwork_model::{
-    Expr, ExprLeaf, Json, Label, NativeId, Path, ReplaceOrder, SourceFile, SourceMap, Span, TargetName,
-    TypeName,
+    Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder, SourceFile, SourceMap, Span,
+    TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -69,6 +69,12 @@ impl Forma {
         let named =
             || self.stacks.iter().map(|it| &*it.label).chain(self.known_stacks.iter().map(|it| &*it.label));
         named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
+    }
+
+    /// Returns the source location of a resource, or of one of its properties.
+    pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<Place> {
+        let property = property.map(|name| resource.path.key("Properties").key(name));
+        self.source_map.key_place(property.as_ref().unwrap_or(&resource.path))
     }
 
     /// Returns the source files with the quoted text of each secret masked, for use in diagnostics.

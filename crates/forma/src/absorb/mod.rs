@@ -69,14 +69,6 @@ impl FormaRequest<'_> {
     }
 }
 
-impl Forma {
-    /// Where one of its resources, or a property of that, is declared.
-    pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<Place> {
-        let property = property.map(|name| resource.path.key("Properties").key(name));
-        self.source_map.key_place(property.as_ref().unwrap_or(&resource.path))
-    }
-}
-
 /// The modules of a forma. Only those that are edited are parsed.
 struct Modules<'a> {
     editable: Editable<'a>,

@@ -8,7 +8,7 @@ use super::differences::{Comparison, Difference, Kind};
 use super::index::Index;
 use super::resources::about;
 use super::values::is_below;
-use super::{ExtractRequest, Extracted, FoundResource, FoundTarget, Loss, Report, attempt, deletions};
+use super::{ExtractRequest, Extracted, FoundTarget, Loss, Report, attempt, deletions};
 use crate::extract::{Fields, Schema};
 use crate::lower::evaluate_partly;
 use crate::{Forma, FormaRequest, Target};
