@@ -4,7 +4,7 @@ use crate::common::Home;
 use crate::plugins::formae::{apply, bucket, forma, names, project};
 use axum::http::{StatusCode, Uri};
 use formwork_plugin::Operation;
-use formwork_plugin_conformance::{FakeCloud, Moment};
+use formwork_plugin_fake_cloud::{Event, FakeCloud};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
@@ -15,7 +15,7 @@ fn declare(home: &Home, labels: &[&str]) {
 fn reads(cloud: &FakeCloud) -> usize {
     let log = cloud.snapshot().log;
     log.iter()
-        .filter(|line| line.operation == Some(Operation::Read) && line.moment == Moment::Received)
+        .filter(|line| matches!(line.event, Event::Received { operation: Some(Operation::Read), .. }))
         .count()
 }
 
@@ -55,7 +55,7 @@ fn a_refused_apply_still_prints_its_plan() {
     declare(&home, &["one"]);
     apply(&home, &[]).ok();
     let id = cloud.snapshot().objects.keys().next().expect("one").clone();
-    cloud.edit(&id, |properties| properties["size"] = json!(7));
+    cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(7))));
     let refused = apply(&home, &[]).exits(3).stderr;
     let (plan, _) = refused.split_once("DRIFTED").expect("the error");
     assert!(plan.contains("1 to update"), "{refused}");
