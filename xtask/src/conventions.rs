@@ -183,6 +183,11 @@ mod tests {
     }
 
     #[test]
+    fn this_repository_follows_the_conventions() {
+        check().unwrap_or_else(|error| panic!("{error}"));
+    }
+
+    #[test]
     fn citations_of_outside_documents_are_found() {
         for text in [
             "/// Replaces it (seed 4, \"Replacement\").",
