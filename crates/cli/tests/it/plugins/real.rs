@@ -22,7 +22,8 @@ pub(crate) fn world() -> (Home, PathBuf) {
 
 /// Installs a plugin of this repository, whose process is this program.
 pub(crate) fn install(home: &Home, name: &str) {
-    install_from(home, &repository(&format!("plugins/{name}")), name);
+    let folder = if name == "fake-cloud" { "testing" } else { "plugins" };
+    install_from(home, &repository(&format!("{folder}/{name}")), name);
 }
 
 /// The same for a plugin whose source is anywhere.

@@ -57,7 +57,7 @@ fn a_refused_apply_still_prints_its_plan() {
     let id = cloud.snapshot().objects.keys().next().expect("one").clone();
     cloud.edit(&id, |properties| drop(properties.insert("size".into(), json!(7))));
     let refused = apply(&home, &[]).exits(3).stderr;
-    let (plan, _) = refused.split_once("DRIFTED").expect("the error");
+    let (plan, _) = refused.split_once("error[").expect("the error");
     assert!(plan.contains("1 to update"), "{refused}");
 }
 
