@@ -65,7 +65,7 @@ pub use requests::{
     OnFailure, PlanFormation, UpdateFormation, UpdateProject, ValidateFormation,
 };
 pub use revision::FormationRevision;
-pub use state::{StackOutputs, StateCommand, StateEntry};
+pub use state::{StackOutputs, StateCommand, StateEntry, StateMove};
 pub use time::Time;
 pub use token::{NewToken, Token};
 pub use user::{AttachPolicies, AuditEntry, CreateUser, Credentials, Login, User, UserRole};

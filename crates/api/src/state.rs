@@ -53,6 +53,25 @@ pub struct StateCommand {
     pub plan_hash: Option<String>,
 }
 
+/// A request to give a resource another stack or label without calling a provider.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[non_exhaustive]
+pub struct StateMove {
+    /// The project; the default one if not given.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub project_id: Option<String>,
+    /// The resource, as `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub source: String,
+    /// Its new address in the same form, or `STACK/` to keep the label. A stack that does not exist is created.
+    pub destination: String,
+    /// Whether only to plan.
+    #[serde(default)]
+    pub simulate: bool,
+    /// The plan that was approved; another one is rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub plan_hash: Option<String>,
+}
+
 /// The outputs of one stack.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]

@@ -58,6 +58,7 @@ pub use error::ControlError;
 pub use forma::outputs::StackOutputs;
 pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
+pub use forma::state_move::MoveResource;
 pub use forma::{
     AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Origin, PlannedForma,
 };

@@ -21,7 +21,7 @@ pub use change::{Comparison, Verdict, diff, drift, is_same, is_seen_as, unabsorb
 pub use check::{PlanFault, check};
 pub use graph::{GraphEdge, GraphNode, Order, order};
 pub use moves::{Move, MoveFacts, possible_moves, referred_value};
-pub use planning::request_replacement;
+pub use planning::{RowMove, plan_move, request_replacement};
 #[doc(hidden)]
 pub use request::PlanOutput as Planning;
 pub use request::{Import, ImportKey, Imports, KnownStacks, PlanOutput, PlanRequest, plan};

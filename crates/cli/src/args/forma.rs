@@ -118,7 +118,7 @@ pub(crate) struct FormaApply {
     on_dependents: Dependents,
     #[command(flatten)]
     pub(crate) decisions: FormaDecisions,
-    /// Reconcile stacks that another project owns, and make this project their owner
+    /// Change stacks that another project owns, and own those that are reconciled
     #[arg(long, conflicts_with = "plan")]
     pub(crate) take_over: bool,
     /// The project

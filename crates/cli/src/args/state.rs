@@ -22,6 +22,9 @@ pub(crate) struct StateApproval {
     /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
+    /// Also change stacks that another project owns
+    #[arg(long)]
+    pub(crate) take_over: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -41,6 +44,17 @@ pub(crate) enum State {
         #[command(flatten)]
         scope: StateScope,
     },
+    /// Give a resource another label or stack, without changing its object
+    Mv {
+        /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
+        source: String,
+        /// The new LABEL or STACK/LABEL; STACK/ keeps the label
+        destination: String,
+        #[command(flatten)]
+        approval: StateApproval,
+        #[command(flatten)]
+        scope: StateScope,
+    },
     /// Stop managing resources, without deleting them
     Rm {
         /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
@@ -56,7 +70,10 @@ pub(crate) enum State {
 impl State {
     pub(crate) fn scope(&self) -> &StateScope {
         match self {
-            Self::List { scope, .. } | Self::Show { scope, .. } | Self::Rm { scope, .. } => scope,
+            Self::List { scope, .. }
+            | Self::Show { scope, .. }
+            | Self::Mv { scope, .. }
+            | Self::Rm { scope, .. } => scope,
         }
     }
 
@@ -64,7 +81,7 @@ impl State {
     pub(crate) fn only_reads(&self) -> bool {
         match self {
             Self::List { .. } | Self::Show { .. } => true,
-            Self::Rm { approval, .. } => approval.simulate,
+            Self::Mv { approval, .. } | Self::Rm { approval, .. } => approval.simulate,
         }
     }
 }

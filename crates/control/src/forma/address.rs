@@ -1,7 +1,7 @@
 //! How a user names one resource: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
 
 use crate::ControlError;
-use formwork_model::Suggest;
+use formwork_model::{Suggest, name_problem};
 
 /// The most candidates that an error lists.
 const MOST_LISTED: usize = 10;
@@ -56,9 +56,79 @@ pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize
     }
 }
 
+/// The stack and the label that the destination of a move names: `LABEL`, `STACK/`, `STACK/LABEL` or
+/// `STACK/TYPE/LABEL`. What it leaves out is the source's. A stack's label ends at the first slash, unless the type
+/// follows later or it is one of `stacks`.
+///
+/// # Errors
+/// `VALIDATION_FAILED` for another type, or a label that is not allowed.
+pub(super) fn destination<'a>(
+    name: &'a str,
+    source: Address<'a>,
+    stacks: &[&'a str],
+    is_type: impl Fn(&str) -> bool,
+) -> Result<Address<'a>, ControlError> {
+    let invalid = |why: String| ControlError::validation(format!("Cannot move to `{name}`: {why}."));
+    let in_stack = |stack: &&'a str| Some((*stack, name.strip_prefix(*stack)?.strip_prefix('/')?));
+    let known = stacks.iter().filter_map(in_stack).max_by_key(|(stack, _)| stack.len());
+    let (stack, label) = if let Some(parts) = name.split_once(&format!("/{}/", source.type_name)) {
+        parts
+    } else if let Some((stack, label)) = known.or_else(|| name.split_once('/')) {
+        if let Some((other, _)) = label.split_once('/').filter(|(first, _)| is_type(first)) {
+            return Err(invalid(format!(
+                "a move cannot change the type `{}` to `{other}`",
+                source.type_name
+            )));
+        }
+        (stack, label)
+    } else {
+        (source.stack, name)
+    };
+    if name.is_empty() || stack.is_empty() || stack.starts_with('$') {
+        return Err(invalid(
+            "write `LABEL`, `STACK/LABEL` or `STACK/`; a stack cannot begin with `$`".to_owned(),
+        ));
+    }
+    let label = if label.is_empty() { source.label } else { label };
+    for (what, text, old) in [("stack", stack, source.stack), ("label", label, source.label)] {
+        if let Some(problem) = name_problem(text).filter(|_| text != old) {
+            return Err(invalid(format!("the {what} {problem}")));
+        }
+    }
+    Ok(Address { stack, label, ..source })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn moved(name: &str) -> Result<String, String> {
+        let source = Address { stack: "a", type_name: "T", label: "db" };
+        let to = destination(name, source, &["a", "eu/prod"], |name| ["T", "U"].contains(&name));
+        to.map(|it| format!("{} {}", it.stack, it.label)).map_err(|error| error.message)
+    }
+
+    #[test]
+    fn a_destination_takes_what_it_leaves_out_from_the_source() {
+        for (name, expected) in [
+            ("new", "a new"),
+            ("b/", "b db"),
+            ("b/new", "b new"),
+            ("b/T/new", "b new"),
+            ("a/etc/hosts", "a etc/hosts"),
+            ("eu/prod/new", "eu/prod new"),
+            ("us/prod/T/new", "us/prod new"),
+        ] {
+            assert_eq!(moved(name).as_deref(), Ok(expected), "{name}");
+        }
+    }
+
+    #[test]
+    fn a_destination_with_another_type_or_an_invalid_name_is_rejected() {
+        for name in ["", "/new", "$targets/new", "b/U/new", "new ", "b\n/new"] {
+            assert!(moved(name).is_err_and(|message| message.starts_with("Cannot move to")), "{name}");
+        }
+    }
 
     fn found(name: &str) -> Result<usize, String> {
         let at = |stack, type_name, label| Address { stack, type_name, label };

@@ -197,7 +197,7 @@ impl Control {
         let mut named = request.what.named();
         named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
         let permits = self.permit_stacks(p, DESTROY, &project, &named).await?;
-        let warnings = self.check_origin(&project, request, &all, &asked).await?;
+        let warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
         if !along.is_empty() && !may_go_along {
             return Err(still_referenced(&request.what, &along));
         }
@@ -239,24 +239,27 @@ impl Control {
         .await
     }
 
-    /// Checks the request's origin against the stacks that it names or finds. Those that it only cascades to have
-    /// their own flag.
+    /// Checks the request's origin against the stacks that it names, finds or cascades to.
     async fn check_origin(
         &self,
         project: &ProjectId,
         request: &DestroyForma,
         all: &[(String, Vec<Row>)],
-        asked: &BTreeSet<RowId>,
+        [asked, doomed]: [&BTreeSet<RowId>; 2],
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let named = request.what.named();
-        let mut stacks = Vec::new();
+        let (mut stacks, mut reached) = (Vec::new(), Vec::new());
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
             if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
                 stacks.push(self.known_stack(project, label).await?);
+            } else if request.cascade && rows.iter().any(|row| doomed.contains(&row.id)) {
+                reached.push(self.known_stack(project, label).await?);
             }
         }
         let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
-        request.origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)
+        let mut warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&stacks)?, forma)?;
+        warnings.extend(request.origin.check_reached(&NamedStack::docs(&reached)?)?);
+        Ok(warnings)
     }
 
     /// The rows of all of a project's stacks, by label.

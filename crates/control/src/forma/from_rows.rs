@@ -76,22 +76,25 @@ impl Control {
         }
         let referred: Vec<&Row> = row.references.iter().filter_map(|id| Some(&**known.get(id)?)).collect();
         let declared = Annotations::of_row(row).restored(&object.sent, project);
-        let mut is_outdated = false;
+        let mut references = Vec::new();
         declared.for_each_leaf(&mut |_, leaf| {
-            each_reference(&mut leaf.clone(), |reference, _| {
-                is_outdated |= !is_current(reference, &referred);
-            });
+            each_reference(&mut leaf.clone(), |reference, _| references.push(reference.clone()));
         });
-        if !is_outdated {
+        if references.iter().all(|reference| is_current(reference, &referred)) {
             return Ok(declared);
         }
         let mut named = Vec::new();
-        for row in referred {
+        // A row that a reference still names has not moved, so no outdated one means it.
+        for row in referred.iter().copied().filter(|row| !references.iter().any(|it| names(it, row))) {
             named.push((StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?), row));
         }
         let Ok(current) = declared.try_map(&mut |_, leaf| {
             let mut leaf = leaf.clone();
-            each_reference(&mut leaf, |reference, gave| relabel(reference, gave, &named));
+            each_reference(&mut leaf, |reference, gave| {
+                if !is_current(reference, &referred) {
+                    relabel(reference, gave, &named);
+                }
+            });
             Ok::<_, Infallible>(Some(Observed::Leaf(leaf)))
         });
         Ok(current.unwrap_or_default())
@@ -135,23 +138,24 @@ fn each_reference(leaf: &mut ObservedLeaf, mut visit: impl FnMut(&mut Ref, Optio
 
 /// Whether one of the rows has the stack and label that a reference names.
 fn is_current(reference: &Ref, referred: &[&Row]) -> bool {
-    let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
-        return true;
-    };
-    let stack = stack_id(&stack.project, &stack.name);
-    referred.iter().any(|row| row.stack == stack && row.type_name == *type_name && row.label == *label)
+    let is_complete = matches!(reference.to, RefTarget::Resource { stack: Some(_), type_name: Some(_), .. });
+    !is_complete || referred.iter().any(|row| names(reference, row))
 }
 
-/// Where none of the rows has a reference's stack and label, gives it those of the only row that it can mean.
+fn names(reference: &Ref, row: &Row) -> bool {
+    let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &reference.to else {
+        return false;
+    };
+    row.type_name == *type_name && row.label == *label && row.stack == stack_id(&stack.project, &stack.name)
+}
+
+/// Gives an outdated reference the stack and label of the only row that it can mean.
 fn relabel(reference: &mut Ref, gave: Option<&Json>, referred: &[(StackKey, &Row)]) {
     let RefTarget::Resource { stack: Some(stack), type_name: Some(type_name), label } = &mut reference.to
     else {
         return;
     };
     let alike = || referred.iter().filter(|(_, row)| row.type_name == *type_name);
-    if alike().any(|(key, row)| key == stack && row.label == *label) {
-        return;
-    }
     let fitting =
         || alike().filter(|(_, row)| gave.is_none() || gives(row, &reference.path).as_ref() == gave);
     let meant = only(fitting().filter(|(_, row)| row.label == *label))

@@ -25,6 +25,7 @@ pub(crate) mod settings;
 pub(crate) mod stacks;
 pub(crate) mod start;
 pub(crate) mod state;
+pub(crate) mod state_move;
 mod targets;
 pub(crate) mod unmanaged;
 mod validate;

@@ -2,10 +2,14 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_model::ProjectId) names.
 
-use super::stacks::StackDoc;
-use crate::ControlError;
+use super::cascade::CascadedChange;
+use super::plan::stack_labels;
+use super::stacks::{NamedStack, StackDoc};
+use crate::{ApplyForma, Control, ControlError};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path, Plan, WireCode};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The most bytes of a project's id, and of a file's path.
 const MAX_ID: usize = 100;
@@ -20,7 +24,7 @@ pub struct Origin {
 }
 
 impl Origin {
-    /// `file` is relative to the project if that has an id. With `take_over`, the request may reconcile or destroy
+    /// `file` is relative to the project if that has an id. With `take_over`, the request may change
     /// another project's stacks.
     ///
     /// # Errors
@@ -42,6 +46,21 @@ impl Origin {
         (!is_valid).then(|| format!("must be 1 to {MAX_ID} ASCII letters, digits, `-`, `_` or `.`"))
     }
 
+    /// The id of the project, if it has one.
+    pub(super) fn project(&self) -> Option<&str> {
+        self.project.as_deref()
+    }
+
+    /// [`check`](Self::check) for stacks that a request changes indirectly: by a cascade, or by moving a resource out.
+    /// Those are applied from other files anyway, so only their project counts, and in either mode.
+    pub(super) fn check_reached(&self, stacks: &[StackDoc]) -> Result<Vec<Diagnostic>, ControlError> {
+        let owned =
+            |stack: &&StackDoc| stack.source_project.is_some() && stack.source_project != self.project;
+        let stacks: Vec<StackDoc> = stacks.iter().filter(owned).cloned().collect();
+        let hint = "this plan changes resources of that stack; pass `--take-over` to allow it";
+        self.findings(Mode::Reconcile, &stacks, None, hint)
+    }
+
     /// Warnings for the stacks that were last applied from somewhere else. A destroy counts as a reconcile.
     ///
     /// # Errors
@@ -52,6 +71,21 @@ impl Origin {
         stacks: &[StackDoc],
         forma: Option<&Forma>,
     ) -> Result<Vec<Diagnostic>, ControlError> {
+        let hint = if forma.is_some() {
+            "give this stack another label, or pass `--take-over` if it is the same stack"
+        } else {
+            "run this command in that project, or pass `--take-over`"
+        };
+        self.findings(mode, stacks, forma, hint)
+    }
+
+    fn findings(
+        &self,
+        mode: Mode,
+        stacks: &[StackDoc],
+        forma: Option<&Forma>,
+        hint: &str,
+    ) -> Result<Vec<Diagnostic>, ControlError> {
         let (mut errors, mut warnings) = (Diagnostics::default(), Vec::new());
         for stack in stacks {
             let Some(message) = self.difference(mode, stack) else { continue };
@@ -61,11 +95,6 @@ impl Origin {
             let is_foreign =
                 self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b);
             if is_foreign && mode == Mode::Reconcile && !self.take_over {
-                let hint = if forma.is_some() {
-                    "give this stack another label, or pass `--take-over` if it is the same stack"
-                } else {
-                    "run this command in that project, or pass `--take-over`"
-                };
                 errors.push(Diagnostic::error(code, path, message).at(place).hint(hint));
             } else {
                 warnings.push(Diagnostic::warning(code, path, message).at(place));
@@ -113,6 +142,56 @@ impl Origin {
             stack.source_project.clone_from(&self.project);
         }
         stack.source_file.clone_from(&self.file);
+    }
+}
+
+/// The owners of a plan's stacks when a project with an id made it. A plan file keeps them.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Owners {
+    project: String,
+    /// By the stack's label; a stack without an owner is left out.
+    stacks: BTreeMap<String, String>,
+}
+
+impl Owners {
+    /// `None` for a project without an id, which ownership does not restrict.
+    pub(super) fn of(origin: &Origin, stacks: Vec<StackDoc>) -> Option<Self> {
+        let stacks = stacks.into_iter().filter_map(|it| Some((it.label, it.source_project?))).collect();
+        Some(Self { project: origin.project.clone()?, stacks })
+    }
+
+    /// # Errors
+    /// `PLAN_OUTDATED` if another project has become the owner of a stack since.
+    pub(super) fn demand_unchanged(&self, now: &[StackDoc]) -> Result<(), ControlError> {
+        for StackDoc { label, source_project, .. } in now {
+            let is_new = |owner: &&String| **owner != self.project && self.stacks.get(label) != Some(*owner);
+            if let Some(owner) = source_project.as_ref().filter(is_new) {
+                let message = format!(
+                    "The project `{owner}` has taken over the stack `{label}` since the plan was made. Plan again, with `--take-over` to take it back."
+                );
+                return Err(ControlError::new(WireCode::PlanOutdated, message));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Control {
+    /// Checks an apply's origin against the stacks that its plan cascades to or moves resources out of, except for
+    /// those that it reconciles, which are checked by name.
+    pub(super) async fn check_reached_stacks(
+        &self,
+        request: &ApplyForma,
+        plan: &Plan,
+        cascaded: &[CascadedChange],
+    ) -> Result<Vec<Diagnostic>, ControlError> {
+        let sources = plan.steps.iter().filter_map(|step| step.move_source()?.stack);
+        let reached = sources.chain(cascaded.iter().map(|it| it.stack.as_str()));
+        let mut labels: BTreeSet<String> = reached.map(str::to_owned).collect();
+        if request.mode == Mode::Reconcile {
+            labels = &labels - &stack_labels(&request.forma);
+        }
+        request.origin.check_reached(&NamedStack::docs(&self.stacks_labelled(&plan.project, &labels).await?)?)
     }
 }
 

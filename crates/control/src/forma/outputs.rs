@@ -1,6 +1,7 @@
 //! The outputs of a stack. Its record keeps them as they are declared, and they are resolved against the state when
 //! they are read, so they are never out of date and hold nothing that the state does not hold in the clear.
 
+use super::address::Address;
 use super::plan::each_ref;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
@@ -77,6 +78,48 @@ pub(crate) fn readable(stored: &Json) -> Json {
     value
         .and_then(|it| resolved(&it, &|reference| Some(format!("${{{reference}}}").into())))
         .unwrap_or_default()
+}
+
+/// Points the references to a resource that moves at its new address. Returns whether there were any.
+pub(super) fn follow(outputs: &mut Declared, project: &ProjectId, [from, to]: [Address<'_>; 2]) -> bool {
+    let relabel = |reference: &mut Ref| {
+        if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
+            && (&*stack.name, label.as_str()) == (from.stack, from.label)
+            && type_name.as_ref().is_none_or(|it| it.as_str() == from.type_name)
+        {
+            (stack.name, *label) = (to.stack.into(), to.label.into());
+        }
+    };
+    let mut has_changed = false;
+    for stored in outputs.values_mut() {
+        let Ok(before) = wire::read_value(stored.clone(), project) else { continue };
+        let after = with_references(&before, &relabel);
+        if references(&after) != references(&before) {
+            (*stored, has_changed) = (wire::write_value(&after), true);
+        }
+    }
+    has_changed
+}
+
+/// A value with each of its references changed.
+fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
+    let Ok(changed) = value.try_map(&mut |_, leaf| {
+        let mut leaf = leaf.clone();
+        match &mut leaf {
+            ExprLeaf::Ref(reference) => change(reference),
+            ExprLeaf::Template(parts) => {
+                for part in parts {
+                    if let Part::Ref(reference) = part {
+                        change(reference);
+                    }
+                }
+            }
+            ExprLeaf::Once(inner) => **inner = with_references(inner, change),
+            ExprLeaf::Secret(_) | ExprLeaf::KeepPrevious => {}
+        }
+        Ok::<_, Infallible>(Some(Expr::Leaf(leaf)))
+    });
+    changed.unwrap_or_default()
 }
 
 fn references(value: &Expr) -> Vec<Ref> {

@@ -235,6 +235,10 @@ impl Control {
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
         let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
+        let foreign = self.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
+        // A patch has been warned of the stacks that it names.
+        kept.retain(|warning| foreign.iter().all(|it| it.message != warning.message));
+        kept.extend(foreign);
         prepared.warnings.extend(kept.into_iter().chain(super::cascade::warning(&cascaded)));
         Ok(PreparedForma { prepared, records, drift, cascaded })
     }

@@ -7,6 +7,8 @@
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::plan::PreparedForma;
+use super::origin::Owners;
+use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
@@ -65,6 +67,9 @@ struct SealedPart {
     records: Vec<ObjectWrite>,
     /// What was there when it was made.
     observed: Vec<Observation>,
+    /// Who owned its stacks then.
+    #[serde(default)]
+    owners: Option<Owners>,
 }
 
 /// A plan file after it was authenticated and decrypted.
@@ -92,7 +97,9 @@ impl Control {
             demand_no_drift(&request.forma, &made)?;
         }
         let PreparedForma { prepared, records, drift, .. } = made;
-        let text = self.sealed(request, &project, &prepared, records)?;
+        let stacks = self.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
+        let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
+        let text = self.sealed(request, &project, &prepared, records, owners)?;
         let planned = self.shown(p, &project, &prepared, drift).await?;
         Ok((planned, text))
     }
@@ -103,6 +110,7 @@ impl Control {
         project: &ProjectId,
         prepared: &PreparedPlan,
         records: Vec<ObjectWrite>,
+        owners: Option<Owners>,
     ) -> Result<String, ControlError> {
         let public = PublicPart {
             formwork_plan: FORMAT,
@@ -124,6 +132,7 @@ impl Control {
             used: used(&prepared.plan, &prepared.rows),
             records,
             observed: prepared.observed.values().cloned().collect(),
+            owners,
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
         let seal = |under: &Json, slot: &str, value: &[u8]| self.key.seal(&bound(under, slot), value);
@@ -168,6 +177,9 @@ impl Control {
             Some(self.permit_stacks(p, APPLY, &project, &labels).await?)
         };
         self.demand_project(&project).await?;
+        if let Some(owners) = &rest.owners {
+            owners.demand_unchanged(&NamedStack::docs(&self.stacks_labelled(&project, &labels).await?)?)?;
+        }
         let mut rows = Vec::new();
         for stack in &rest.stacks {
             rows.extend(self.reader.rows(stack).await?);

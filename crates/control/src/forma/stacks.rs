@@ -106,6 +106,26 @@ impl NamedStack {
     pub(crate) fn docs(stacks: &[Self]) -> Result<Vec<StackDoc>, ControlError> {
         stacks.iter().filter_map(|stack| stack.record.as_ref()).map(StackDoc::read).collect()
     }
+
+    /// The write that creates or replaces its record. It fails if the record has changed since it was read.
+    pub(super) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
+        let (id, doc) = (self.id.to_string(), serde_json::to_value(doc).unwrap_or_default());
+        let keys = vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }];
+        let links = vec![listed()];
+        match &self.record {
+            None => {
+                let (type_name, project) = (STACK.to_owned(), Some(project.clone()));
+                ObjectWrite::Insert(NewObject { id, type_name, project, doc, keys, links })
+            }
+            Some(record) => ObjectWrite::Update(ObjectChange {
+                id,
+                expected_version: Some(record.version),
+                doc,
+                keys,
+                links,
+            }),
+        }
+    }
 }
 
 /// Changes to the records of stacks and policies.
@@ -197,6 +217,18 @@ impl Control {
         Ok(NamedStack { label: label.to_owned(), id, record })
     }
 
+    pub(super) async fn stacks_labelled(
+        &self,
+        project: &ProjectId,
+        labels: &BTreeSet<String>,
+    ) -> Result<Vec<NamedStack>, ControlError> {
+        let mut known = Vec::new();
+        for label in labels {
+            known.push(self.known_stack(project, label).await?);
+        }
+        Ok(known)
+    }
+
     /// A warning for each stack that a forma declares without resources and that keeps some.
     pub(super) async fn emptied_stacks(
         &self,
@@ -242,7 +274,7 @@ impl Control {
     ) -> Result<RecordChanges, ControlError> {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         let (forma, mode) = (&*request.forma, request.mode);
-        for NamedStack { label, id, record } in known {
+        for stack @ NamedStack { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
@@ -265,25 +297,7 @@ impl Control {
                 continue;
             }
             settings.extend(changes);
-            let doc = serde_json::to_value(&after).unwrap_or_default();
-            let keys = vec![UniqueKey { key: "label".to_owned(), value: label.clone() }];
-            writes.push(match record {
-                None => ObjectWrite::Insert(NewObject {
-                    id: id.to_string(),
-                    type_name: STACK.to_owned(),
-                    project: Some(project.clone()),
-                    doc,
-                    keys,
-                    links: vec![listed()],
-                }),
-                Some(record) => ObjectWrite::Update(ObjectChange {
-                    id: id.to_string(),
-                    expected_version: Some(record.version),
-                    doc,
-                    keys,
-                    links: vec![listed()],
-                }),
-            });
+            writes.push(stack.write(project, &after));
         }
         Ok(RecordChanges { writes, settings })
     }

@@ -4,12 +4,16 @@ use super::address::{Address, find};
 use super::start::StartForma;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
+use super::origin::Origin;
+use super::stacks::NamedStack;
+use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
 use formwork_model::{
-    Cause, Certainty, DeletionPolicy, Json, NativeId, Object, OperationKind, PlanHash, ProjectId, Row, RowId,
-    RowStatus, TypeName, WireCode,
+    Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,
+    RowId, RowStatus, TypeName, WireCode,
 };
+use formwork_store_core::ListQuery;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -49,6 +53,8 @@ pub struct ForgetResources {
     pub simulate: bool,
     /// The plan that was approved; another one is rejected.
     pub plan_hash: Option<PlanHash>,
+    /// The project of formae that the request comes from.
+    pub origin: Origin,
 }
 
 /// A live row with the label of its stack.
@@ -59,8 +65,13 @@ pub(super) fn address((stack, row): &Listed) -> Address<'_> {
 }
 
 /// The row that an address means.
-pub(super) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
+fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
     Ok(&rows[find(name, &rows.iter().map(address).collect::<Vec<_>>(), "in the state")?])
+}
+
+/// Whether an address begins with a stack.
+fn is_within(address: &str, stack: &str) -> bool {
+    address.strip_prefix(stack).is_some_and(|rest| rest.starts_with('/'))
 }
 
 fn entry(listed @ (stack, row): &Listed) -> StateEntry {
@@ -116,6 +127,43 @@ impl Control {
         Ok(all)
     }
 
+    /// The row that an address means, for a command that edits the state.
+    pub(super) async fn row_to_edit<'r>(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        name: &str,
+        rows: &'r [Listed],
+    ) -> Result<&'r Listed, ControlError> {
+        let found = find_row(name, rows);
+        if found.is_err() && !rows.iter().any(|(stack, _)| is_within(name, stack)) {
+            self.demand_no_formation(p, project, name).await?;
+        }
+        found
+    }
+
+    /// Rejects an address that begins with the name or the id of a formation that the caller may read.
+    pub(super) async fn demand_no_formation(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        address: &str,
+    ) -> Result<(), ControlError> {
+        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
+        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 };
+        for object in self.reader.objects(&live).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            let is_named = is_within(address, &record.doc.name) || is_within(address, record.id.as_str());
+            if is_named && access::may(p, &record.question("formations:GetFormation")) {
+                return Err(ControlError::validation(format!(
+                    "`{}` is a formation, whose state only its template changes. Use `deletion_policy: retain` and `import` there.",
+                    record.doc.name
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// The resources in the state; or the one at an address, with its properties.
     ///
     /// # Errors
@@ -150,10 +198,14 @@ impl Control {
     ) -> Result<AppliedForma, ControlError> {
         let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
         let listed = self.listed_rows(p, &project).await?;
-        let chosen =
-            request.resources.iter().map(|name| find_row(name, &listed)).collect::<Result<Vec<_>, _>>()?;
+        let mut chosen = Vec::new();
+        for name in &request.resources {
+            chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
+        }
         let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
         let permits = self.permit_stacks(p, DESTROY, &project, &stacks).await?;
+        let known = self.stacks_labelled(&project, &stacks).await?;
+        let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
         let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
         let all = self.stack_rows(&project).await?;
         demand_unreferenced(&all, &going)?;
@@ -166,6 +218,7 @@ impl Control {
         };
         let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
         let mut prepared = self.teardown(&project, &planned_from, &going).await?;
+        prepared.warnings.extend(warnings);
         for step in &mut Arc::make_mut(&mut prepared.plan).steps {
             step.cause =
                 Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);

@@ -23,8 +23,10 @@ mod replace;
 mod request_index;
 mod requested;
 mod resolve;
+mod row_move;
 
 pub(crate) use make::make;
 pub(crate) use matching::possible_moves;
 pub use requested::request_replacement;
 pub(crate) use resolve::select_part;
+pub use row_move::{RowMove, plan_move};

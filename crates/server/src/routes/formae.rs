@@ -69,16 +69,16 @@ const UNKNOWN_OUTCOMES: Parameter = Parameter {
     doc: "Decisions about creates whose outcome is unknown, as a JSON object: for each label, the native id of the object to adopt, or null if the create made nothing.",
 };
 
-const SOURCE_PROJECT: Parameter = Parameter {
+pub(super) const SOURCE_PROJECT: Parameter = Parameter {
     name: "source_project",
     kind: "string",
     doc: "The id in the caller's `formwork.json`. A stack that another such project owns is not reconciled or destroyed. The forma's member `SourceFile` may name its file.",
 };
 
-const TAKE_OVER: Parameter = Parameter {
+pub(super) const TAKE_OVER: Parameter = Parameter {
     name: "take_over",
     kind: "boolean",
-    doc: "Whether to reconcile or destroy stacks that another `source_project` owns.",
+    doc: "Whether to change stacks that another `source_project` owns.",
 };
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -134,7 +134,7 @@ async fn submit(State(app): State<App>, Caller(principal): Caller, query: Query,
 
 /// Applies or destroys, as the body says.
 pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand, query: &Query) -> Answer {
-    let (decisions, origin) = (decisions(query)?, origin(query, &body)?);
+    let (decisions, origin) = (decisions(query)?, origin(query, body.forma.as_ref())?);
     match body.command {
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body, decisions, origin).await,
@@ -145,9 +145,9 @@ pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand
     }
 }
 
-fn origin(query: &Query, body: &wire::FormaCommand) -> Result<Origin, ApiFailure> {
+pub(super) fn origin(query: &Query, forma: Option<&Json>) -> Result<Origin, ApiFailure> {
     let project = query.text(SOURCE_PROJECT.name).map(str::to_owned);
-    let file = body.forma.as_ref().and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
+    let file = forma.and_then(|forma| forma["SourceFile"].as_str()).map(str::to_owned);
     Ok(Origin::new(project, file, query.flag(TAKE_OVER.name, false)?)?)
 }
 

@@ -1,6 +1,6 @@
 //! `/state` and `/outputs`: the state of formae, and the outputs of their stacks.
 
-use super::formae::{PROJECT, applied};
+use super::formae::{PROJECT, SOURCE_PROJECT, TAKE_OVER, applied, origin};
 use super::{Answer, Reading, detached, json};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
@@ -43,7 +43,23 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         )
         .tag("formae")
         .permission("stacks:DestroyStack")
+        .query([SOURCE_PROJECT, TAKE_OVER])
         .body(reference("StateCommand"))
+        .answers(200, reference("FormaAnswer"))
+        .answers(202, reference("FormaAnswer"))
+        .refuses(&[400, 401, 403, 404, 409])
+        .patient(),
+        Endpoint::new(
+            Method::POST,
+            "/state/move",
+            "moveInState",
+            "Give a resource another stack or label",
+            post(move_resource),
+        )
+        .tag("formae")
+        .permission("stacks:ApplyStack")
+        .query([SOURCE_PROJECT, TAKE_OVER])
+        .body(reference("StateMove"))
         .answers(200, reference("FormaAnswer"))
         .answers(202, reference("FormaAnswer"))
         .refuses(&[400, 401, 403, 404, 409])
@@ -80,7 +96,7 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
-async fn remove(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
     let body: wire::StateCommand = reading.read(&app, &principal, request).await?;
     if !(1..=MOST_RESOURCES).contains(&body.resources.len()) {
@@ -93,9 +109,30 @@ async fn remove(State(app): State<App>, Caller(principal): Caller, request: Requ
         resources: body.resources,
         simulate: body.simulate,
         plan_hash: views::plan_hash(body.plan_hash)?,
+        origin: origin(&query, None)?,
     };
     let control = app.control.clone();
     applied(detached(async move { control.forget_resources(&principal, &request).await }).await?)
+}
+
+async fn move_resource(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> Answer {
+    let reading = Reading::in_project(Gate::ApplyForma, app.options.forma_body);
+    let body: wire::StateMove = reading.read(&app, &principal, request).await?;
+    let request = control::MoveResource {
+        project_id: body.project_id.map(ProjectId::from),
+        source: body.source,
+        destination: body.destination,
+        simulate: body.simulate,
+        plan_hash: views::plan_hash(body.plan_hash)?,
+        origin: origin(&query, None)?,
+    };
+    let control = app.control.clone();
+    applied(detached(async move { control.move_resource(&principal, &request).await }).await?)
 }
 
 async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {

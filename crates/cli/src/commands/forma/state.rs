@@ -1,6 +1,6 @@
-//! `state list`, `state show` and `state rm`.
+//! `state list`, `state show`, `state mv` and `state rm`.
 
-use super::work::{Route, Work};
+use super::work::{Route, StateEdit, Work};
 use super::{asked, request, told};
 use crate::args::{State, StateApproval, StateScope};
 use crate::commands::CommandError;
@@ -9,7 +9,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
 use formwork_api::view::decode;
-use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand, StateEntry};
+use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand, StateEntry, StateMove};
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -28,11 +28,19 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             let (entry, response) = entries(session, scope, Some(resource)).await?.pop().unwrap_or_default();
             told(&scope.output, &response, || json::print_text(&described(&entry)))?;
         }
+        State::Mv { source, destination, approval, .. } => {
+            let mut body = StateMove::default();
+            (body.source, body.destination) = (source.clone(), destination.clone());
+            body.project_id.clone_from(&scope.project_id);
+            let words = ["state mv", "Move this resource in the state?"];
+            return change(session, StateEdit::Move(body), words, (approval, scope)).await;
+        }
         State::Rm { resources, approval, .. } => {
             let mut body = StateCommand::default();
             body.resources.clone_from(resources);
+            body.project_id.clone_from(&scope.project_id);
             let words = ["state rm", "Remove these resources from the state?"];
-            return change(session, "/state/remove", body, words, (approval, scope)).await;
+            return change(session, StateEdit::Remove(body), words, (approval, scope)).await;
         }
     }
     Ok(Exit::Done)
@@ -60,16 +68,14 @@ async fn entries(
 /// Shows the plan of a change to the state, asks, and applies it.
 async fn change(
     session: &Session,
-    path: &'static str,
-    mut body: StateCommand,
+    edit: StateEdit,
     [verb, question]: [&'static str; 2],
     (approval, scope): (&StateApproval, &StateScope),
 ) -> Result<Exit, CommandError> {
-    body.project_id.clone_from(&scope.project_id);
     let work = Work {
         verb,
         question,
-        route: Route::State(path, body),
+        route: Route::State(edit),
         shown: plan::Options::default(),
         simulate: approval.simulate,
         plan_out: None,
@@ -77,8 +83,8 @@ async fn change(
         decisions: &crate::args::FormaDecisions::default(),
         output: &scope.output,
         layout: crate::args::Layout::Summary,
-        source: Source::default(),
-        take_over: false,
+        source: Source::of_working_directory()?,
+        take_over: approval.take_over,
         confirm: None,
         again: None,
     };

@@ -21,8 +21,32 @@ use std::sync::Arc;
 pub(super) enum Route {
     /// To `/commands`, as it is.
     Commands,
-    /// To a path below `/state`, with this body. Of the request only `simulate` and `plan_hash` are used.
-    State(&'static str, formwork_api::StateCommand),
+    /// To a path below `/state`. Of the request only `simulate` and `plan_hash` are used.
+    State(StateEdit),
+}
+
+/// A change to the state alone.
+#[derive(Clone)]
+pub(super) enum StateEdit {
+    Move(formwork_api::StateMove),
+    Remove(formwork_api::StateCommand),
+}
+
+impl StateEdit {
+    /// Its path and its body, with the request's `simulate` and `plan_hash`.
+    fn into_request(self, request: &FormaCommand) -> (&'static str, Value) {
+        let approval = (request.simulate, request.plan_hash.clone());
+        match self {
+            Self::Move(mut body) => {
+                (body.simulate, body.plan_hash) = approval;
+                ("/state/move", serde_json::json!(body))
+            }
+            Self::Remove(mut body) => {
+                (body.simulate, body.plan_hash) = approval;
+                ("/state/remove", serde_json::json!(body))
+            }
+        }
+    }
 }
 
 /// What is asked of the server, shown to the person, and done.
@@ -184,13 +208,6 @@ impl Work<'_> {
         request: &FormaCommand,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
-        if let Route::State(path, body) = &self.route {
-            let mut body = body.clone();
-            (body.simulate, body.plan_hash) = (request.simulate, request.plan_hash.clone());
-            let body = serde_json::to_value(body).unwrap_or_default();
-            return super::asked(session, formwork_api::HttpMethod::Post, path, &[], Some(&body), drawn)
-                .await;
-        }
         let FormaDecisions { adopt, discard } = self.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
         // An agent that would ignore `--only` and apply everything does not know `take_over` either, and so rejects
@@ -202,6 +219,11 @@ impl Work<'_> {
             ("take_over", self.take_over.then_some("true").or(guards_only.then_some("false"))),
         ];
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+        if let Route::State(edit) = &self.route {
+            let (path, body) = edit.clone().into_request(request);
+            return super::asked(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn)
+                .await;
+        }
         let client = session.client().clone().with_timeout(None);
         answered(client.submit_command_with_query(request, &query).await, drawn)
     }

@@ -1,0 +1,202 @@
+//! Moving one resource to another stack or label in the state, without calling a provider.
+//!
+//! Rows refer to each other by id, and a row holds its own secrets and deletion policy, so all of these follow it.
+//! Outputs refer to resources by name and are rewritten.
+
+use super::address::{Address, destination};
+use super::origin::Origin;
+use super::settings::{self, SettingChange};
+use super::stacks::{NamedStack, RecordChanges, StackDoc};
+use super::start::{StartForma, labels_of};
+use super::state::{Listed, address};
+use super::outputs;
+use crate::access::stacks::{APPLY, stack_request};
+use crate::deploy::PreparedPlan;
+use crate::query::Query;
+use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
+use formwork_forma::stack_id;
+use formwork_model::{
+    Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
+    target_stack,
+};
+use formwork_planner::{RowMove, plan_move};
+use formwork_store_core::ObjectWrite;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A resource to move in the state.
+#[derive(Clone, Debug)]
+pub struct MoveResource {
+    /// In which project.
+    pub project_id: Option<ProjectId>,
+    /// Its address.
+    pub source: String,
+    /// Its new address: `LABEL`, `STACK/`, `STACK/LABEL` or `STACK/TYPE/LABEL`.
+    pub destination: String,
+    /// Whether only to plan.
+    pub simulate: bool,
+    /// The plan that was approved; another one is rejected.
+    pub plan_hash: Option<PlanHash>,
+    /// The project of formae that the request comes from.
+    pub origin: Origin,
+}
+
+impl Control {
+    /// Gives a resource another stack or label. Its object stays as it is.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `OUTCOME_UNKNOWN`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+    pub async fn move_resource(
+        &self,
+        p: &Principal,
+        request: &MoveResource,
+    ) -> Result<AppliedForma, ControlError> {
+        let project = self.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+        let listed = self.listed_rows(p, &project).await?;
+        let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
+        let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
+        let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
+        let to = destination(&request.destination, address(source), &stacks, is_type)?;
+        let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
+        let permits = self.permit_stacks(p, APPLY, &project, &labels).await?;
+
+        let known = self.stacks_labelled(&project, &labels).await?;
+        for stack in &known {
+            if stack.record.is_none() {
+                self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+            }
+            if let Some(holder) = self.reader.lease(&stack.id).await? {
+                return Err(ControlError::held(&holder));
+            }
+        }
+        let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+        let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;
+        prepared.warnings = warnings;
+        // The outputs of other stacks may refer to the resource.
+        for label in labels_of(&prepared.plan).difference(&labels) {
+            access::demand(p, &stack_request(APPLY, &project, label))?;
+        }
+
+        let decisions = Decisions::new();
+        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
+        if request.simulate {
+            return Ok(AppliedForma { operation: None, planned });
+        }
+        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+        let kind = OperationKind::Update;
+        let work = StartForma { project: &project, kind, ready: prepared, planned, records, permitted };
+        self.start_forma(p, work, &decisions).await
+    }
+
+    /// The plan of a move, and the writes to the records of stacks that go with it.
+    async fn planned_move(
+        &self,
+        project: &ProjectId,
+        source: &Listed,
+        to: Address<'_>,
+        origin: &Origin,
+    ) -> Result<(PreparedPlan, Vec<ObjectWrite>), ControlError> {
+        let (from, row) = (address(source), &source.1);
+        let stack = stack_id(project, to.stack);
+        let mut rows = self.reader.rows(&stack).await?;
+        demand_movable(source, to, &rows)?;
+        let [from_key, to_key] = [from.stack, to.stack].map(|name| StackKey::new(project.clone(), name));
+        let label = Label::from(to.label);
+        let request =
+            RowMove { row, from: &from_key, to: (&stack, &to_key), label: &label, neighbours: &rows };
+        let mut plan = plan_move(&request, &*self.catalog);
+
+        let mut is_last = false;
+        if stack != row.stack {
+            let left = self.reader.rows(&row.stack).await?;
+            is_last = left.iter().all(|it| it.id == row.id || !it.is_live());
+            rows.extend(left);
+        }
+        rows.extend(self.reader.rows(&target_stack(project)).await?);
+        let RecordChanges { writes, settings } =
+            self.records_after_move(project, [from, to], is_last, origin).await?;
+        settings::attach(&mut plan, settings);
+        let (hash, secrets) = (plan.hash(), SecretSlots::new());
+        let prepared = PreparedPlan {
+            plan: plan.into(),
+            hash,
+            secrets,
+            rows,
+            observed: BTreeMap::new(),
+            warnings: Vec::new(),
+        };
+        Ok((prepared, writes))
+    }
+
+    /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last
+    /// resource is removed when the operation ends, so its outputs go along with the resource.
+    async fn records_after_move(
+        &self,
+        project: &ProjectId,
+        [from, to]: [Address<'_>; 2],
+        is_last: bool,
+        origin: &Origin,
+    ) -> Result<RecordChanges, ControlError> {
+        let mut docs = BTreeMap::new();
+        for mut record in self.stack_records(project, &Query::default(), "stack").await? {
+            if outputs::follow(&mut record.doc.outputs, project, [from, to])
+                || [from.stack, to.stack].contains(&record.doc.label.as_str())
+            {
+                docs.insert(record.doc.label.clone(), record.doc);
+            }
+        }
+        let left = docs.get(from.stack).cloned().unwrap_or_default();
+        let empty = |label: &str| StackDoc { label: label.to_owned(), ..StackDoc::default() };
+        let arrived = docs.entry(to.stack.to_owned()).or_insert_with(|| StackDoc {
+            source_project: origin.project().map(str::to_owned).or(left.source_project),
+            ..empty(to.stack)
+        });
+        if is_last {
+            for (name, value) in left.outputs {
+                arrived.outputs.entry(name).or_insert(value);
+            }
+            docs.insert(from.stack.to_owned(), empty(from.stack));
+        }
+
+        let (shared, mut changes) = (self.named_policies(project).await?, RecordChanges::default());
+        for (label, after) in &docs {
+            let stack = self.known_stack(project, label).await?;
+            let before = stack.record.as_ref().map(StackDoc::read).transpose()?;
+            if before.as_ref() != Some(after) && !(is_last && label == from.stack) {
+                changes.writes.push(stack.write(project, after));
+            }
+            changes.settings.extend(SettingChange::of_stack(
+                &before.unwrap_or_default(),
+                after,
+                &shared,
+                |_| None,
+            ));
+        }
+        Ok(changes)
+    }
+}
+
+/// Rejects a move whose resource has no certain object, or whose destination is taken.
+fn demand_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
+    let (from, row) = (address(source).full(), &source.1);
+    if row.intent.is_some() {
+        let message = format!(
+            "Cannot move `{from}`: the outcome of its last call is unknown. Apply its forma first, with `--adopt` or `--discard` if that asks for it."
+        );
+        return Err(ControlError::new(WireCode::OutcomeUnknown, message));
+    }
+    let is_there = |it: &&Row| it.is_live() && it.type_name == row.type_name && it.label.as_str() == to.label;
+    match neighbours.iter().find(is_there) {
+        None => Ok(()),
+        Some(other) if other.id == row.id => Err(ControlError::validation(format!(
+            "Cannot move `{from}` to itself. Name another stack or label."
+        ))),
+        Some(_) => {
+            let message = format!(
+                "Cannot move `{from}`: `{}` is already in the state. Choose another label, or move that resource first.",
+                to.full()
+            );
+            Err(ControlError::new(WireCode::NameConflict, message))
+        }
+    }
+}
