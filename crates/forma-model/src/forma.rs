@@ -71,6 +71,20 @@ impl Forma {
         named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
     }
 
+    /// The outputs of its stacks, and then those at its top level.
+    pub fn all_outputs(&self) -> impl Iterator<Item = Output<'_>> {
+        let own = self.stacks.iter().map(|it| (Some(&*it.label), it.path.key("Outputs"), &it.outputs));
+        let top_level = (self.output_stack(), Path::of(["Outputs"]), &self.outputs);
+        own.chain([top_level]).flat_map(|(stack, base, outputs)| {
+            outputs.iter().map(move |(name, value)| Output {
+                stack,
+                name,
+                value,
+                path: base.key(name.clone()),
+            })
+        })
+    }
+
     /// Returns the source location of a resource, or of one of its properties.
     pub fn declared_at(&self, resource: &Resource, property: Option<&str>) -> Option<Place> {
         let property = property.map(|name| resource.path.key("Properties").key(name));
@@ -83,8 +97,7 @@ impl Forma {
         let configs = self.targets.iter().map(|it| (Cow::Owned(it.shown_config()), it.path.key("Config")));
         let properties =
             self.resources.iter().map(|it| (it.shown_properties(), crate::desire::properties_path(&it.path)));
-        let outputs =
-            self.outputs.iter().map(|(name, value)| (Cow::Borrowed(value), Path::of(["Outputs", name])));
+        let outputs = self.all_outputs().map(|it| (Cow::Borrowed(it.value), it.path));
         for (value, base) in configs.chain(properties).chain(outputs) {
             value.for_each_leaf(&mut |path, leaf| {
                 if holds_secret(leaf) {
@@ -133,8 +146,21 @@ pub struct Named {
     pub path: Path,
 }
 
+/// An output as a forma declares it.
+#[derive(Clone, Debug)]
+pub struct Output<'a> {
+    /// Its stack; `None` if the forma names no stack.
+    pub stack: Option<&'a str>,
+    /// Its name.
+    pub name: &'a str,
+    /// Its value.
+    pub value: &'a Expr,
+    /// Where it stands in the source map.
+    pub path: Path,
+}
+
 /// A stack.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug)]
 pub struct Stack {
     /// Its name.
     pub label: Arc<str>,
@@ -144,6 +170,8 @@ pub struct Stack {
     pub policies: Option<Vec<Json>>,
     /// The flags that its resources inherit.
     pub safeguards: Safeguards,
+    /// The outputs that it declares itself.
+    pub outputs: IndexMap<Arc<str>, Expr>,
     /// Its path in the source map.
     pub path: Path,
 }

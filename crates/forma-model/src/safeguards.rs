@@ -27,6 +27,17 @@ impl Safeguards {
         Self { protect: self.protect.or(inherited.protect), retain: self.retain.or(inherited.retain) }
     }
 
+    /// The fewest flags that give a resource this policy in a stack with the flags `inherited`.
+    pub fn giving(policy: DeletionPolicy, inherited: Self) -> Self {
+        let flag =
+            |wanted: bool, inherited: Option<bool>| (wanted != (inherited == Some(true))).then_some(wanted);
+        let is_protected = policy == DeletionPolicy::Protect;
+        Self {
+            protect: flag(is_protected, inherited.protect),
+            retain: flag(policy == DeletionPolicy::Retain, inherited.retain).filter(|_| !is_protected),
+        }
+    }
+
     /// The deletion policy that they amount to. Protection comes first.
     pub fn policy(self) -> DeletionPolicy {
         match (self.protect, self.retain) {
@@ -41,5 +52,22 @@ impl From<DeletionPolicy> for Safeguards {
     fn from(policy: DeletionPolicy) -> Self {
         let flag = |wanted| (policy == wanted).then_some(true);
         Self { protect: flag(DeletionPolicy::Protect), retain: flag(DeletionPolicy::Retain) }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_policy_can_be_had_in_any_stack_and_an_inherited_one_needs_no_flag() {
+        let flags = [None, Some(false), Some(true)];
+        for stack in flags.into_iter().flat_map(|protect| flags.map(|retain| Safeguards { protect, retain }))
+        {
+            for policy in [DeletionPolicy::Delete, DeletionPolicy::Retain, DeletionPolicy::Protect] {
+                let own = Safeguards::giving(policy, stack);
+                assert_eq!((own.or(stack).policy(), own.is_unset()), (policy, stack.policy() == policy));
+            }
+        }
     }
 }

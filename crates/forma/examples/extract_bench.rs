@@ -90,6 +90,7 @@ fn resource(number: usize) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        deletion_policy: formwork_model::DeletionPolicy::Delete,
         properties: Observed::object(properties),
     }
 }
@@ -106,7 +107,7 @@ fn main() {
     let count = std::env::args().nth(1).and_then(|it| it.parse().ok()).unwrap_or(10_000);
     let packages = [package()];
     let resources: Vec<FoundResource> = (0..count).map(resource).collect();
-    let described = |label| FoundStack { label, description: None, policies: None };
+    let described = |label| FoundStack { label, ..FoundStack::default() };
     let stacks: Vec<FoundStack> = (0..10).map(stack).map(described).collect();
     let target = FoundTarget {
         label: "north".into(),

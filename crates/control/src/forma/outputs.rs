@@ -7,14 +7,15 @@ use crate::access::stacks::stack_request;
 use crate::query::Query;
 use crate::{Control, ControlError, Principal, access};
 use formwork_engine_core::shown_by;
-use formwork_forma_model::{Forma, stack_id, wire};
+use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, Path, ProjectId, Ref, RefTarget,
-    Row, Tree, Visibility, as_text,
+    Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, ProjectId, Ref, RefTarget, Row,
+    Tree, Visibility, as_text,
 };
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::sync::Arc;
 
 /// The permission that reading a stack's outputs needs, on it and on each stack that they refer to.
 const LIST: &str = "stacks:ListStacks";
@@ -176,8 +177,7 @@ impl Control {
             of_label.any(|it| type_name.as_ref().is_none_or(|name| *name == it.type_name))
         };
         let (mut found, mut rows) = (Diagnostics::default(), StackRows::new());
-        for (name, value) in &forma.outputs {
-            let path = Path::of(["Outputs", name]);
+        for Output { name, value, path, .. } in forma.all_outputs() {
             let place = forma.source_map.place(&path);
             if is_secret(value) {
                 let message = format!("The output `{name}` is left out, because it holds a secret");
@@ -198,6 +198,27 @@ impl Control {
         } else {
             Ok(found.iter().cloned().collect())
         }
+    }
+
+    /// The stored outputs that a forma of the caller could declare again, and the names of the others.
+    pub(crate) async fn declarable_outputs(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        stored: Declared,
+    ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
+        let (mut outputs, mut others, mut rows) = (Vec::new(), Vec::new(), StackRows::new());
+        for (name, value) in stored {
+            let value = wire::read_value(value, project).ok();
+            if let Some(value) = &value {
+                self.load_referred(p, project, value, &mut rows).await?;
+            }
+            match value.filter(|value| references(value).iter().all(|it| row_of(&rows, it).is_some())) {
+                Some(value) => outputs.push((name.into(), value)),
+                None => others.push(name),
+            }
+        }
+        Ok((outputs, others))
     }
 
     /// The outputs of each stack of a project that the caller may list, by the stack's label.

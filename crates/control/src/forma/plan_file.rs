@@ -6,8 +6,8 @@
 
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
-use super::plan::PreparedForma;
 use super::origin::Owners;
+use super::plan::PreparedForma;
 use super::stacks::NamedStack;
 use super::start::{StartForma, labels_of};
 use crate::access::stacks::{APPLY, PLAN, stack_request};

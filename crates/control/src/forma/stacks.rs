@@ -41,7 +41,7 @@ pub(crate) struct StackDoc {
     pub(super) source_file: Option<String>,
     /// The flags that resources inherit which other formae add to it.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
-    pub(super) safeguards: Safeguards,
+    pub(crate) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
     pub(crate) outputs: super::outputs::OutputDeclarations,
 }
@@ -278,9 +278,7 @@ impl Control {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
             let mut after = StackDoc::declared(label, declared, mode, before.as_ref());
-            if !forma.outputs.is_empty() && forma.output_stack() == Some(label.as_str()) {
-                after.outputs.extend(super::outputs::declared(forma));
-            }
+            after.outputs.extend(super::outputs::declared(forma, label));
             let before = before.unwrap_or_default();
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
             // The origin alone is no change, so that a forma which matches its stack plans to nothing from anywhere.
@@ -373,6 +371,7 @@ mod tests {
             description: description.map(str::to_owned),
             policies,
             safeguards: Safeguards::default(),
+            outputs: indexmap::IndexMap::new(),
             path: Path::root(),
         }
     }

@@ -1,11 +1,11 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 
 use super::address::{Address, find};
+use super::origin::Origin;
+use super::stacks::NamedStack;
 use super::start::StartForma;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
-use super::origin::Origin;
-use super::stacks::NamedStack;
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};

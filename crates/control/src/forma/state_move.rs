@@ -5,11 +5,11 @@
 
 use super::address::{Address, destination};
 use super::origin::Origin;
+use super::outputs;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
 use super::start::{StartForma, labels_of};
 use super::state::{Listed, address};
-use super::outputs;
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::PreparedPlan;
 use crate::query::Query;

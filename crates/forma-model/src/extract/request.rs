@@ -1,8 +1,8 @@
 //! The input and result of writing an extract.
 
 use super::{ClassShape, Observed};
-use crate::platform;
-use formwork_model::{Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
+use crate::{Safeguards, platform};
+use formwork_model::{DeletionPolicy, Expr, Json, Label, NativeId, ReplaceOrder, TargetName, TypeName};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -30,6 +30,15 @@ pub struct ExtractRequest<'a> {
     pub secrets: SecretsAs,
     /// The division into files.
     pub split: Split,
+}
+
+impl ExtractRequest<'_> {
+    /// The flags that a resource must set to keep its deletion policy. An unmanaged one inherits those of its stack.
+    pub fn safeguards_of(&self, resource: &FoundResource) -> Safeguards {
+        let Some(label) = resource.managed_stack() else { return Safeguards::default() };
+        let stack = self.stacks.iter().find(|stack| *stack.label == *label);
+        Safeguards::giving(resource.deletion_policy, stack.map(|it| it.safeguards).unwrap_or_default())
+    }
 }
 
 /// The classes of a schema package.
@@ -74,7 +83,7 @@ pub enum Split {
 }
 
 /// A stack that exists.
-#[derive(Clone, Debug, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct FoundStack {
     /// Its name.
     pub label: Arc<str>,
@@ -82,6 +91,10 @@ pub struct FoundStack {
     pub description: Option<String>,
     /// Its inline policies, and `{"$ref": "policy://…"}` for shared ones. `None` if it sets no policies.
     pub policies: Option<Vec<Json>>,
+    /// The flags that its resources inherit.
+    pub safeguards: Safeguards,
+    /// Its outputs, none of which holds a secret.
+    pub outputs: Vec<(Arc<str>, Expr)>,
 }
 
 /// A target that exists.
@@ -129,6 +142,8 @@ pub struct FoundResource {
     pub alias: Option<Label>,
     /// Its replacement order, if one was declared.
     pub replace_order: Option<ReplaceOrder>,
+    /// Whether it is protected or retained.
+    pub deletion_policy: DeletionPolicy,
     /// Its properties by the keys that the provider knows.
     pub properties: Observed,
 }

@@ -87,6 +87,7 @@ struct Declared {
     policies: Option<Vec<Json>>,
     protect: Option<bool>,
     retain: Option<bool>,
+    outputs: Option<IndexMap<Arc<str>, Json>>,
 }
 
 #[derive(Deserialize)]
@@ -164,24 +165,13 @@ fn from_document(document: Document, project: &ProjectId) -> Result<Forma, WireE
     let resources = document.resources.into_iter().enumerate();
     let targets = document.targets.into_iter().enumerate();
     let policies = document.policies.into_iter().enumerate();
-    let stacks = document.stacks.into_iter().enumerate().map(|(index, stack)| Stack {
-        label: stack.label,
-        description: stack.description,
-        policies: stack.policies,
-        safeguards: Safeguards { protect: stack.protect, retain: stack.retain },
-        path: Path::of(["Stacks"]).index(index),
-    });
-    let outputs = document.outputs.into_iter().map(|(name, value)| {
-        let value = reader.value(value, &Path::of(["Outputs", &name]))?;
-        Ok((name, value))
-    });
-    let outputs = outputs.collect::<Result<_, WireError>>()?;
+    let stacks = document.stacks.into_iter().enumerate();
     Ok(Forma {
-        outputs,
+        outputs: reader.outputs(document.outputs, &Path::root())?,
         selection: document.selection,
         description: document.description.map(|said| Description { text: said.text, confirm: said.confirm }),
         properties: document.properties.unwrap_or_default(),
-        stacks: stacks.collect(),
+        stacks: stacks.map(|(index, stack)| reader.stack(index, stack)).collect::<Result<_, _>>()?,
         targets: targets.map(|(index, target)| reader.target(index, target)).collect::<Result<_, _>>()?,
         policies: policies.map(|(index, policy)| Reader::policy(index, policy)).collect::<Result<_, _>>()?,
         resources: resources.map(|(index, it)| reader.resource(index, it)).collect::<Result<_, _>>()?,
@@ -198,6 +188,31 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
+    fn stack(&self, index: usize, stack: Declared) -> Result<Stack, WireError> {
+        let path = Path::of(["Stacks"]).index(index);
+        Ok(Stack {
+            label: stack.label,
+            description: stack.description,
+            policies: stack.policies,
+            safeguards: Safeguards { protect: stack.protect, retain: stack.retain },
+            outputs: self.outputs(stack.outputs.unwrap_or_default(), &path)?,
+            path,
+        })
+    }
+
+    /// The outputs of the stack at a path, or of the forma.
+    fn outputs(
+        &self,
+        outputs: IndexMap<Arc<str>, Json>,
+        owner: &Path,
+    ) -> Result<IndexMap<Arc<str>, Expr>, WireError> {
+        let read = |(name, value): (Arc<str>, Json)| {
+            let value = self.value(value, &owner.key("Outputs").key(Arc::clone(&name)))?;
+            Ok((name, value))
+        };
+        outputs.into_iter().map(read).collect()
+    }
+
     fn target(&self, index: usize, target: DeclaredTarget) -> Result<Target, WireError> {
         let path = Path::of(["Targets"]).index(index);
         Ok(Target {

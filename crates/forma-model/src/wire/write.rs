@@ -5,8 +5,10 @@
 use crate::forma::{Forma, Resource, Target};
 use crate::references;
 use formwork_model::{Expr, ExprLeaf, Json, Visibility};
+use indexmap::IndexMap;
 use serde_json::{Map, json};
 use std::borrow::Cow;
+use std::sync::Arc;
 
 /// Writes a forma as JSON, with each schema once.
 pub fn write(forma: &Forma) -> Json {
@@ -41,6 +43,7 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             ("Policies", json!(stack.policies)),
             ("Protect", json!(stack.safeguards.protect)),
             ("Retain", json!(stack.safeguards.retain)),
+            ("Outputs", outputs(&stack.outputs, secrets)),
         ])
     });
     let mut schemas = Map::new();
@@ -50,8 +53,6 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
             schemas.insert(name.to_owned(), json!(resource.schema.schema));
         }
     }
-    let outputs: Map<String, Json> =
-        forma.outputs.iter().map(|(name, it)| (name.to_string(), value(it, secrets))).collect();
     let known = |list: &[crate::Named]| list.iter().map(|named| json!(named.label)).collect::<Vec<_>>();
     present([
         (
@@ -66,9 +67,15 @@ fn written(forma: &Forma, secrets: Secrets) -> Json {
         ("Resources", forma.resources.iter().map(|it| resource(it, secrets)).collect()),
         ("KnownStacks", json!(known(&forma.known_stacks))),
         ("KnownTargets", json!(known(&forma.known_targets))),
-        ("Outputs", if outputs.is_empty() { Json::Null } else { Json::Object(outputs) }),
+        ("Outputs", outputs(&forma.outputs, secrets)),
         ("Selection", json!((forma.selection != crate::Selection::default()).then_some(&forma.selection))),
     ])
+}
+
+/// Null if there are none.
+fn outputs(outputs: &IndexMap<Arc<str>, Expr>, secrets: Secrets) -> Json {
+    let members = outputs.iter().map(|(name, it)| (name.to_string(), value(it, secrets)));
+    if outputs.is_empty() { Json::Null } else { Json::Object(members.collect()) }
 }
 
 fn present<const N: usize>(members: [(&str, Json); N]) -> Json {

@@ -33,6 +33,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             default_stack: None,
             default_target: None,
             pending: Vec::new(),
+            stack_values: Vec::new(),
             nodes: Nodes::default(),
         };
         let forma = walk.forma()?;
@@ -70,8 +71,8 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
             let resource = self.resource(found, forma.resources.len())?;
             forma.resources.extend(resource);
         }
-        self.outputs(&mut forma)?;
-        self.unknown_members()?;
+        let has_outputs = self.outputs(&mut forma)?;
+        self.unknown_members(has_outputs)?;
         self.check(&forma);
         Ok(forma)
     }

@@ -184,6 +184,8 @@ struct Walk<'w, 's, 'ir> {
     default_target: Option<Arc<str>>,
     /// Targets whose configuration was not looked at yet.
     pending: Vec<(Handle, Span)>,
+    /// The declared stacks, whose outputs are read once the resources are known.
+    stack_values: Vec<Handle>,
     nodes: Nodes,
 }
 

@@ -1,9 +1,9 @@
 //! What a forma tells Formwork rather than a provider: safeguards, imports and outputs.
 
-use super::values::At;
-use super::{Stop, Walk, node};
+use super::values::{At, Lowered, object};
+use super::{Stop, Walk, children, node};
 use crate::{Forma, Safeguards};
-use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, SourceNode, Span, Suggest};
+use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span, Suggest};
 use pkl_core::{Handle, Key, View};
 
 /// The top-level members that mean something.
@@ -57,13 +57,34 @@ impl Walk<'_, '_, '_> {
         Ok(ResourceOptions { safeguards: self.safeguards(options)?, import_id, import_node })
     }
 
-    /// The `outputs { }` block. It may refer to resources, so they must be known.
-    pub(super) fn outputs(&mut self, forma: &mut Forma) -> Result<(), Stop> {
-        let span = self.own_node(self.session.module(), "outputs").map_or_else(Span::default, |it| it.span);
-        let outputs = self.session.find_property(self.contents, "outputs");
-        let Some(outputs) = self.evaluated(outputs, span)?.flatten() else { return Ok(()) };
+    /// The `outputs { }` blocks of the stacks and of the module. They may refer to resources, so those must be known.
+    /// Returns whether the module has one.
+    pub(super) fn outputs(&mut self, forma: &mut Forma) -> Result<bool, Stop> {
+        for (index, stack) in std::mem::take(&mut self.stack_values).into_iter().enumerate() {
+            let Some(outputs) = self.outputs_block(stack, stack)? else { continue };
+            forma.stacks[index].outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
+            let own = &mut self.nodes.stacks[index];
+            let others = ["Description", "Policies"].into_iter();
+            let others = others.filter_map(|key| Some((key, own.child(&Segment::Key(key.into()))?.clone())));
+            own.children = children(others.chain([("Outputs", outputs.node)]));
+        }
+        let Some(outputs) = self.outputs_block(self.contents, self.session.module())? else {
+            return Ok(false);
+        };
+        forma.outputs = outputs.value.members().unwrap_or_default().into_iter().collect();
+        self.nodes.outputs = outputs.node;
+        Ok(true)
+    }
+
+    /// The property `outputs` of `holder`, which the forma writes in `owner`; `None` if it is null or missing.
+    fn outputs_block(&mut self, holder: Handle, owner: Handle) -> Result<Option<Lowered>, Stop> {
+        let span = self.own_node(owner, "outputs").map_or_else(Span::default, |it| it.span);
+        let nothing = || Some(object(Vec::new(), span));
+        let outputs = self.session.find_property(holder, "outputs");
+        let Some(outputs) = self.evaluated(outputs, span)? else { return Ok(nothing()) };
+        let Some(outputs) = outputs else { return Ok(None) };
         let has_names = match self.session.view(outputs)? {
-            View::Null => return Ok(()),
+            View::Null => return Ok(None),
             View::Map(_) => true,
             View::Object(object) => object.members.iter().all(|it| !matches!(it.key, Key::Element(_))),
             _ => false,
@@ -72,22 +93,23 @@ impl Walk<'_, '_, '_> {
             let message = "`outputs` is ignored, because it is not an object of named values";
             let warning = Diagnostic::warning(DiagnosticCode::WrongType, Path::root(), message);
             self.push(warning.at(self.place(span)).hint("write `outputs { name = value }`"));
-            return Ok(());
+            return Ok(nothing());
         }
-        let lowered = self.value(outputs, At::new(span))?;
-        forma.outputs = lowered.value.members().unwrap_or_default().into_iter().collect();
-        self.nodes.outputs = lowered.node;
-        Ok(())
+        self.value(outputs, At::new(span)).map(Some)
     }
 
     /// Warns of top-level members that Formwork does not read: a misspelt `forma` would declare nothing.
-    pub(super) fn unknown_members(&mut self) -> Result<(), Stop> {
+    pub(super) fn unknown_members(&mut self, has_outputs: bool) -> Result<(), Stop> {
         let View::Object(module) = self.session.view(self.session.module())? else { return Ok(()) };
         for member in &module.members {
             let Key::Property(name) = &member.key else { continue };
             let span = member.place.and_then(|code| self.sources.own_name(self.session, code));
-            let Some(span) = span.filter(|_| !TOP_LEVEL.contains(&&**name)) else { continue };
+            let is_read = if &**name == "outputs" { has_outputs } else { TOP_LEVEL.contains(&&**name) };
+            let Some(span) = span.filter(|_| !is_read) else { continue };
             let hint = match Suggest::default().nearest(name, TOP_LEVEL) {
+                _ if &**name == "outputs" => {
+                    "for outputs, write `outputs { name = value }` without a type or a modifier; mark a helper value `local` or `hidden`".to_owned()
+                }
                 Some(near) => format!("did you mean `{near}`?"),
                 None => "if it is a helper value, mark it `local` or `hidden`".to_owned(),
             };

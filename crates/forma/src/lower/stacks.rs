@@ -25,12 +25,14 @@ impl Walk<'_, '_, '_> {
             },
             policies,
             safeguards: self.safeguards(value)?,
+            outputs: indexmap::IndexMap::new(),
             path: Path::of(["Stacks"]).index(index),
         };
         let members = [("Description", "description"), ("Policies", "policies")];
         let members = members.into_iter().filter_map(|(key, name)| Some((key, self.own_node(value, name)?)));
         let children = children(members);
         self.nodes.stacks.push(SourceNode { span, key: None, children });
+        self.stack_values.push(value);
         Ok(stack)
     }
 

@@ -172,3 +172,37 @@ fn an_unknown_top_level_member_gets_a_warning() {
     says(&evaluated, "did you mean `outputs`?");
     assert_eq!(evaluated.stderr.matches("warning").count(), 1, "{}", evaluated.stderr);
 }
+
+#[test]
+fn an_extract_keeps_safeguards_and_the_outputs_of_every_stack() {
+    let (home, _cloud) = project();
+    let in_data = "stack = new formae.StackResolvable { label = \"data\" }";
+    let data = format!(
+        "  new formae.Stack {{ label = \"data\"; protect = true; outputs {{ db = {}; sizes = List(1, 2) }} }}\n",
+        name_of("db")
+    );
+    let resources = [
+        data,
+        bucket("db", in_data),
+        bucket("scratch", &format!("{in_data}; formwork {{ protect = false; retain = true }}")),
+        bucket("web", PROTECT),
+    ];
+    let outputs = format!("outputs {{ url = formae.embed(\"s3://\\({})\") }}\n", name_of("web"));
+    home.write("main.pkl", forma(&resources.concat()) + &outputs);
+    apply(&home, &[]).ok();
+    assert_eq!(home.run(&["output", "db", "--stack", "data"]).ok().stdout, "db\n");
+
+    for split in ["none", "stack"] {
+        let written = home.run(&["extract", split, "--split", split]).ok();
+        assert!(!written.stderr.contains("differs"), "{}", written.stderr);
+        let file = format!("{split}/main.pkl");
+        home.run(&["apply", &file, "--mode", "reconcile", "--simulate", "--detailed-exitcode"]).ok();
+    }
+    let text = std::fs::read_to_string(home.path().join("none/main.pkl")).expect("it was written");
+    insta::assert_snapshot!("extract_with_safeguards", text);
+    let document = home.json(&["extract", "--output-schema", "json"]);
+    assert_eq!(document["Stacks"][0]["Outputs"]["sizes"], json!([1, 2]));
+    let flags = |at: &Value| json!([at["Protect"], at["Retain"]]);
+    let flags: Value = document["Resources"].as_array().expect("a list").iter().map(flags).collect();
+    assert_eq!(flags, json!([[null, null], [false, true], [true, null]]));
+}

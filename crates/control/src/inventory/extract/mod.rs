@@ -13,11 +13,13 @@ use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
 use crate::{Control, ControlError, Principal, access};
 use formwork_forma_model::Annotations;
 use formwork_forma_model::extract::{
-    ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Observed, SecretsAs,
-    Split, UNMANAGED, from_stored,
+    ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
+    SecretsAs, Split, UNMANAGED, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
-use formwork_model::{Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack};
+use formwork_model::{
+    DeletionPolicy, Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack,
+};
 use output::Output;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,6 +91,8 @@ struct Material {
     resources: Vec<FoundResource>,
     /// Of all targets of the resources, also those that the principal may not see.
     configs: Configs,
+    /// What was left out while it was gathered.
+    reports: Vec<Report>,
 }
 
 impl Control {
@@ -128,8 +132,12 @@ impl Control {
             schemas: self.schemas.clone(),
             writer: self.writer()?,
         };
+        let reports = std::mem::take(&mut material.reports);
         let written = tokio::task::spawn_blocking(move || output.of(material)).await;
-        written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))?
+        let mut written =
+            written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))??;
+        written.forma.reports.extend(reports);
+        Ok(written)
     }
 
     fn writer(&self) -> Result<Arc<dyn ExtractWriter>, ControlError> {
@@ -164,7 +172,11 @@ impl Control {
                 }
             }
             if material.resources.len() > before {
+                let (outputs, unavailable) = self.declarable_outputs(p, project, stack.doc.outputs).await?;
+                material.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
                 material.stacks.push(FoundStack {
+                    safeguards: stack.doc.safeguards,
+                    outputs,
                     label,
                     description: stack.doc.description,
                     policies: Some(stack.doc.policies),
@@ -194,6 +206,7 @@ impl Control {
                     group: None,
                     alias: None,
                     replace_order: None,
+                    deletion_policy: DeletionPolicy::Delete,
                     properties: from_stored(&doc.properties),
                 });
             }
@@ -267,7 +280,19 @@ fn managed(stack: &Arc<str>, row: &Row, properties: Observed) -> Option<FoundRes
         group: annotations.group,
         alias: None,
         replace_order: annotations.replace_order,
+        deletion_policy: object.deletion_policy,
     })
+}
+
+fn output_left_out(stack: &str, name: &str) -> Report {
+    Report {
+        label: stack.to_owned(),
+        type_name: None,
+        stack: None,
+        path: format!("Outputs.{name}"),
+        loss: Loss::PropertyLeftOut,
+        message: "it refers to a resource that does not exist or that you may not list".to_owned(),
+    }
 }
 
 fn text(value: &Stored) -> String {

@@ -5,9 +5,10 @@ use formwork_forma_model::extract::{
     FoundResource, FoundTarget, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED,
 };
 use formwork_formation::{attributes, is_required, literal};
-use formwork_model::{Catalog, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree};
-use serde_json::Map;
-use serde_json::json;
+use formwork_model::{
+    Catalog, DeletionPolicy, Json, Path, Ref, RefPath, RefTarget, Segment, TARGET_TYPE, Tree,
+};
+use serde_json::{Map, json};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::convert::Infallible;
 
@@ -98,6 +99,7 @@ fn as_resource(target: &FoundTarget) -> FoundResource {
         group: None,
         alias: None,
         replace_order: None,
+        deletion_policy: DeletionPolicy::Delete,
         properties: Observed::object(
             [("namespace".into(), namespace), ("config".into(), target.config.clone())].into(),
         ),
@@ -146,6 +148,9 @@ impl Writer<'_> {
         }
         if !declaration.depends_on.is_empty() {
             written["depends_on"] = json!(declaration.depends_on);
+        }
+        if resource.deletion_policy != DeletionPolicy::Delete {
+            written["deletion_policy"] = json!(resource.deletion_policy);
         }
         written["properties"] = properties.into();
         written

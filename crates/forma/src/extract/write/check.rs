@@ -11,12 +11,14 @@ use super::values::is_below;
 use super::{ExtractRequest, Extracted, FoundTarget, Loss, Report, attempt, deletions};
 use crate::extract::{Fields, Schema};
 use crate::lower::evaluate_partly;
+use crate::wire::write_value;
 use crate::{Forma, FormaRequest, Target};
-use formwork_model::{Diagnostics, ProjectId, same};
+use formwork_model::{Diagnostics, Expr, ProjectId, same};
 use pkl_core::host::{ModuleReader, ReadError};
 use pkl_core::{EvaluatorBuilder, ModuleSource};
 use serde_json::json;
 use std::collections::HashMap;
+use std::sync::Arc;
 
 /// The scheme under which the files of an extract are evaluated.
 pub const SCHEME: &str = "extract";
@@ -107,21 +109,24 @@ impl Findings {
     fn stacks(&mut self, request: &ExtractRequest<'_>, forma: &Forma) {
         for stack in request.stacks {
             let Some(written) = forma.stacks.iter().find(|it| it.label == stack.label) else { continue };
-            if written.description != stack.description {
-                self.reports.push(about_place(
-                    &stack.label,
-                    "Description",
-                    Loss::Differs,
-                    Kind::Changed.message(),
-                ));
-            }
-            if !same(&json!(written.policies), &json!(stack.policies)) {
-                self.reports.push(about_place(
-                    &stack.label,
-                    "Policies",
-                    Loss::Differs,
-                    Kind::Changed.message(),
-                ));
+            let has_output = |(name, value): &(Arc<str>, Expr)| {
+                written.outputs.get(name).is_some_and(|it| same(&write_value(it), &write_value(value)))
+            };
+            for (path, is_same) in [
+                ("Description", written.description == stack.description),
+                ("Policies", same(&json!(written.policies), &json!(stack.policies))),
+                ("Protect", written.safeguards.protect == stack.safeguards.protect),
+                ("Retain", written.safeguards.retain == stack.safeguards.retain),
+                ("Outputs", stack.outputs.iter().all(has_output)),
+            ] {
+                if !is_same {
+                    self.reports.push(about_place(
+                        &stack.label,
+                        path,
+                        Loss::Differs,
+                        Kind::Changed.message(),
+                    ));
+                }
             }
         }
         for policy in request.policies {
@@ -186,6 +191,10 @@ impl Findings {
                 }
                 continue;
             };
+            if written.safeguards != request.safeguards_of(found) {
+                let message = "its `protect` or `retain` cannot be written, so applying it would change them";
+                self.reports.push(found.report(String::new(), Loss::Differs, message));
+            }
             let schema = &written.schema.schema;
             let fields = fields.entry(std::ptr::from_ref(schema)).or_insert_with(|| Fields::of(schema));
             let is_read = found.managed_stack().is_none();

@@ -69,8 +69,9 @@ pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declare
     }
     let mut writing = Writing { request, index, symbols, known, flags: BTreeSet::new(), doubts };
     let mut declarations = writing.policies(&mut reports);
-    declarations.extend(writing.stacks(&places, &mut reports));
+    // First, because outputs and configurations refer only to resources that can be written.
     let written = writing.resources(&resources, &places);
+    declarations.extend(writing.stacks(&places, &mut reports));
     declarations.extend(writing.targets(&places, &mut reports));
     for (position, (resource, (code, found))) in resources.iter().zip(written).enumerate() {
         reports.extend(super::resources::reports(resource.found, &found));
@@ -136,7 +137,7 @@ impl Places {
             stacks.entry(Arc::clone(&resource.stack)).or_insert_with(|| {
                 (!is_managed).then(|| {
                     new = Some(Arc::clone(&resource.stack));
-                    FoundStack { label: Arc::clone(&resource.stack), description: None, policies: None }
+                    FoundStack { label: Arc::clone(&resource.stack), ..FoundStack::default() }
                 })
             });
             if resource.found.has_target() {
@@ -315,6 +316,7 @@ impl Writing<'_, '_> {
         let head = Head {
             label: &resource.label,
             alias: resource.alias.as_deref(),
+            safeguards: self.request.safeguards_of(resource.found),
             // With one of a kind, nothing need be said.
             stack: stack.filter(|_| places.stacks.len() > 1),
             target: target.filter(|_| places.targets.len() > 1),

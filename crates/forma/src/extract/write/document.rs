@@ -86,7 +86,7 @@ pub fn document(
     for Resource { found, stack, label, alias } in &resources {
         report_secrets(found, reports);
         forma.resources.extend(schemas.get(found).map(|schema| crate::Resource {
-            safeguards: crate::Safeguards::default(),
+            safeguards: request.safeguards_of(found),
             import_id: None,
             label: label.as_str().into(),
             type_name: found.type_name.clone(),
@@ -121,7 +121,8 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
     let mut stacks: BTreeMap<_, _> = resources.iter().map(|it| (&it.stack, None)).collect();
     stacks.extend(request.stacks.iter().map(|it| (&it.label, Some(it))));
     let stacks = stacks.into_iter().map(|(label, found)| Stack {
-        safeguards: crate::Safeguards::default(),
+        safeguards: found.map(|it| it.safeguards).unwrap_or_default(),
+        outputs: found.iter().flat_map(|it| it.outputs.clone()).collect(),
         label: Arc::clone(label),
         description: found.and_then(|it| it.description.clone()),
         policies: found.and_then(|it| it.policies.clone()),

@@ -1,9 +1,11 @@
-//! Stacks, their policies, and when targets are given up.
+//! Stacks, their policies and outputs, and when targets are given up.
 
 use super::tree::{ClassName, Code, Member, What};
-use super::values::{Lack, Values};
-use super::{FoundPolicy, FoundStack};
-use formwork_model::Json;
+use super::values::{At, Lack, Values};
+use super::{FoundPolicy, FoundStack, from_declared};
+use crate::extract::{Alternative, Kind};
+use formwork_model::{Expr, Json};
+use std::sync::Arc;
 
 /// How a stack refers to a policy that has a name.
 const POLICY: &str = "policy://";
@@ -19,6 +21,7 @@ impl Values<'_, '_> {
         if let Some(description) = &stack.description {
             members.push(Member::property("description", Code::text(description.as_str())));
         }
+        members.extend(super::resources::flags(stack.safeguards));
         if let Some(policies) = &stack.policies {
             let mut body = Vec::new();
             for policy in policies {
@@ -33,7 +36,30 @@ impl Values<'_, '_> {
             }
             members.push(What::Amended("policies".into(), body).into());
         }
+        let outputs: Vec<Member> =
+            stack.outputs.iter().flat_map(|(name, value)| self.output(name, value)).collect();
+        members.extend((!outputs.is_empty()).then(|| What::Amended("outputs".into(), outputs).into()));
         self.of_formae("Stack", members)
+    }
+
+    /// An output as a member of `outputs { }`, or a note that it is left out.
+    fn output(&mut self, name: &Arc<str>, value: &Expr) -> Vec<Member> {
+        let dynamic = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
+        let written =
+            self.entries(&[(Arc::clone(name), from_declared(value))], &dynamic, true, At::default());
+        match written.map(|written| written.code) {
+            Ok(Code::New(_, members)) => members,
+            Ok(_) => unreachable!("the entries of a `Dynamic` are written as an object"),
+            Err(lack) => {
+                let note = format!("The output `{name}` is left out: {}.", lack.message);
+                self.lost(
+                    &["Outputs".to_owned(), name.to_string()],
+                    super::Loss::PropertyLeftOut,
+                    lack.message,
+                );
+                vec![Member::from(What::Nothing).noted(note)]
+            }
+        }
     }
 
     fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Lack> {

@@ -4,6 +4,7 @@ use super::index::Class;
 use super::tree::{Code, Member, What};
 use super::values::{At, Found, Lack, Values};
 use super::{FoundResource, Observed, Report};
+use crate::Safeguards;
 use formwork_model::{Json, ReplaceOrder};
 
 /// Why a resource is left out whose type says `extractable = false`.
@@ -13,6 +14,7 @@ pub(super) const NOT_EXTRACTABLE: &str = "its type is not extracted, as its sche
 pub(super) struct Head<'h> {
     pub(super) label: &'h str,
     pub(super) alias: Option<&'h str>,
+    pub(super) safeguards: Safeguards,
     /// Its stack and target, where they must be said.
     pub(super) stack: Option<Code>,
     pub(super) target: Option<Code>,
@@ -70,8 +72,16 @@ impl Values<'_, '_> {
         let said = said
             .into_iter()
             .filter_map(|(name, value)| Some(Member::from(What::Property(name.into(), value?))));
-        Ok(Code::New(name, said.chain(body).collect()))
+        let has_options = !head.safeguards.is_unset() && !is_own("formwork");
+        let options = has_options.then(|| What::Amended("formwork".into(), flags(head.safeguards)).into());
+        Ok(Code::New(name, said.chain(options).chain(body).collect()))
     }
+}
+
+/// The flags that are set, as properties.
+pub(super) fn flags(safeguards: Safeguards) -> Vec<Member> {
+    let flags = [("protect", safeguards.protect), ("retain", safeguards.retain)].into_iter();
+    flags.filter_map(|(name, flag)| Some(Member::property(name, Code::Bool(flag?)))).collect()
 }
 
 /// Why a resource is left out whose type is not known.

@@ -302,7 +302,7 @@ fn policies_come_back() {
     world.stacks[0].description = Some("What for.".to_owned());
     world.stacks[0].policies =
         Some(vec![ttl, json!({ "$ref": "policy://steady" }), json!({ "$ref": "policy://other" })]);
-    world.stacks.push(FoundStack { label: "b".into(), description: None, policies: Some(vec![until]) });
+    world.stacks.push(FoundStack { label: "b".into(), policies: Some(vec![until]), ..FoundStack::default() });
     for split in [Split::None, Split::Stack] {
         let lowered = world.lowered(&world.written(split));
         assert_eq!(lowered.policies[0].config, shared);

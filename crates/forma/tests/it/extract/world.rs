@@ -64,7 +64,7 @@ pub(crate) struct World {
 impl World {
     /// A stack and a target, and nothing in them.
     pub(crate) fn empty(package: &'static str) -> Self {
-        let stack = FoundStack { label: "main".into(), description: None, policies: None };
+        let stack = FoundStack { label: "main".into(), ..FoundStack::default() };
         let target = FoundTarget {
             label: "place".into(),
             namespace: package.to_uppercase().into(),
@@ -93,6 +93,8 @@ impl World {
             label: Arc::clone(&it.label),
             description: it.description.clone(),
             policies: it.policies.clone(),
+            safeguards: it.safeguards,
+            outputs: it.outputs.clone().into_iter().collect(),
         };
         let target = |it: &formwork_forma::Target| FoundTarget {
             label: it.label.clone(),
@@ -111,6 +113,7 @@ impl World {
             group: it.group.clone(),
             alias: it.alias.clone(),
             replace_order: it.replace_order,
+            deletion_policy: forma.safeguards_of(it).policy(),
             properties: from_declared(&it.properties),
         };
         let mut shapes = known.shapes.clone();
@@ -267,6 +270,7 @@ pub(crate) fn resource(label: &str, type_name: &str, properties: Json) -> FoundR
         group: None,
         alias: None,
         replace_order: None,
+        deletion_policy: formwork_model::DeletionPolicy::Delete,
         properties: Observed::Plain(properties),
     }
 }
