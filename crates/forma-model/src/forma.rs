@@ -7,11 +7,12 @@ use crate::Safeguards;
 use crate::conceal::blank;
 use crate::extract::{ConfigSchema, FieldHint, Schema};
 use formwork_model::{
-    Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder, SourceFile, SourceMap, Span,
-    TargetName, TypeName,
+    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder, SourceFile,
+    SourceMap, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
+use std::collections::HashMap;
 use std::sync::Arc;
 
 /// The declarations of a forma.
@@ -69,6 +70,28 @@ impl Forma {
         let named =
             || self.stacks.iter().map(|it| &*it.label).chain(self.known_stacks.iter().map(|it| &*it.label));
         named().find(|label| self.resources.iter().any(|it| *it.stack == **label)).or_else(|| named().next())
+    }
+
+    /// An error for each stack, target, policy or resource that is declared again, with the path of its first declaration.
+    pub fn repetitions(&self) -> Vec<(Diagnostic, &Path)> {
+        let stacks = self.stacks.iter().map(|it| (format!("stack `{}`", it.label), &it.path));
+        let targets = self.targets.iter().map(|it| (format!("target `{}`", it.label), &it.path));
+        let policies = self.policies.iter().map(|it| (format!("policy `{}`", it.label), &it.path));
+        let resources = self.resources.iter().map(|it| {
+            let what =
+                format!("resource `{}` of type `{}` in the stack `{}`", it.label, it.type_name, it.stack);
+            (what, &it.path)
+        });
+        let (mut first, mut found) = (HashMap::new(), Vec::new());
+        for (what, path) in stacks.chain(targets).chain(policies).chain(resources) {
+            if let Some(before) = first.get(&what).copied() {
+                let message = format!("The {what} is declared more than once");
+                found.push((Diagnostic::error(DiagnosticCode::DuplicateKey, path.clone(), message), before));
+            } else {
+                first.insert(what, path);
+            }
+        }
+        found
     }
 
     /// The outputs of its stacks, and then those at its top level.

@@ -172,6 +172,7 @@ impl Control {
         request: &ApplyForma,
     ) -> Result<PreparedForma, ControlError> {
         let named = RequestScope::of(&request.forma, project);
+        super::validate::demand_no_repetition(&request.forma)?;
         let narrowed = selection::narrowed(&request.forma)?;
         let narrowed = narrowed.map(|forma| ApplyForma { forma: Arc::new(forma), ..request.clone() });
         let request = narrowed.as_ref().unwrap_or(request);

@@ -62,6 +62,16 @@ impl Control {
     }
 }
 
+/// Rejects a forma that declares something twice. Evaluation does that for Pkl, but a forma may arrive as JSON.
+pub(super) fn demand_no_repetition(forma: &Forma) -> Result<(), ControlError> {
+    let mut found = Diagnostics::default();
+    for (error, first) in forma.repetitions() {
+        let place = forma.source_map.place(&error.path);
+        found.push(error.at(place).related("first here", forma.source_map.place(first)));
+    }
+    if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
+}
+
 /// The namespace of each target that a forma declares or may refer to.
 fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, String> {
     let stored = targets.iter().filter_map(|row| {

@@ -147,3 +147,17 @@ async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
     let planned = world.control.destroy_forma(&world.admin, &destroy).await.unwrap().planned;
     assert_eq!((planned.settings.len(), &planned.settings[0].after), (1, &None));
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_forma_in_json_that_declares_something_twice_is_rejected() {
+    let world = World::with(Cloud::default(), forma("app", 1)).await;
+    for list in ["Resources", "Stacks", "Targets"] {
+        let mut twice = forma("app", 1);
+        let again = twice[list][0].clone();
+        twice[list].as_array_mut().unwrap().push(again);
+        let error = world.apply(twice).await.unwrap_err();
+        assert_eq!(error.code, WireCode::ValidationFailed);
+        assert!(error.diagnostics[0].message.ends_with("is declared more than once"), "{error:?}");
+    }
+    assert_eq!(world.cloud().calls, 0);
+}

@@ -81,7 +81,10 @@ impl Walk<'_, '_, '_> {
     pub(super) fn check(&mut self, forma: &Forma) {
         let mut suggest = Suggest::default();
         self.check_places(forma, &mut suggest);
-        self.check_repetitions(forma);
+        for (diagnostic, first) in forma.repetitions() {
+            let first = self.place_of_path(first);
+            self.push_at(diagnostic.related("first here", first));
+        }
         self.check_aliases(forma);
         self.check_references(forma, &mut suggest);
         self.check_credentials(forma);
@@ -147,28 +150,6 @@ impl Walk<'_, '_, '_> {
             diagnostic = diagnostic.hint(hint);
         }
         self.push_at(diagnostic);
-    }
-
-    fn check_repetitions(&mut self, forma: &Forma) {
-        let stacks = forma.stacks.iter().map(|it| (format!("stack `{}`", it.label), &it.path));
-        let targets = forma.targets.iter().map(|it| (format!("target `{}`", it.label), &it.path));
-        let policies = forma.policies.iter().map(|it| (format!("policy `{}`", it.label), &it.path));
-        let resources = forma.resources.iter().map(|it| {
-            let what =
-                format!("resource `{}` of type `{}` in the stack `{}`", it.label, it.type_name, it.stack);
-            (what, &it.path)
-        });
-        let mut first: HashMap<String, &Path> = HashMap::new();
-        for (what, path) in stacks.chain(targets).chain(policies).chain(resources) {
-            if let Some(before) = first.get(&what).copied() {
-                let message = format!("The {what} is declared more than once");
-                let diagnostic = Diagnostic::error(DiagnosticCode::DuplicateKey, path.clone(), message);
-                let before = self.place_of_path(before);
-                self.push_at(diagnostic.related("first here", before));
-            } else {
-                first.insert(what, path);
-            }
-        }
     }
 
     /// Checks renames: an alias is claimed by only one resource, differs from its label, and is no longer used as a
