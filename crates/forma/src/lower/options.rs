@@ -9,6 +9,9 @@ use pkl_core::{Handle, Key, View};
 /// The top-level members that mean something.
 const TOP_LEVEL: [&str; 5] = ["forma", "description", "properties", "outputs", "output"];
 
+/// The property of a resource that has its options, unless its schema has one of that name.
+pub(super) const OPTIONS: &str = "formwork";
+
 /// A resource's `formwork { }` block.
 #[derive(Default)]
 pub(super) struct ResourceOptions {
@@ -43,7 +46,7 @@ impl Walk<'_, '_, '_> {
     }
 
     pub(super) fn resource_options(&mut self, resource: Handle) -> Result<ResourceOptions, Stop> {
-        let Some(options) = self.session.find_property(resource, "formwork")? else {
+        let Some(options) = self.session.find_property(resource, OPTIONS)? else {
             return Ok(ResourceOptions::default());
         };
         if !matches!(self.session.view(options)?, View::Object(_)) {

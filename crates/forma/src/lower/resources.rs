@@ -1,6 +1,7 @@
 //! Reads resources in two passes: first the type, label, stack and target of each, then the properties.
 
 use super::classes::text;
+use super::options::{OPTIONS, ResourceOptions};
 use super::values::{self, At, Lowered};
 use super::{Found, Stop, Walk, children};
 use crate::Resource;
@@ -61,7 +62,9 @@ impl Walk<'_, '_, '_> {
         {
             nodes.extend(self.own_node(found.value, name).map(|own| (key, own)));
         }
-        let options = self.resource_options(found.value);
+        let is_own = plan.fields.iter().any(|field| &*field.name == OPTIONS);
+        let options =
+            if is_own { Ok(ResourceOptions::default()) } else { self.resource_options(found.value) };
         let options = self.recovered(options, found.span)?.unwrap_or_default();
         // Where the planner looks for the place of an import.
         nodes.extend(options.import_node.map(|own| ("import", own)));

@@ -254,6 +254,10 @@ impl Walk<'_, '_, '_> {
 
     /// The properties that an object's `keepStored` names, each with the place where it does.
     fn kept(&mut self, object: Handle, plan: &ClassPlan, at: At) -> Result<Vec<(Arc<str>, Span)>, Stop> {
+        if plan.fields.iter().any(|field| &*field.name == KEEP_STORED) {
+            // The schema has a property of that name.
+            return Ok(Vec::new());
+        }
         let names = self.session.property(object, KEEP_STORED);
         let Some(names) = self.evaluated(names, at.span)? else { return Ok(Vec::new()) };
         let View::Object(names) = self.session.view(names)? else { return Ok(Vec::new()) };

@@ -149,15 +149,22 @@ fn outputs_are_planned_and_read_back_without_secrets() {
 #[test]
 fn a_schema_keeps_its_own_properties_named_like_safeguards() {
     let (home, cloud) = project();
-    let own = ["retain: Boolean", "protect: String", "importId: Int", "outputs: Listing<String>"];
+    let own = [
+        "retain: Boolean",
+        "protect: String",
+        "importId: Int",
+        "outputs: Listing<String>",
+        "formwork: Dynamic",
+        "keepStored: Listing<Int>",
+    ];
     let own: String = own.map(|property| format!("  @formae.FieldHint\n  {property}\n")).concat();
     home.write("storage.pkl", SCHEMA.replace("  size: Int?\n", &format!("  size: Int?\n{own}")));
     home.write(
         "main.pkl",
-        forma(&bucket("one", r#"retain = true; protect = "x"; importId = 7; outputs { "a" }"#)),
+        forma(&bucket("one", r#"retain = true; protect = "x"; importId = 7; outputs { "a" }; formwork { protect = true }; keepStored { 1 }"#)),
     );
     let resource = &home.json(&["eval", "main.pkl", "--output-consumer", "machine"])["Resources"][0];
-    let expected = json!({ "name": "one", "retain": true, "protect": "x", "importId": 7, "outputs": ["a"] });
+    let expected = json!({ "name": "one", "retain": true, "protect": "x", "importId": 7, "outputs": ["a"], "formwork": { "protect": true }, "keepStored": [1] });
     assert_eq!(resource["Properties"], expected);
     assert!(["Retain", "Protect", "ImportId"].iter().all(|key| resource.get(key).is_none()), "{resource}");
     assert_eq!(effects(&cloud), 0);
@@ -205,4 +212,22 @@ fn an_extract_keeps_safeguards_and_the_outputs_of_every_stack() {
     let flags = |at: &Value| json!([at["Protect"], at["Retain"]]);
     let flags: Value = document["Resources"].as_array().expect("a list").iter().map(flags).collect();
     assert_eq!(flags, json!([[null, null], [false, true], [true, null]]));
+}
+
+#[test]
+fn a_top_level_outputs_with_a_type_or_a_modifier_is_the_formas_own() {
+    let (home, _cloud) = project();
+    for own in [
+        "const outputs = new Dynamic { wait = 5.s }",
+        "fixed outputs: Mapping<String, Int> = new { [\"a\"] = 1 }",
+        "hidden outputs { wait = 5.s }",
+        "outputs: Sizes",
+        "outputs: String",
+        "outputs = List(1)",
+    ] {
+        home.write("main.pkl", forma(&bucket("one", "")) + own);
+        let evaluated = home.run(&["eval", "main.pkl", "--output-consumer", "machine"]).ok();
+        assert_eq!(evaluated.json().get("Outputs"), None, "{own}");
+        assert_eq!(evaluated.stderr.contains("member `outputs`"), !own.starts_with("hidden"), "{own}");
+    }
 }
