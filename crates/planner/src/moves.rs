@@ -15,6 +15,9 @@ pub struct MoveFacts {
     /// Whether the object of a row is also reached through another target. A row changes its target only if this says
     /// so.
     pub reachable: BTreeMap<(RowId, TargetName), bool>,
+    /// The old and new targets that count as one place although their addresses differ, with the keys of the
+    /// configuration that do. Both names are equal where a target changes its address in place.
+    pub other_addresses: BTreeMap<(TargetName, TargetName), Vec<String>>,
 }
 
 /// A declared resource whose row has another stack, label or target.

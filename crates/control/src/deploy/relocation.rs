@@ -10,8 +10,9 @@ use super::scopes::recorded;
 use crate::{ControlError, Principal};
 use formwork_engine::{Endpoint, Share};
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, Diagnostics, Observation, OperationKind, ProjectId, ResourceDesired,
-    Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode, is_target_stack,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, OperationKind, Path,
+    ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode, is_target_stack,
+    same,
 };
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
@@ -97,6 +98,10 @@ impl Deployer {
             is_open = check.changes_of_target(&mut state.facts, observed).await?;
             if !is_open {
                 in_place = check.changes_of_address(&state.readdress, &mut state.checked, observed).await?;
+                for row in in_place.iter().filter(|row| !state.readdress.contains(row.label.as_str())) {
+                    let name = TargetName::from(row.label.as_str());
+                    check.note_addresses(&row.stack, (&name, &name), &mut state.facts);
+                }
             }
         }
         for stack in &mut desired.stacks {
@@ -150,9 +155,39 @@ impl Check<'_> {
                 let is_there = matches!(observation, Some(None | Some(Observation::Present { .. })));
                 facts.reachable.insert((row.id.clone(), (*new).clone()), is_there);
             }
+            if seen.is_some() {
+                self.note_addresses(stack, (old, new), facts);
+            }
             observed.extend(seen.into_iter().flatten());
         }
         Ok(!groups.is_empty())
+    }
+
+    /// Notes the create-only keys in which a stored target differs from a new one with the same scope, for the plan to
+    /// warn of.
+    fn note_addresses(&self, stack: &StackId, (old, new): (&TargetName, &TargetName), facts: &mut MoveFacts) {
+        let (NewEndpoint::Stored(after) | NewEndpoint::Declared(after)) =
+            self.endpoints.after_plan(stack, new.as_str())
+        else {
+            return;
+        };
+        let Some(before) = self.endpoints.stored(stack, old.as_str()) else { return };
+        let sent = |row: &Row, key: &str| {
+            let value = row.current.as_ref().and_then(|object| object.sent.at(&Path::of([key])));
+            value.map(|value| value.comparable()).unwrap_or_default()
+        };
+        let (namespace, configs) =
+            (sent(before, "namespace"), [before, &after.row].map(|row| sent(row, "config")));
+        let keys: BTreeSet<&String> =
+            configs.iter().filter_map(Json::as_object).flat_map(|it| it.keys()).collect();
+        let is_address = |key: &&String| {
+            !same(&configs[0][*key], &configs[1][*key])
+                && !self.control.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
+        };
+        let keys: Vec<String> = keys.into_iter().filter(is_address).cloned().collect();
+        if !keys.is_empty() {
+            facts.other_addresses.insert((old.clone(), new.clone()), keys);
+        }
     }
 
     /// The objects of rows as the new target shows them, if it is the same place as the old one.

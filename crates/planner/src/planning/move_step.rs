@@ -5,7 +5,8 @@ use super::declare::Case;
 use super::draft::{Draft, Identity};
 use super::request_index::{Found, RequestIndex};
 use formwork_model::{
-    Action, BaseRow, Patch, PlannedStack, Row, RowRef, StackKey, Step, TARGET_TYPE, TargetName, TargetRev,
+    Action, BaseRow, Diagnostic, DiagnosticCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
+    TARGET_TYPE, TargetName, TargetRev,
 };
 use indexmap::IndexMap;
 
@@ -47,6 +48,37 @@ impl Draft<'_, '_> {
             self.bases.push(BaseRow { step: id, stack, label, row: None, beside });
         }
         true
+    }
+
+    /// Warns where objects are taken to be at another address as well. A copy of a place may report the scope of its
+    /// original, and then the objects at the old address are left behind.
+    pub(crate) fn warn_of_other_addresses(&mut self) {
+        let world = self.world;
+        for ((old, new), keys) in &world.request.moves.other_addresses {
+            let crosses = |row: &usize| {
+                world.request.rows[*row].target() == Some(old) && world.new_target(*row) == Some(new)
+            };
+            if old != new && !world.moved.iter().any(crosses) {
+                continue;
+            }
+            let keys = keys.join("`, `");
+            let change = if old == new {
+                format!("Target `{new}` gets another address")
+            } else {
+                format!("Resources move from target `{old}` to `{new}`, which has another address")
+            };
+            let message = format!(
+                "{change} (`{keys}`). Its plugin reports the same place, so nothing is created at the new address or deleted at the old one"
+            );
+            let mut declared = world.nodes.iter().map(|node| node.resource);
+            let target =
+                declared.find(|it| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == new.as_str());
+            let path = target.map(|it| it.path.clone()).unwrap_or_default();
+            let place = target.and_then(|it| world.request.desired.source_map.place(&it.path));
+            let hint = "if the new address is a copy, such as a restored snapshot, say so in its configuration (POSTGRES: `cloneName`)";
+            self.found
+                .push(Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message).at(place).hint(hint));
+        }
     }
 
     /// The references of a row once it has moved: its new target takes the place of the old one.

@@ -169,7 +169,7 @@ fn a_renamed_target_and_a_new_address_of_the_same_place_change_no_object() {
     fs::rename(site.home.path().join("link"), site.home.path().join("new-link")).expect("renamed");
     site.declare(&["app"], &[("old", "new-link")], &resources);
     let plan = site.apply();
-    assert!(!plan.contains("replace"), "{plan}");
+    assert!(!plan.contains("replace") && plan.contains("Target `old` gets another address"), "{plan}");
 
     site.declare(&["app"], &[("new", "root")], &resources);
     let plan = site.apply().replace(&site.home.path().display().to_string(), "<home>");
@@ -179,6 +179,16 @@ fn a_renamed_target_and_a_new_address_of_the_same_place_change_no_object() {
     site.declare(&[], &[("old", "new-link")], &[]);
     site.home.run(&["destroy", "site/main.pkl", "--yes"]).ok();
     assert_eq!(site.file("data"), before.0, "nothing depends on the old target");
+}
+
+#[test]
+fn a_move_between_targets_with_one_address_has_no_warning() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[DATA]);
+    site.apply();
+    site.declare(&["app"], &[("renamed", "root")], &[DATA]);
+    let plan = site.apply();
+    assert!(plan.contains("1 to move") && !plan.contains("warning"), "{plan}");
 }
 
 #[test]
