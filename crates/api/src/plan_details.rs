@@ -30,6 +30,9 @@ pub struct ChangeDetails {
     /// can have these, and then counts as a change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub settings: Vec<PropertyChange>,
+    /// Of a `create`: the names of the values that the provider will set, which are known after the apply.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outputs: Vec<String>,
     /// Whether a `delete` only removes the resource from the state.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keeps_object: bool,

@@ -49,6 +49,11 @@ pub trait TypeRules: Send + Sync {
         &[]
     }
 
+    /// The names of the values that only the provider sets and that references can use.
+    fn provider_outputs(&self) -> Vec<Arc<str>> {
+        self.capabilities().outputs.clone()
+    }
+
     /// Why nothing of the type can be declared now: what serves it is broken. Such a type may be one of which
     /// nothing else is known, so that its properties are not checked.
     fn unavailable(&self) -> Option<&str> {

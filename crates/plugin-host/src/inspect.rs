@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 /// The shape of what is kept; raised when it changes.
-const FORMAT: u32 = 5;
+const FORMAT: u32 = 6;
 /// The most bytes of all files of a schema.
 const MOST_BYTES: u64 = 256 * 1024 * 1024;
 

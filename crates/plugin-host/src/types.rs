@@ -108,6 +108,16 @@ impl TypeRules for PluginTypeRules {
         &self.identity
     }
 
+    fn provider_outputs(&self) -> Vec<Arc<str>> {
+        let mut outputs = self.capabilities.outputs.clone();
+        for name in self.descriptor().into_iter().flat_map(|descriptor| &descriptor.outputs) {
+            if !outputs.iter().any(|known| **known == **name) {
+                outputs.push(name.as_str().into());
+            }
+        }
+        outputs
+    }
+
     fn unavailable(&self) -> Option<&str> {
         self.unavailable.as_deref()
     }

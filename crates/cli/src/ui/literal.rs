@@ -34,7 +34,8 @@ pub(super) fn inline(value: &Value) -> String {
         Value::Object(members) => {
             if let Some(references) = value[PropertyChange::UNKNOWN].as_array() {
                 let references: Vec<_> = references.iter().filter_map(Value::as_str).map(escaped).collect();
-                return format!("(known after apply: {})", references.join(", "));
+                let colon = if references.is_empty() { "" } else { ": " };
+                return format!("(known after apply{colon}{})", references.join(", "));
             }
             let members: Vec<_> =
                 members.iter().map(|(name, it)| format!("{} = {}", key(name), inline(it))).collect();

@@ -96,6 +96,15 @@ impl Change<'_> {
         differing.map(|(name, value)| PropertyChange::plain(name, current.get(name), Some(value))).collect()
     }
 
+    /// The values that the provider will set, as unknown ones.
+    fn outputs(&self) -> impl Iterator<Item = PropertyChange> {
+        self.0.details.outputs.iter().map(|name| {
+            let mut output = PropertyChange::plain(name, None, None);
+            output.after = Some(serde_json::json!({ PropertyChange::UNKNOWN: [] }));
+            output
+        })
+    }
+
     /// The reasons for the change that its other lines do not give.
     fn causes(&self, properties: &[PropertyChange]) -> Vec<&str> {
         let label = self.0.logical_id.as_str();
@@ -206,8 +215,11 @@ impl Page<'_> {
             // The resource has another object now.
             self.note(change.0.physical_resource_id.as_deref().unwrap_or_default(), self.style.quiet);
         }
-        let properties =
-            if action == "create" && !self.lists_creates { Vec::new() } else { change.properties() };
+        let mut properties = Vec::new();
+        if action != "create" || self.lists_creates {
+            properties = change.properties();
+            properties.extend(change.outputs());
+        }
         for cause in change.causes(&properties) {
             self.note(cause, self.style.quiet);
         }
@@ -345,7 +357,7 @@ mod tests {
         let planned = json!({
             "changes": [
                 {"logical_id": "kb", "resource_type": "memory", "action": "no-op"},
-                {"logical_id": "index", "resource_type": "File", "action": "create", "place": at(18), "properties": [
+                {"logical_id": "index", "resource_type": "File", "action": "create", "place": at(18), "outputs": ["sha256"], "properties": [
                     {"name": "content", "after": "<h1>Hello</h1>\n"},
                     {"name": "owner", "after": {"$unknown": ["site/user.id"]}},
                     {"name": "script", "after": "set -e\nmake\n"},

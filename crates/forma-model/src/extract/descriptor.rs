@@ -29,6 +29,9 @@ pub struct ResourceDescriptor {
     pub names: IndexMap<String, String>,
     /// The keys, not nested, that must have a value and have one if none is declared.
     pub defaults: Vec<String>,
+    /// The keys that references can name and that only the provider sets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub outputs: Vec<String>,
     /// The description of each key.
     pub descriptions: IndexMap<String, String>,
 }

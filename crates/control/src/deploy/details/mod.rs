@@ -6,9 +6,10 @@ pub use properties::PropertyChange;
 
 use super::StackConventions;
 use formwork_model::{
-    Action, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Step, StepId, TargetName,
+    Action, Catalog, DeletionPolicy, Json, Observation, Plan, Row, RowRef, Segment, Step, StepId, TargetName,
 };
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// The details of one change.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,8 @@ pub struct ChangeDetails {
     pub properties: Option<Vec<PropertyChange>>,
     /// Changes to what only the state records of a resource, such as its deletion policy.
     pub settings: Vec<PropertyChange>,
+    /// Of a create: the names of the values that the provider will set.
+    pub outputs: Vec<Arc<str>>,
     /// Whether a delete only removes the resource from the state.
     pub keeps_object: bool,
     /// What a move or a rename changes, each with its old name: `stack`, `label`, `target`.
@@ -49,10 +52,23 @@ impl ChangeDetails {
             target: Some(target.name.clone()).filter(|name| !name.as_str().is_empty()),
             properties: properties::changes(plan, step, object, observed),
             settings: settings(conventions, step, row, label_of),
+            outputs: Vec::new(),
             keeps_object: step.action == Action::Forget,
             moved_from: moved_from(step),
             warnings: Vec::new(),
         }
+    }
+
+    /// Adds the provider's outputs, if the step is a create that does not set them itself.
+    pub(crate) fn with_outputs(mut self, step: &Step, catalog: &dyn Catalog) -> Self {
+        if step.action == Action::Create
+            && let Some(rules) = catalog.get(&step.type_name)
+        {
+            let declared = |name: &Arc<str>| step.after.as_ref()?.child(&Segment::Key(Arc::clone(name)));
+            self.outputs = rules.provider_outputs();
+            self.outputs.retain(|name| declared(name).is_none());
+        }
+        self
     }
 
     /// Adds the step that follows an import.
