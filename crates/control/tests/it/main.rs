@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 mod plans;
+mod state;
 mod world;
 
 use formwork_control::{

@@ -98,6 +98,38 @@ fn resources_move_to_another_stack_and_the_emptied_stack_goes() {
 }
 
 #[test]
+fn state_mv_through_an_agent_keeps_a_secret_and_the_file_that_holds_it() {
+    let site = Site::new();
+    site.declare(&["app"], HERE, &[PASSWORD, &copy_of("app", "pw")]);
+    site.apply();
+    let before = site.file("copy");
+    let _agent = site.home.agent();
+
+    let unconfirmed = site.home.run(&["state", "mv", "pw", "vault/key"]);
+    assert!(unconfirmed.code != Some(0) && unconfirmed.stderr.contains("--yes"), "{}", unconfirmed.stderr);
+    let plan = site.home.run(&["state", "mv", "pw", "vault/key", "--simulate"]).ok().stderr;
+    let plan: Vec<&str> =
+        plan.lines().filter(|line| !line.contains("site-") && !line.contains("hash")).collect();
+    insta::assert_snapshot!("state_mv", plan.join("\n"));
+    site.home.run(&["state", "mv", "pw", "vault/key", "--yes"]).ok();
+    let taken = site.home.run(&["state", "mv", "vault/key", "vault/", "--yes"]).exits(1).stderr;
+    assert!(taken.contains("to itself"), "{taken}");
+
+    site.home.run(&["extract", "out"]).ok();
+    site.home
+        .run(&["apply", "out/main.pkl", "--mode", "reconcile", "--simulate", "--detailed-exitcode"])
+        .ok();
+    let key =
+        with(&PASSWORD.replace("pw", "key"), r#"stack = new formae.StackResolvable { label = "vault" }"#);
+    site.declare(&["app", "vault"], HERE, &[&key, &copy_of("vault", "key")]);
+    site.run("reconcile", &["--simulate", "--detailed-exitcode"]).ok();
+    // The file is written again from the password, which is still the same.
+    fs::remove_file(site.root.join("copy")).expect("removed");
+    site.run("reconcile", &["--yes", "--force"]).ok();
+    assert_eq!(site.file("copy").1, before.1);
+}
+
+#[test]
 fn a_stack_outside_the_forma_gives_up_only_what_an_alias_names() {
     let site = Site::new();
     site.declare(&["first"], HERE, &[DATA, PASSWORD, &copy_of("first", "pw")]);

@@ -58,6 +58,8 @@ fn a_stack_of_another_project_is_rejected_until_it_is_taken_over() {
         "apply main.pkl --mode reconcile --force --plan-out plan",
         "destroy main.pkl --yes",
         "destroy --query stack:site --yes",
+        "state mv a-site other --yes",
+        "state rm a-site --yes",
     ] {
         let refused = run_in(&home, "b/site", line).exits(1).stderr;
         assert!(

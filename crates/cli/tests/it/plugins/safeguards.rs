@@ -231,3 +231,13 @@ fn a_top_level_outputs_with_a_type_or_a_modifier_is_the_formas_own() {
         assert_eq!(evaluated.stderr.contains("member `outputs`"), !own.starts_with("hidden"), "{own}");
     }
 }
+
+#[test]
+fn the_state_of_a_formation_is_not_edited() {
+    let (home, _cloud) = project();
+    applied(&home, &bucket("one", ""), &[]).ok();
+    home.deploy("notes", "resources:\n  kb:\n    type: memory\n    properties:\n      name: kb\n", &[]);
+    for words in [&["mv", "one", "notes/"][..], &["mv", "notes/kb", "site/"], &["rm", "notes/kb"]] {
+        says(&home.run(&[&["state"], words, &["--yes"]].concat()).exits(1), "`notes` is a formation");
+    }
+}
