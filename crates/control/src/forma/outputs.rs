@@ -34,10 +34,10 @@ pub struct StackOutputs {
     pub unavailable: Vec<String>,
 }
 
-/// The outputs of a forma that may be stored.
-pub(crate) fn declared(forma: &Forma) -> OutputDeclarations {
-    let public = forma.outputs.iter().filter(|(_, value)| !is_secret(value));
-    public.map(|(name, value)| (name.to_string(), wire::write_value(value))).collect()
+/// The outputs that a forma declares for a stack and that may be stored.
+pub(crate) fn declared(forma: &Forma, stack: &str) -> OutputDeclarations {
+    let public = forma.all_outputs().filter(|it| it.stack == Some(stack) && !is_secret(it.value));
+    public.map(|it| (it.name.to_owned(), wire::write_value(it.value))).collect()
 }
 
 fn is_secret(value: &Expr) -> bool {
@@ -82,7 +82,11 @@ pub(crate) fn readable(stored: &Json) -> Json {
 }
 
 /// Points the references to a resource that moves at its new address. Returns whether there were any.
-pub(super) fn follow(outputs: &mut Declared, project: &ProjectId, [from, to]: [Address<'_>; 2]) -> bool {
+pub(super) fn follow(
+    outputs: &mut OutputDeclarations,
+    project: &ProjectId,
+    [from, to]: [Address<'_>; 2],
+) -> bool {
     let relabel = |reference: &mut Ref| {
         if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
             && (&*stack.name, label.as_str()) == (from.stack, from.label)
@@ -205,7 +209,7 @@ impl Control {
         &self,
         p: &Principal,
         project: &ProjectId,
-        stored: Declared,
+        stored: OutputDeclarations,
     ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
         let (mut outputs, mut others, mut rows) = (Vec::new(), Vec::new(), StackRows::new());
         for (name, value) in stored {

@@ -80,6 +80,9 @@ impl ResourcePlugin for Provider {
     }
 
     async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
+        if request.properties.expose()["value"] == "unanswerable" {
+            return std::future::pending().await;
+        }
         Ok(self.put(Operation::Create, request.properties.into_exposed()))
     }
 

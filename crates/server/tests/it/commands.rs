@@ -164,3 +164,28 @@ async fn a_command_is_found_however_many_came_after_it() {
     assert_eq!((stacks.len(), stacks.first(), stacks.last()), (130, Some(&"s129"), Some(&"s0")));
     assert_eq!(found("max_results=129").await["More"], json!(true));
 }
+
+#[tokio::test]
+async fn a_move_in_the_state_needs_permission_to_apply_both_stacks() {
+    let world = World::new().await;
+    let project = world.default_project().await;
+    let schema = json!({
+        "Identifier": "id", "Fields": ["name"], "Hints": {}, "Discoverable": false,
+        "Extractable": true, "Portable": false, "Parent": "", "ParentMappings": [],
+    });
+    let memory = json!({
+        "Label": "kb", "Type": "memory", "Stack": "site", "Target": "", "Schema": schema, "Properties": { "name": "kb" },
+    });
+    let declared = json!({ "forma": { "Stacks": [{ "Label": "site" }], "Resources": [memory] } });
+    let begun = world.post("/commands", forma(&project, declared)).await;
+    world.control.wait(&begun.body["command_id"].as_str().expect(&begun.text).into()).await.expect("it ends");
+
+    let body = json!({ "project_id": project, "source": "site/kb", "destination": "data/" });
+    for (name, stack, status) in [("bob", "site", 403), ("eve", "data", 403), ("mel", "*", 202)] {
+        let stack = format!("srn:{project}:stack:{stack}");
+        let others = allow(&["stacks:ListStacks", "memories:*"], &["*"]);
+        let caller = world.person(name, &[others, allow(&["stacks:ApplyStack"], &[&stack])]).await.world;
+        let reply = caller.post("/state/move", body.clone()).await;
+        assert_eq!(reply.status, status, "{name}: {}", reply.text);
+    }
+}

@@ -108,3 +108,30 @@ fn an_admin_that_is_not_a_superuser_applies_renames_an_owner_and_destroys() {
     let left = "SELECT string_agg(rolname, ' ') FROM pg_roles WHERE rolname LIKE 'archive\\_%'";
     assert_eq!(server.ask("postgres", left), "archive_admin");
 }
+
+#[test]
+fn a_grant_without_privileges_is_an_error_and_an_empty_list_is_not() {
+    let (home, _) = world();
+    home.run(&["project", "init", "site"]).ok();
+    let evaluate = |privileges: &str| {
+        let forma = format!(
+            r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@postgres/database.pkl" as db
+forma {{
+  new formae.Stack {{ label = "archive" }}
+  new formae.TargetResolvable {{ label = "pg" }}
+  new db.Grant {{ label = "g"; database = "d"; objectType = "DATABASE"; object = "d"; role = "r"
+    {privileges}
+  }}
+}}
+"#
+        );
+        home.write("site/main.pkl", forma);
+        home.run(&["eval", "site/main.pkl", "--output-consumer", "machine"])
+    };
+    let missing = evaluate("").exits(1);
+    assert!(missing.shown().contains("`privileges` is missing"), "{}", missing.shown());
+    let empty = evaluate("privileges {}").ok().json();
+    assert_eq!(empty["Resources"][0]["Properties"]["privileges"], serde_json::json!([]));
+}

@@ -236,7 +236,8 @@ fn a_top_level_outputs_with_a_type_or_a_modifier_is_the_formas_own() {
 fn the_state_of_a_formation_is_not_edited() {
     let (home, _cloud) = project();
     applied(&home, &bucket("one", ""), &[]).ok();
-    home.deploy("notes", "resources:\n  kb:\n    type: memory\n    properties:\n      name: kb\n", &[]);
+    home.write("notes.yaml", "resources:\n  kb:\n    type: memory\n    properties:\n      name: kb\n");
+    home.deploy("notes", "notes.yaml", &[]);
     for words in [&["mv", "one", "notes/"][..], &["mv", "notes/kb", "site/"], &["rm", "notes/kb"]] {
         says(&home.run(&[&["state"], words, &["--yes"]].concat()).exits(1), "`notes` is a formation");
     }
