@@ -84,7 +84,7 @@ impl Control {
         }
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let kind = OperationKind::Update;
-        let work = StartForma { project: &project, kind, ready: prepared, planned, records, permitted };
+        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
         self.start_forma(p, work, &decisions).await
     }
 
