@@ -1,12 +1,13 @@
-//! Tells the deploy pipeline how the stacks of formae and of formations differ.
+//! Tells the deploy pipeline how the stacks of formae and of formations differ, and formae which names are formations.
 
-use crate::ControlError;
 use crate::deploy::StackConventions;
 use crate::forma::stacks::stack_ids;
+use crate::formation::{FORMATION, FormationRecord, live_link};
+use crate::{Control, ControlError, Principal, access};
 use async_trait::async_trait;
 use formwork_forma_model::{is_forma_stack, stack_id};
 use formwork_model::{Action, Json, ProjectId, StackId, Step};
-use formwork_store_core::Reader;
+use formwork_store_core::{ListQuery, Reader};
 
 /// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
 pub(crate) struct FrontEndConventions;
@@ -38,5 +39,27 @@ impl StackConventions for FrontEndConventions {
             return (!members.is_empty()).then_some(metadata);
         }
         Some(metadata)
+    }
+}
+
+impl Control {
+    /// The name of a formation that the caller may read and whose name or id passes a test.
+    pub(crate) async fn formation_named(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        is_named: &(dyn Fn(&str) -> bool + Sync),
+    ) -> Result<Option<String>, ControlError> {
+        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
+        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 };
+        for object in self.reader.objects(&live).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            if (is_named(&record.doc.name) || is_named(record.id.as_str()))
+                && access::may(p, &record.question("formations:GetFormation"))
+            {
+                return Ok(Some(record.doc.name));
+            }
+        }
+        Ok(None)
     }
 }

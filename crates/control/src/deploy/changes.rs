@@ -68,7 +68,8 @@ impl Deployer {
             {
                 let observed = row.and_then(|row| prepared.observed.get(&row.id));
                 let details =
-                    ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of).with_outputs(step, &*self.catalog);
+                    ChangeDetails::of(self.conventions, &prepared.plan, step, (row, observed), &label_of)
+                        .with_outputs(step, &*self.catalog);
                 // Settings that are recorded ahead of an update are shown once, with the update.
                 let is_same_row = |id: &StepId| prepared.plan.step(*id).is_some_and(|it| it.row == step.row);
                 if let Some(last) =

@@ -182,7 +182,7 @@ impl Check<'_> {
             configs.iter().filter_map(Json::as_object).flat_map(|it| it.keys()).collect();
         let is_address = |key: &&String| {
             !same(&configs[0][*key], &configs[1][*key])
-                && !self.control.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
+                && !self.deployer.catalog.config_may_change(namespace.as_str().unwrap_or_default(), key)
         };
         let keys: Vec<String> = keys.into_iter().filter(is_address).cloned().collect();
         if !keys.is_empty() {

@@ -6,14 +6,12 @@ use super::stacks::NamedStack;
 use super::start::StartForma;
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
-use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
 use formwork_model::{
     Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,
     RowId, RowStatus, TypeName, WireCode,
 };
-use formwork_store_core::ListQuery;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -149,19 +147,11 @@ impl Control {
         project: &ProjectId,
         address: &str,
     ) -> Result<(), ControlError> {
-        let (type_name, projects) = (FORMATION.to_owned(), vec![project.clone()]);
-        let live = ListQuery { type_name, projects, linked: Some(live_link()), limit: usize::MAX, offset: 0 };
-        for object in self.reader.objects(&live).await?.items {
-            let record = FormationRecord::from_object(object)?;
-            let is_named = is_within(address, &record.doc.name) || is_within(address, record.id.as_str());
-            if is_named && access::may(p, &record.question("formations:GetFormation")) {
-                return Err(ControlError::validation(format!(
-                    "`{}` is a formation, whose state only its template changes. Use `deletion_policy: retain` and `import` there.",
-                    record.doc.name
-                )));
-            }
-        }
-        Ok(())
+        let is_named = |name: &str| is_within(address, name);
+        let Some(name) = self.formation_named(p, project, &is_named).await? else { return Ok(()) };
+        Err(ControlError::validation(format!(
+            "`{name}` is a formation, whose state only its template changes. Use `deletion_policy: retain` and `import` there."
+        )))
     }
 
     /// The resources in the state; or the one at an address, with its properties.

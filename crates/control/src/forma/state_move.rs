@@ -14,7 +14,7 @@ use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::PreparedPlan;
 use crate::query::Query;
 use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
-use formwork_forma::stack_id;
+use formwork_forma_model::stack_id;
 use formwork_model::{
     Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
     target_stack,
