@@ -8,14 +8,16 @@ use std::collections::BTreeSet;
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
     ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
-        platform engine store diagnostics plugin-conformance pkl-test pkl-external pkl-http http \
+        platform engine store diagnostics http plugin-conformance pkl-test pkl-external pkl-http \
         pkl-project pkl-format pkl-core pkl-parser"),
     ("server", "api control forma-model platform engine-core"),
     ("api", "http"),
     ("config", "plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
-    ("control", "forma-model formation platform handler engine engine-core planner identity store-core iam plugin"),
+    ("control", "identity forma-model formation platform handler engine engine-core planner store-core \
+        iam plugin"),
+    ("identity", "store-core iam"),
     ("plugin-host", "forma plugin pkl-project pkl-core pkl-parser"),
     ("forma", "forma-model absorb pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("forma-model", ""),
@@ -23,7 +25,6 @@ const ALLOWED: &[(&str, &str)] = &[
     ("absorb", ""),
     ("platform", "store-core iam json-schema plugin"),
     ("handler", "json-schema http plugin"),
-    ("identity", "store-core iam"),
     ("engine", "engine-core planner store-core plugin"),
     ("engine-core", "planner"),
     ("planner", ""),
@@ -32,7 +33,6 @@ const ALLOWED: &[(&str, &str)] = &[
     ("iam", ""),
     ("json-schema", ""),
     ("diagnostics", ""),
-    ("pkl-http", "http pkl-project pkl-core"),
     ("http", ""),
     ("plugin-local", "plugin"),
     ("plugin-postgres", "plugin"),
@@ -44,6 +44,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-corpus", ""),
     ("pkl-test", "pkl-core pkl-data"),
     ("pkl-external", "pkl-core"),
+    ("pkl-http", "http pkl-project pkl-core"),
     ("pkl-project", "pkl-core pkl-data pkl-parser"),
     ("pkl-format", "pkl-parser"),
     ("pkl-core", "pkl-data pkl-parser pkl-regex"),
