@@ -20,6 +20,8 @@ mod protocol;
 mod registration;
 mod shape;
 mod signature;
+#[cfg(test)]
+mod tests;
 mod transport;
 mod violation;
 

@@ -13,6 +13,8 @@ mod calls;
 mod contracts;
 mod scenarios;
 mod served;
+#[cfg(test)]
+mod tests;
 mod trial;
 
 pub use bench::{Bench, BenchError};

@@ -1,7 +1,5 @@
 //! The binary, end to end: what people type, what they see, what is there afterwards.
 
-use crate::common;
-
 mod agent;
 mod configure;
 mod contention;

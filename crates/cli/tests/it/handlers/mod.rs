@@ -3,8 +3,6 @@
 
 #![allow(clippy::format_push_string, reason = "goldens are built line by line")]
 
-use crate::common;
-
 mod boot;
 mod decisions;
 mod guests;

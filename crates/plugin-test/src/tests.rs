@@ -1,5 +1,6 @@
 //! A good plugin keeps every phase, and for each phase a wrong one breaks it and no other.
 
+use crate::Bench;
 use async_trait::async_trait;
 use formwork_model::{
     Catalog, CheckContext, Discovery, Expr, Json, Kind, PropertySchema, Schema, TypeCapabilities, TypeName,
@@ -11,7 +12,6 @@ use formwork_plugin::{
 };
 use formwork_plugin_conformance::lifecycle::{Phase, Scenario, ScenarioReport, run};
 use formwork_plugin_fake_cloud::{FakeCloud, FakeCloudProcess, Kind as CloudKind};
-use formwork_plugin_test::Bench;
 use serde_json::json;
 use std::collections::BTreeSet;
 use std::sync::Arc;

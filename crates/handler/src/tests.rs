@@ -1,6 +1,6 @@
 //! The registration file: every rule, with the words that an operator reads.
 
-use formwork_handler::{CustomTypes, Problem, RegistrationError, Surroundings};
+use crate::{CustomTypes, Problem, RegistrationError, Surroundings};
 use formwork_model::{
     Catalog as _, LookupRule, Replacement, RetryRule, Secret, TypeName, TypeRules, WriteOnlyRule,
 };
@@ -24,7 +24,8 @@ fn read(text: &str) -> Result<CustomTypes, RegistrationError> {
 
 /// The example registration.
 fn entry() -> Value {
-    let file: Value = serde_json::from_str(include_str!("../examples/resource-types.json")).expect("JSON");
+    let file: Value =
+        serde_json::from_str(include_str!("../tests/examples/resource-types.json")).expect("JSON");
     file["resource_types"][0].clone()
 }
 
@@ -165,6 +166,6 @@ fn printing_types_shows_no_secret() {
 
 #[test]
 fn the_example_can_be_registered() {
-    let text = include_str!("../../../../examples/custom-type/resource-types.json");
+    let text = include_str!("../../../examples/custom-type/resource-types.json");
     assert_eq!(read(text).expect("valid").names(), [TypeName::from("channel")]);
 }

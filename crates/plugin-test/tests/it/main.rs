@@ -1,3 +1,0 @@
-//! The integration tests of this crate, linked as one program.
-
-mod phases;
