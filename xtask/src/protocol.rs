@@ -28,7 +28,7 @@ fn render(proto: &str) -> String {
     let (preface, rest) = proto.split_once("syntax = ").unwrap_or_default();
     reading.page.push_str(
         "# The plugin protocol\n\nGenerated from [`plugin.proto`](../../crates/plugin/proto/plugin.proto) (`cargo xtask docs`). \
-         The SDKs for [Rust](../how-to/plugins.md#write-a-plugin-in-rust) and [Go](../how-to/go-plugins.md) implement it.\n\n",
+         The SDKs for [Rust](../how-to/rust-plugins.md) and [Go](../how-to/go-plugins.md) implement it.\n\n",
     );
     for line in preface.lines() {
         let text = line.trim_start_matches("//");
