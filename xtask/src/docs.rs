@@ -1,4 +1,4 @@
-//! Documents that are generated from the code, so that they cannot say something else.
+//! Generates the documents that must match the code.
 
 use crate::{TaskError, formae, platform, protocol, root, wire, workspace};
 use formwork_model::{Catalog as _, ImmutableRule, Json, Kind, PropertySchema, TypeRules};
@@ -18,7 +18,7 @@ pub(crate) fn write() -> Result<(), TaskError> {
     Ok(())
 }
 
-/// Whether all generated documents are what the code says.
+/// Fails if a generated document is out of date.
 pub(crate) fn check() -> Result<(), TaskError> {
     let stale: Vec<_> = generated()?
         .into_iter()
@@ -35,7 +35,7 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
         ("crates/server/openapi.json".to_owned(), format!("{:#}\n", formwork_server::openapi_document())),
     ];
     let mut index = String::from(
-        "# Resource types\n\nGenerated from the code (`cargo xtask docs`).\n\n| type | what it is |\n|---|---|\n",
+        "# Resource types\n\nThe built-in types of the AI agent platform. Generated from the code (`cargo xtask docs`).\n\n| Type | Description |\n|---|---|\n",
     );
     for name in catalog.names() {
         let Some(rules) = catalog.get(&name) else { continue };
@@ -56,7 +56,7 @@ fn type_page(rules: &dyn TypeRules) -> String {
     let schema = rules.schema();
     let name = &schema.type_name;
     let mut page = format!(
-        "# `{name}`\n\n{}\n\n| property | type | required | notes |\n|---|---|---|---|\n",
+        "# `{name}`\n\n{}\n\n| Property | Type | Required | Notes |\n|---|---|---|---|\n",
         schema.doc
     );
     for (property, definition) in &schema.properties {
@@ -66,10 +66,10 @@ fn type_page(rules: &dyn TypeRules) -> String {
             writeln!(page, "| `{property}` | {} | {required} | {} |", kind(definition), notes(definition));
     }
     let capabilities = rules.capabilities();
-    page.push_str("\nEvery value may be an expression.\n");
+    page.push_str("\nIn a template, every value may be an expression.\n");
     if schema.properties.values().any(|property| property.hint.create_only) {
         let what = match &capabilities.on_immutable {
-            ImmutableRule::Refuse { .. } => "is refused",
+            ImmutableRule::Refuse { .. } => "is rejected",
             ImmutableRule::Replace => {
                 "replaces the resource: a new one is created, then the old one is deleted"
             }
@@ -77,7 +77,7 @@ fn type_page(rules: &dyn TypeRules) -> String {
                 "replaces the resource: the old one is deleted, then a new one is created"
             }
         };
-        let _ = writeln!(page, "\nA change of an immutable property {what}. The plan shows it.");
+        let _ = writeln!(page, "\nChanging an immutable property {what}. The plan shows this.");
     }
     if let Some(iam) = &capabilities.iam {
         let update = iam.update.as_deref().unwrap_or("none");

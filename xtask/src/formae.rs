@@ -16,8 +16,8 @@ const LONGEST_DEFAULT: usize = 60;
 /// The page's path in the workspace, and its text.
 pub(crate) fn page() -> Result<(String, String), TaskError> {
     let mut page = String::from(
-        "# The modules of `@formae`\n\nGenerated from their doc comments (`cargo xtask docs`). What they are for, and how \
-         they go together, is in [the package's page](formae-package.md).\n",
+        "# `@formae` module reference\n\nGenerated from the modules' doc comments (`cargo xtask docs`). For an overview, see \
+         [the `@formae` package](formae-package.md).\n",
     );
     for module in MODULES {
         let path = format!("crates/forma/pkl/{module}");
@@ -53,7 +53,7 @@ impl Text<'_> {
         if properties.iter().any(|property| self.is_shown(property.modifiers))
             || methods.iter().any(|method| self.is_shown(method.modifiers))
         {
-            let _ = write!(self.page, "\n### Of the module itself\n");
+            let _ = write!(self.page, "\n### Module members\n");
             self.members(&properties, &methods);
         }
     }
@@ -108,7 +108,8 @@ impl Text<'_> {
             let _ = writeln!(rows, "| `{}` | {} | | {} |", cell(&name), cell(&result), cell(&doc));
         }
         if !rows.is_empty() {
-            let _ = write!(self.page, "\n| member | type | default | what |\n|---|---|---|---|\n{rows}");
+            let _ =
+                write!(self.page, "\n| Member | Type | Default | Description |\n|---|---|---|---|\n{rows}");
         }
     }
 

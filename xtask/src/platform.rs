@@ -6,19 +6,19 @@ use formwork_platform::Platform;
 use pkl_parser::{Interner, parse_module};
 use std::fmt::Write as _;
 
-const HEAD: &str = r#"/// The types of the agent platform, which formations deploy, as resources of a forma. They live at no target.
+const HEAD: &str = r#"/// The agent platform's types, for use as resources in a forma. They have no target.
 ///
 /// Generated from the types' definitions (`cargo xtask docs`).
 module formae.platform
 
 import "formae.pkl"
 
-/// A text, or what will be one.
+/// A string, or a value that resolves to one.
 typealias Text = String | formae.Value | formae.Resolvable | formae.Embedded
 
-/// A resource of a type that templates can name. Extend it for a custom type.
+/// The base class of the platform's types. Extend it for a custom type.
 abstract class PlatformResource extends formae.Resource {
-  /// What other resources may refer to.
+  /// A reference to this resource.
   hidden res: PlatformResolvable =
     let (self = this)
       new {
@@ -28,7 +28,7 @@ abstract class PlatformResource extends formae.Resource {
       }
 }
 
-/// A resource of the platform as others refer to it.
+/// A reference to a platform resource.
 class PlatformResolvable extends formae.Resolvable {
   /// Its id, as `ref` in a template.
   hidden id: PlatformResolvable = (this) { property = "id" }

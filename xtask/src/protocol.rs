@@ -72,9 +72,9 @@ impl Reading {
         self.depth += 1;
         let comment = std::mem::take(&mut self.comment).join("\n");
         let heading =
-            if kind == "service" { "| call | what it does |" } else { "| number | field | meaning |" };
+            if kind == "service" { "| Call | Description |" } else { "| Number | Field | Meaning |" };
         let rule = if kind == "service" { "|---|---|" } else { "|---|---|---|" };
-        let heading = if kind == "enum" { heading.replace("field", "value") } else { heading.to_owned() };
+        let heading = if kind == "enum" { heading.replace("Field", "Value") } else { heading.to_owned() };
         let _ = write!(self.page, "\n## `{name}`\n\n{comment}\n\n{heading}\n{rule}\n");
     }
 
@@ -103,8 +103,8 @@ mod tests {
         let page = render(proto);
         for part in [
             "How to.\n\n    VARIABLE   what\n",
-            "\n## `S`\n\nIt answers.\n\n| call | what it does |\n|---|---|\n| `Do(A) → (B)` | Does. |\n",
-            "\n## `A`\n\nA thing.\n\n| number | field | meaning |\n|---|---|---|\n| 1 | `string text`, in `oneof it` | A \\| text. |\n",
+            "\n## `S`\n\nIt answers.\n\n| Call | Description |\n|---|---|\n| `Do(A) → (B)` | Does. |\n",
+            "\n## `A`\n\nA thing.\n\n| Number | Field | Meaning |\n|---|---|---|\n| 1 | `string text`, in `oneof it` | A \\| text. |\n",
         ] {
             assert!(page.contains(part), "{page}");
         }

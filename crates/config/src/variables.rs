@@ -51,49 +51,49 @@ enum Visibility {
 
 variables! {
     DATA_DIR = "FORMWORK_DATA_DIR", default "`$XDG_DATA_HOME/formwork`, else `~/.local/share/formwork`", Public,
-        "The data directory: database, keys, socket.";
+        "The data directory, which holds the database, the keys and the agent's socket.";
     DATABASE_URL = "FORMWORK_DATABASE_URL", default "`formwork.db` in the data directory", Secret,
-        "Where the ledger lives: `postgres://…`, or the path of a SQLite file.";
+        "The database that stores the state: a `postgres://…` URL, or the path of a SQLite file.";
     INSTANCE_KEY = "FORMWORK_INSTANCE_KEY", default "the file `instance.key` in the data directory", Secret,
-        "The instance key, 64 hexadecimal digits; wins over the file.";
+        "The instance key, as 64 hexadecimal digits. Overrides the file.";
     LISTEN = "FORMWORK_LISTEN", default "the Unix socket only", Public,
-        "An address and port on which the agent listens besides its Unix socket.";
+        "An address and port on which the agent listens in addition to its Unix socket.";
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
-        "The reverse proxies in front, as addresses or networks with commas between (`10.0.0.5, fd00::/8`): for requests from these, and no others, `Forwarded` and `X-Forwarded-For` say who the client is, which counts failed logins.";
+        "Trusted reverse proxies, as comma-separated addresses or networks (`10.0.0.5, fd00::/8`). Only their `Forwarded` and `X-Forwarded-For` headers are used to identify the client when counting failed logins.";
     URL = "FORMWORK_URL", default "the agent of the data directory", Public,
-        "The server to talk to: `http://…`, `https://…` or `unix:/path`; wins over `SOAT_BASE_URL`.";
+        "The server's URL: `http://…`, `https://…` or `unix:/path`. Overrides `SOAT_BASE_URL`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
-        "The bearer token to send; wins over `SOAT_TOKEN`.";
+        "The bearer token to send. Overrides `SOAT_TOKEN`.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
-        "The profile to use; wins over `SOAT_PROFILE`.";
+        "The profile to use. Overrides `SOAT_PROFILE`.";
     SOAT_BASE_URL = "SOAT_BASE_URL", default "", Public,
-        "The server to talk to, under the name that existing scripts use.";
+        "An alias of `FORMWORK_URL`, for compatibility with the `soat` CLI.";
     SOAT_TOKEN = "SOAT_TOKEN", default "", Secret,
-        "The bearer token to send, under the name that existing scripts use.";
+        "An alias of `FORMWORK_TOKEN`, for compatibility with the `soat` CLI.";
     SOAT_PROFILE = "SOAT_PROFILE", default "", Public,
-        "The profile to use, under the name that existing scripts use.";
-    ADMIN_USERNAME = "SOAT_ADMIN_USERNAME", default "no user is made", Public,
-        "With `SOAT_ADMIN_PASSWORD`: the admin that is made when the agent starts and there are no users.";
-    ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "no user is made", Secret,
+        "An alias of `FORMWORK_PROFILE`, for compatibility with the `soat` CLI.";
+    ADMIN_USERNAME = "SOAT_ADMIN_USERNAME", default "no user is created", Public,
+        "The name of an admin user that the agent creates at startup if there are no users. Requires `SOAT_ADMIN_PASSWORD`.";
+    ADMIN_PASSWORD = "SOAT_ADMIN_PASSWORD", default "no user is created", Secret,
         "The password of that admin: at least 8 characters.";
-    JWT_SECRET = "JWT_SECRET", default "a key drawn from the instance key", Secret,
-        "What logins are signed with, at least 32 bytes: the same for all processes that share users.";
+    JWT_SECRET = "JWT_SECRET", default "a key derived from the instance key", Secret,
+        "The key that signs login tokens, at least 32 bytes. It must be the same for all processes that share users.";
     RESOURCE_TYPES = "FORMATION_RESOURCE_TYPES_CONFIG", default "the built-in types only", Public,
-        "The path of a JSON file that registers custom resource types, read once at start. Anything wrong with it is refused at once.";
+        "The path of a JSON file that registers custom resource types, read once at startup. Formwork does not start if the file is invalid.";
     PLUGIN_DIR = "FORMWORK_PLUGIN_DIR", default "`plugins` in the data directory", Public,
-        "Where plugins are installed, as `<name>/v<version>/<name>`; they win over those of the system, in `lib/formwork/plugins` beside the `bin` that holds the program.";
-    PLUGIN_CONFIG = "FORMWORK_PLUGIN_CONFIG", default "`$XDG_CONFIG_HOME/formwork/plugins.json`, if it is there", Public,
-        "The path of a JSON file that says what each plugin may have.";
+        "The directory of installed plugins, each at `<name>/v<version>/<name>`. They override system-wide plugins, which are in `../lib/formwork/plugins` relative to the binary's directory.";
+    PLUGIN_CONFIG = "FORMWORK_PLUGIN_CONFIG", default "`$XDG_CONFIG_HOME/formwork/plugins.json`, if it exists", Public,
+        "The path of the JSON file that configures plugins.";
     SYNC_INTERVAL = "FORMWORK_SYNC_INTERVAL", default "`5m`", Public,
-        "How often the agent looks at each object: `5m`, `off`, and after commas the intervals of some types, as `5m, AWS::S3::*=1h, ACME::Lock=off`. Units are `s`, `m`, `h` and `d`.";
+        "How often the agent reads each object to detect drift: a duration or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`. Units are `s`, `m`, `h` and `d`.";
     DISCOVERY_INTERVAL = "FORMWORK_DISCOVERY_INTERVAL", default "`10m`", Public,
-        "How often the agent looks for what nobody declares at targets: `10m`, `off`.";
+        "How often the agent scans targets for unmanaged objects: a duration or `off`.";
     HTTPS_PROXY = "HTTPS_PROXY", default "`ALL_PROXY`", Public,
-        "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. Like the next three, it may be in lower case, which wins.";
+        "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. For this and the next three, the lowercase name is also read and takes precedence.";
     HTTP_PROXY = "HTTP_PROXY", default "`ALL_PROXY`", Public,
         "The proxy for `http:` requests.";
     ALL_PROXY = "ALL_PROXY", default "no proxy", Public,
-        "The proxy for both.";
+        "The proxy for both `https:` and `http:` requests.";
     NO_PROXY = "NO_PROXY", default "none", Public,
         "Hosts to reach without a proxy, separated by commas: domains, addresses, networks, or `*`.";
     SSL_CERT_FILE = "SSL_CERT_FILE", default "the system's authorities", Public,
@@ -101,17 +101,17 @@ variables! {
     SSL_CERT_DIR = "SSL_CERT_DIR", default "the system's authorities", Public,
         "Directories of such files, separated by colons.";
     PURGE_DRY_RUN = "PURGE_DRY_RUN", default "`false`", Public,
-        "`1` or `true`: `admin purge-secret-outputs` only says what it would remove, as with `--dry-run`.";
+        "With `1` or `true`, `admin purge-secret-outputs` only reports what it would remove, as with `--dry-run`.";
     LOG = "FORMWORK_LOG", default "`warn`", Public,
-        "How much the process logs: `off`, `error`, `warn`, `info`, `debug` or `trace`.";
+        "The log level: `off`, `error`, `warn`, `info`, `debug` or `trace`.";
     NO_COLOR = "NO_COLOR", default "colour on a terminal", Public,
         "Any value turns colour off.";
     XDG_DATA_HOME = "XDG_DATA_HOME", default "`~/.local/share`", Public,
-        "Where the data directory is, as desktop systems define it.";
+        "The XDG base directory that contains the default data directory.";
     XDG_CONFIG_HOME = "XDG_CONFIG_HOME", default "`~/.config`", Public,
-        "Where the profile file is, as desktop systems define it.";
+        "The XDG base directory that contains the profiles and the plugin configuration.";
     HOME = "HOME", default "", Public,
-        "The home directory, from which the defaults above are built.";
+        "The home directory, on which the default paths are based.";
 }
 
 /// Every file that Formwork reads or writes on its own account.
@@ -119,27 +119,27 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$FORMWORK_DATA_DIR",
         mode: Some(0o700),
-        doc: "The data directory; made when it is missing.",
+        doc: "The data directory. It is created if it is missing.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/instance.key",
         mode: Some(0o600),
-        doc: "The key that seals and digests secrets; a store is useless to anyone without it.",
+        doc: "The key that encrypts and digests secrets. The store cannot be used without it.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/admin.token",
         mode: Some(0o600),
-        doc: "The bearer token of the administrator; made at random for a fresh data directory.",
+        doc: "The administrator's bearer token, generated randomly for a new data directory.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/formwork.db",
         mode: Some(0o600),
-        doc: "The ledger, unless `FORMWORK_DATABASE_URL` names another.",
+        doc: "The SQLite database with the state, unless `FORMWORK_DATABASE_URL` is set.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.lock",
         mode: Some(0o600),
-        doc: "Held by the process that is the agent of this data directory.",
+        doc: "The lock that the data directory's agent holds.",
     },
     FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.sock",
@@ -154,12 +154,12 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$FORMWORK_DATA_DIR/plugin-cache",
         mode: None,
-        doc: "What the schemas of plugins say; made anew when it is deleted.",
+        doc: "A cache of evaluated plugin schemas. It is rebuilt if you delete it.",
     },
     FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/plugins.json",
         mode: None,
-        doc: "What each plugin may have: `{\"<name>\": {\"enabled\": …, \"environment\": [\"VARIABLE\", …], \"settings\": {…}, \"rateLimit\": …, \"stopTimeout\": …}}`.",
+        doc: "Plugin configuration: `{\"<name>\": {\"enabled\": …, \"environment\": [\"VARIABLE\", …], \"settings\": {…}, \"rateLimit\": …, \"stopTimeout\": …}}`.",
     },
     FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/config.json",
@@ -169,7 +169,7 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "~/.soat/config.json",
         mode: None,
-        doc: "Profiles of the same shape, read after the file above.",
+        doc: "Profiles in the same format, read after the file above.",
     },
 ];
 
