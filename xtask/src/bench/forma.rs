@@ -58,9 +58,9 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
     let count = RESOURCES.to_string();
     let forma = ["main.pkl", "--count", &count];
     let commands: [(&str, Vec<&str>); 8] = [
-        ("`eval` of `examples/quickstart`, nothing parsed before", vec!["eval", "quickstart.pkl"]),
+        ("`eval` of `examples/quickstart`, cold cache", vec!["eval", "quickstart.pkl"]),
         ("`eval` of 10,000 resources, each with a reference", with(&["eval"], &forma, &[])),
-        ("`apply --simulate`, nothing there", with(&["apply"], &forma, &["--simulate"])),
+        ("`apply --simulate`, all new", with(&["apply"], &forma, &["--simulate"])),
         ("`apply`", with(&["apply"], &forma, &["--yes"])),
         ("`apply --simulate`, nothing changed", with(&["apply"], &forma, &["--simulate"])),
         ("`apply`, one changed", with(&["apply"], &forma, &["--yes", "--last", "b"])),
@@ -75,7 +75,7 @@ pub(super) fn measure(report: &mut String, binary: &str) -> Result<(), TaskError
             times.push(took);
         }
     }
-    report.push_str("\n## Formae\n\n| command | median |\n|---|---|\n");
+    report.push_str("\n## Forma commands\n\n| command | median |\n|---|---|\n");
     for ((title, _), mut times) in commands.iter().zip(times) {
         times.sort_unstable();
         let _ = writeln!(report, "| {title} | {} |", shown(times[times.len() / 2]));

@@ -16,12 +16,12 @@ use std::time::{Duration, Instant};
 
 /// The bench programs, with what they measure.
 const PROGRAMS: &[(&str, &str, &str)] = &[
-    ("formwork-formation", "lower_bench", "Reading, checking and lowering templates"),
+    ("formwork-formation", "lower_bench", "Parsing, checking and lowering templates"),
     ("formwork-planner", "plan_bench", "Planning"),
-    ("formwork-store", "store_bench", "The store"),
+    ("formwork-store", "store_bench", "Store throughput"),
     ("formwork-engine", "apply_bench", "Applying: wide, chain, memory, recovery"),
     ("formwork-control", "forma_bench", "A forma of 10,000 resources: plan, apply, sync, discover"),
-    ("formwork-plugin-host", "process_bench", "Calls to the process of a plugin"),
+    ("formwork-plugin-host", "process_bench", "Plugin process calls"),
 ];
 const RUNS: usize = 21;
 const RUNS_OF_DEPLOYS: usize = 5;
@@ -67,7 +67,7 @@ fn processes(report: &mut String) -> Result<(), TaskError> {
     let binary = root().join("target/dist/formwork").display().to_string();
     let home = home()?;
     let template = "examples/support-bot/formation.yaml";
-    report.push_str("## Whole processes\n\n| command | median | fastest |\n|---|---|---|\n");
+    report.push_str("## CLI startup\n\n| command | median | fastest |\n|---|---|---|\n");
     for (title, arguments) in [
         ("`formwork --help`", vec!["--help"]),
         (

@@ -189,7 +189,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     let directory = super::home()?;
     write_package(directory.path())?;
     let mut report = String::from(
-        "| `eval -f json`, whole process, median | Formwork | official 0.30.2 | faster | memory | bar |\n|---|---|---|---|---|---|\n",
+        "| `eval -f json`, whole process, median | Formwork | official 0.30.2 | speedup | peak memory (Formwork, official) | goal |\n|---|---|---|---|---|---|\n",
     );
     let mut formae = Vec::new();
     for (number, row) in ROWS.iter().enumerate() {
@@ -204,13 +204,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
         line(&mut report, row.title, &mine, &official, row.bar);
         if row.program == Program::Alone(REFLECTED) {
             let (mine, official) = measure(&[])?;
-            line(
-                &mut report,
-                "the same, with the syntax trees of an earlier command",
-                &mine,
-                &official,
-                "≤ 25 ms",
-            );
+            line(&mut report, "the same, with cached syntax trees", &mine, &official, "≤ 25 ms");
         }
     }
     let cloud = super::schemas::cloud::package();
@@ -219,7 +213,7 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
         compare(&ours, oracle.binary(), cloud.directory.path(), "more.pkl", &["--no-cache"])?;
     line(
         &mut report,
-        "real forma: 10 resources, `@formae`, a cloud's package of 250 modules",
+        "forma of 10 resources with `@formae` and a generated schema of 250 modules",
         &mine,
         &official,
         "≥ 10×",
