@@ -4,6 +4,7 @@
 //! API, in this process or another; the same code path either way.
 
 mod args;
+mod built_in;
 mod commands;
 mod env_file;
 mod exit;
@@ -19,6 +20,9 @@ use std::process::ExitCode;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    if let Some(exit) = built_in::serve_if_asked() {
+        return exit;
+    }
     let invocation = match args::parse(std::env::args_os(), commands::forma::parameters) {
         Ok(invocation) => invocation,
         Err(error) => return exit::usage(&error),

@@ -157,6 +157,11 @@ pub const FILES: &[FileEntry] = &[
         doc: "A cache of evaluated plugin schemas. It is rebuilt if you delete it.",
     },
     FileEntry {
+        path: "$FORMWORK_DATA_DIR/built-in-plugins",
+        mode: None,
+        doc: "The manifests and schemas of the built-in plugins; rewritten if missing or damaged. Until the data directory exists, they are in `$XDG_CACHE_HOME/formwork/built-in-plugins`.",
+    },
+    FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/plugins.json",
         mode: None,
         doc: "Plugin configuration: `{\"<name>\": {\"enabled\": …, \"environment\": [\"VARIABLE\", …], \"settings\": {…}, \"rateLimit\": …, \"stopTimeout\": …}}`.",

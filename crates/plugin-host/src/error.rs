@@ -86,6 +86,14 @@ pub enum InstallError {
         /// Why.
         source: Arc<io::Error>,
     },
+    /// The files of a built-in plugin cannot be written anywhere.
+    #[error("cannot write its files to `{}`: {source}; set `TMPDIR` to a writable directory", path.display())]
+    Unpack {
+        /// The last directory that was tried.
+        path: PathBuf,
+        /// The cause.
+        source: Arc<io::Error>,
+    },
     /// Its program is not there.
     #[error("its program `{}` is missing", path.display())]
     NoProgram {

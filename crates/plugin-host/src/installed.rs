@@ -1,6 +1,7 @@
 //! What is installed: `<directory>/<name>/v<version>/<name>`, the highest version of each name, from the first
 //! directory that has the name.
 
+use crate::built_in::BuiltIn;
 use crate::error::InstallError;
 use pkl_project::Version;
 use std::collections::BTreeMap;
@@ -22,11 +23,13 @@ pub(crate) struct Installed {
     pub(crate) version: String,
     /// `<directory>/<name>/v<version>`.
     pub(crate) directory: PathBuf,
+    /// Set if the plugin is part of the host's program. Its directory then has another name and no program.
+    pub(crate) built_in: Option<BuiltIn>,
 }
 
 impl Installed {
     pub(crate) fn program(&self) -> PathBuf {
-        self.directory.join(&self.name)
+        self.built_in.as_ref().map_or_else(|| self.directory.join(&self.name), |it| it.program.clone())
     }
 
     pub(crate) fn manifest(&self) -> PathBuf {
@@ -53,7 +56,8 @@ impl Installed {
             Err(source) => return Err(InstallError::Read { path, source: Arc::new(source) }),
         };
         let mode = found.permissions().mode() & 0o7777;
-        if mode & 0o002 != 0 {
+        // The host's own program is running already, whatever its mode.
+        if mode & 0o002 != 0 && self.built_in.is_none() {
             return Err(InstallError::OpenProgram { path, mode });
         }
         let (device, inode) = (found.dev(), found.ino());
@@ -105,6 +109,7 @@ fn newest(name: &str, place: &Path) -> Found {
         name: name.to_owned(),
         version: entry.trim_start_matches('v').to_owned(),
         directory: place.join(entry),
+        built_in: None,
     })
 }
 

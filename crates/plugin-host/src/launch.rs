@@ -43,6 +43,8 @@ pub(crate) struct Launch {
     /// The plugin's name.
     pub(crate) name: Arc<str>,
     pub(crate) program: PathBuf,
+    /// The subcommand of the host's program that serves a built-in plugin.
+    pub(crate) subcommand: Option<&'static str>,
     /// Where it works.
     pub(crate) directory: PathBuf,
     /// The version that its manifest names.
@@ -139,6 +141,9 @@ impl Launch {
         last_words: &LastWords,
     ) -> Result<Warden, LaunchError> {
         let mut command = Command::new(&self.program);
+        if let Some(subcommand) = self.subcommand {
+            command.arg0("formwork").args([subcommand, &*self.name]);
+        }
         command
             .current_dir(&self.directory)
             .env_clear()

@@ -15,6 +15,7 @@
 //! decides nothing about what is called or repeated, and reads no environment variable.
 
 mod announce;
+mod built_in;
 mod error;
 mod escape;
 mod hosted;
@@ -39,6 +40,7 @@ mod tree;
 mod types;
 mod verify;
 
+pub use built_in::{BuiltInPlugin, BuiltInPlugins};
 pub use error::{Fault, InstallError, LaunchError};
 pub use install::{PreparedPlugin, SetupError, installed_versions, uninstall};
 pub use manifest::{Manifest, PluginKind};

@@ -1,6 +1,6 @@
 //! What a host is told once.
 
-use crate::PackageSource;
+use crate::{BuiltInPlugins, PackageSource};
 use formwork_plugin::wire::Announcement;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_secret::Secret;
@@ -15,6 +15,8 @@ use std::time::Duration;
 pub struct HostOptions {
     /// The directories that hold plugins: what the first has of a name wins.
     pub directories: Vec<PathBuf>,
+    /// The plugins in the host's own program.
+    pub built_in: BuiltInPlugins,
     /// Where what schemas say is kept; `None` if nothing may be written.
     pub cache: Option<PathBuf>,
     /// Where the private directories of sockets are made.
@@ -36,6 +38,7 @@ impl HostOptions {
     pub fn new(sockets: impl Into<PathBuf>) -> Self {
         Self {
             directories: Vec::new(),
+            built_in: BuiltInPlugins::default(),
             cache: None,
             sockets: sockets.into(),
             environment: BTreeMap::new(),

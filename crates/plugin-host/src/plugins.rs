@@ -1,5 +1,6 @@
 //! All plugins of a host, and their types.
 
+use crate::built_in::BuiltInPlugin;
 use crate::error::{Fault, InstallError, LaunchError};
 use crate::hosted::Hosted;
 use crate::inspect::{self, Files, Inspected, Silence};
@@ -18,7 +19,7 @@ use formwork_plugin::wire::{Announcement, variable};
 use formwork_plugin::{LabelConfig, PluginType, RateLimitConfig, ResourcePlugin};
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// How many plugins are looked at side by side.
@@ -33,6 +34,8 @@ pub struct Plugins {
     installed: Vec<Plugin>,
     types: BTreeMap<TypeName, Arc<PluginTypeRules>>,
     packages: PackageSource,
+    /// The temporary directories of built-in plugins, which are removed on drop.
+    _scratch: Vec<tempfile::TempDir>,
 }
 
 /// A plugin that is installed.
@@ -43,6 +46,8 @@ pub struct Plugin {
     pub version: String,
     /// Where that is.
     pub directory: Option<PathBuf>,
+    /// Whether it is part of the host's program.
+    pub built_in: bool,
     /// What its manifest says, if that can be read.
     pub manifest: Option<Manifest>,
     /// The first segment of its types.
@@ -74,25 +79,22 @@ impl Plugins {
     pub async fn load(options: HostOptions) -> Arc<Self> {
         let options = Arc::new(options);
         let found = installed::find(&options.directories);
-        // A few at a time: a schema that is evaluated may take up to 2 GiB.
-        let mut loading = stream::iter(found)
-            .map(|found| tokio::spawn(load(found, Arc::clone(&options))))
-            .buffered(SIDE_BY_SIDE);
-        let mut plugins = Vec::new();
-        while let Some(loaded) = loading.next().await {
-            match loaded {
-                Ok(plugin) => plugins.extend(plugin),
-                Err(error) => tracing::error!(%error, "a plugin could not be looked at"),
-            }
-        }
-        drop(loading);
+        let mut plugins = load_all(found, &options).await;
+        let mut scratch = Vec::new();
+        let found = (options.built_in.plugins.iter())
+            .filter(|built_in| !plugins.iter().any(|plugin| plugin.hides(built_in)))
+            .map(|built_in| options.built_in.find(built_in, &options.sockets, &mut scratch))
+            .collect();
+        let built_in = load_all(found, &options).await;
+        plugins.extend(built_in.into_iter().map(|plugin| Plugin { built_in: true, ..plugin }));
+        plugins.sort_by(|left, right| left.name.cmp(&right.name));
         for plugin in &plugins {
             for fault in &plugin.faults {
                 tracing::warn!(plugin = plugin.name, "{fault}");
             }
         }
         let types = by_name(&mut plugins);
-        Arc::new(Self { installed: plugins, types, packages: options.packages.clone() })
+        Arc::new(Self { installed: plugins, types, packages: options.packages.clone(), _scratch: scratch })
     }
 
     /// The source of the packages that their schemas depend on.
@@ -181,6 +183,11 @@ fn shape(config: &ConfigDescriptor) -> ConfigShape {
 }
 
 impl Plugin {
+    /// Whether it is used instead of a built-in plugin. A broken one is too, so that its fault is seen.
+    fn hides(&self, built_in: &BuiltInPlugin) -> bool {
+        self.name == built_in.name || self.namespace.eq_ignore_ascii_case(built_in.namespace)
+    }
+
     fn serves(&self, name: &TypeName) -> bool {
         self.types.iter().any(|rules| rules.schema().type_name == *name)
     }
@@ -203,6 +210,7 @@ impl Plugin {
             name,
             version: String::new(),
             directory: None,
+            built_in: false,
             manifest: None,
             types: Vec::new(),
             configs: Vec::new(),
@@ -214,6 +222,27 @@ impl Plugin {
             hosted: None,
         }
     }
+}
+
+/// Loads plugins a few at a time, since evaluating a schema may take up to 2 GiB.
+async fn load_all(found: Vec<installed::Found>, options: &Arc<HostOptions>) -> Vec<Plugin> {
+    let options = Arc::clone(options);
+    let mut loading = stream::iter(found)
+        .map(move |found| tokio::spawn(load(found, Arc::clone(&options))))
+        .buffered(SIDE_BY_SIDE);
+    let mut plugins = Vec::new();
+    while let Some(loaded) = loading.next().await {
+        match loaded {
+            Ok(plugin) => plugins.extend(plugin),
+            Err(error) => tracing::error!(%error, "cannot load a plugin"),
+        }
+    }
+    plugins
+}
+
+/// The directory that caches a plugin's evaluated schema.
+fn cache<'a>(installed: &'a Installed, options: &'a HostOptions) -> Option<&'a Path> {
+    installed.built_in.as_ref().map(|it| it.cache.as_path()).or(options.cache.as_deref())
 }
 
 /// Looks at one plugin; `None` for one that doesn't serve resources.
@@ -265,7 +294,7 @@ async fn namespace(installed: &Installed) -> Option<String> {
 fn look(installed: &Installed, options: &HostOptions) -> Result<(Files, Inspected), InstallError> {
     let settings = options.plugins.get(&installed.name).and_then(|said| said.settings.as_ref());
     let files = Files::read(installed)?.with_settings(settings);
-    let kept = options.cache.as_deref().and_then(|cache| files.kept(cache, installed));
+    let kept = cache(installed, options).and_then(|cache| files.kept(cache, installed));
     let inspected = kept.map_or_else(|| inspect::evaluate(installed, &options.packages), Ok)?;
     Ok((files, inspected))
 }
@@ -294,7 +323,7 @@ async fn sound(
         fault = failed.map(Fault::from);
         inspected.silence = fault.as_ref().filter(|_| is_silent).map(|fault| Silence::now(fault.to_string()));
         inspected.announcement = announcement;
-        if let Some(cache) = options.cache.as_ref().filter(|_| is_silent || fault.is_none()) {
+        if let Some(cache) = cache(&installed, options).filter(|_| is_silent || fault.is_none()) {
             files.keep(cache, &installed, &inspected);
         }
     }
@@ -393,7 +422,9 @@ fn launch(
     Launch {
         name: installed.name.as_str().into(),
         program: installed.program(),
-        directory: installed.directory.clone(),
+        subcommand: installed.built_in.as_ref().map(|it| it.subcommand),
+        // A built-in plugin reads none of its files, and must start even if they have been deleted.
+        directory: if installed.built_in.is_some() { "/".into() } else { installed.directory.clone() },
         version: manifest.version.as_str().into(),
         namespace: manifest.namespace.as_deref().unwrap_or_default().into(),
         declared: resources.iter().map(|resource| resource.type_name.clone()).collect(),

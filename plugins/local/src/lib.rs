@@ -13,10 +13,12 @@ mod fields;
 mod fs;
 mod kept;
 mod local_type;
+mod package;
 mod plugin;
 mod random;
 mod records;
 mod target;
 mod tls;
 
+pub use package::{ABOUT, FILES, serve};
 pub use plugin::{LocalPlugin, NAMESPACE};

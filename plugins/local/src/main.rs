@@ -1,11 +1,5 @@
-//! The plugin's process.
+//! The LOCAL plugin as a program of its own.
 
-use formwork_plugin::About;
-use formwork_plugin_local::LocalPlugin;
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
-    // As `formae-plugin.pkl` says.
-    let about = About { name: "local", version: env!("CARGO_PKG_VERSION") };
-    formwork_plugin::run(about, LocalPlugin::new())
+fn main() -> std::process::ExitCode {
+    formwork_plugin_local::serve()
 }

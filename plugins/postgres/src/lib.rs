@@ -16,6 +16,7 @@ mod failure;
 mod id;
 mod kinds;
 mod listing;
+mod package;
 mod plugin;
 mod pool;
 mod properties;
@@ -28,4 +29,5 @@ mod tls;
 mod trust;
 mod type_names;
 
-pub use plugin::PostgresPlugin;
+pub use package::{ABOUT, FILES, serve};
+pub use plugin::{NAMESPACE, PostgresPlugin};

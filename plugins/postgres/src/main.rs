@@ -1,8 +1,5 @@
-//! The POSTGRES plugin as a process.
+//! The POSTGRES plugin as a program of its own.
 
-use formwork_plugin_postgres::PostgresPlugin;
-use std::process::ExitCode;
-
-fn main() -> ExitCode {
-    formwork_plugin::run(formwork_plugin::about!(), PostgresPlugin::new())
+fn main() -> std::process::ExitCode {
+    formwork_plugin_postgres::serve()
 }

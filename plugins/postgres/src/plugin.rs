@@ -23,7 +23,7 @@ use std::future::Future;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// The first segment of the types.
-const NAMESPACE: &str = "POSTGRES";
+pub const NAMESPACE: &str = "POSTGRES";
 
 /// How long a call goes on once it is cut off, in milliseconds: the server rolls back the transaction of a closed
 /// connection, so only a commit that is on its way can still take effect. A read of a database waits by itself for a

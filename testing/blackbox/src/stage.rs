@@ -72,7 +72,7 @@ impl Stage {
         fs::set_permissions(stage.data(), fs::Permissions::from_mode(0o700))?;
         let listed = stage
             .command(stage.directory.path(), &stage.data())
-            .args(["plugin", "list", "--json"])
+            .args(["plugin", "info", NAME, "--json"])
             .output()?;
         let said = String::from_utf8_lossy(&listed.stdout).into_owned();
         if !listed.status.success() || !said.contains("\"ok\"") {

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
     ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
-        platform engine store diagnostics http plugin-conformance pkl-test pkl-external pkl-http \
+        platform engine store diagnostics http plugin-local plugin-postgres plugin-conformance \
+        pkl-test pkl-external pkl-http \
         pkl-project pkl-format pkl-core pkl-parser"),
     ("server", "api control forma-model platform engine-core"),
     ("api", "http"),

@@ -18,7 +18,9 @@ use std::sync::Arc;
 pub(crate) async fn load(data_dir: &DataDir) -> Result<Arc<Plugins>, SessionError> {
     let settings = settings(data_dir)?;
     let cache = data_dir.exists().then(|| settings.cache.clone());
-    Ok(Plugins::load(host_options(settings, cache)).await)
+    let options =
+        HostOptions { built_in: crate::built_in::plugins(data_dir), ..host_options(settings, cache) };
+    Ok(Plugins::load(options).await)
 }
 
 /// Looks at one plugin in a directory of its own, of which nothing is kept. It gets some variables besides those that

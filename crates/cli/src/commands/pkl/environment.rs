@@ -11,7 +11,7 @@ pub(super) fn shared(name: &str) -> Option<PathBuf> {
 }
 
 /// Where programs keep what can be made anew.
-pub(super) fn cache() -> Option<PathBuf> {
+pub(crate) fn cache() -> Option<PathBuf> {
     let named = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
     let base = named("XDG_CACHE_HOME").or_else(|| named("HOME").map(|home| home.join(".cache")))?;
     Some(base.join("formwork"))

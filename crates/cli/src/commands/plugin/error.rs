@@ -18,6 +18,9 @@ pub(crate) enum PluginError {
     /// The plugin is installed only for the whole system.
     #[error("the plugin `{name}` is installed for the whole system, in `{}`", directory.display())]
     SystemPlugin { name: String, directory: PathBuf },
+    /// The plugin is part of the binary.
+    #[error("cannot uninstall the plugin `{name}`: it is built into `formwork`")]
+    BuiltIn { name: String },
     /// Copying or removing a plugin failed.
     #[error(transparent)]
     Setup(SetupError),
@@ -96,6 +99,11 @@ impl PluginError {
             }
             Self::UnknownVersion { installed, .. } => {
                 return Some(format!("installed: {}", installed.join(", ")));
+            }
+            Self::BuiltIn { name } => {
+                return Some(format!(
+                    "to turn it off, put `{{\"{name}\": {{\"enabled\": false}}}}` in `~/.config/formwork/plugins.json`"
+                ));
             }
             Self::SystemPlugin { .. } => {
                 "set `FORMWORK_PLUGIN_DIR` to that directory to remove it, or `\"enabled\": false` in `plugins.json`"

@@ -2,6 +2,7 @@
 
 use super::PluginError;
 use crate::args::{PluginInstall, PluginUninstall};
+use crate::built_in;
 use crate::commands::CommandError;
 use crate::exit::Exit;
 use crate::session::{StopRequest, plugins};
@@ -76,14 +77,15 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
     let (data_dir, directory, system) = directories()?;
     let removed = formwork_plugin_host::uninstall(&directory, name, version).map_err(PluginError::from)?;
     let remaining = installed_versions(&directory, name);
+    let of_system = system.into_iter().find(|system| !installed_versions(system, name).is_empty());
     if removed.is_empty() {
-        let of_system = system.into_iter().find(|system| !installed_versions(system, name).is_empty());
         let name = name.to_owned();
         let error = match (version, of_system) {
             (Some(version), _) if !remaining.is_empty() => {
                 PluginError::UnknownVersion { name, version: version.to_owned(), installed: remaining }
             }
             (_, Some(directory)) => PluginError::SystemPlugin { name, directory },
+            _ if built_in::contains(&name) => PluginError::BuiltIn { name },
             _ => PluginError::Unknown { name, near: None },
         };
         return Err(error.into());
@@ -91,10 +93,13 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
     if arguments.json {
         json::print(&json!({ "name": name, "removed": removed, "remaining": remaining }))?;
     } else {
-        let consequence = remaining.last().map_or_else(
-            || "its resources, if any, are not deleted".to_owned(),
-            |version| format!("{version} is in use"),
-        );
+        let consequence = match remaining.last() {
+            Some(version) => format!("{version} is in use"),
+            None if of_system.is_none() && built_in::contains(name) => {
+                "the built-in plugin is in use".to_owned()
+            }
+            None => "its resources, if any, are not deleted".to_owned(),
+        };
         json::print_text(&format!("uninstalled {name} {}; {consequence}\n", removed.join(", ")))?;
     }
     mention_agent(&data_dir);

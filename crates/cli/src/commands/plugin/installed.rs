@@ -56,7 +56,7 @@ fn print_list(plugins: &[Plugin], arguments: &PluginList) -> Result<Exit, Comman
         crate::commands::forma::print(&Json::from(summaries), format)?;
         return Ok(Exit::Done);
     }
-    let columns = ["name", "version", "namespace", "types", "state"];
+    let columns = ["name", "version", "namespace", "types", "state", "source"];
     json::print_text(&table::of_items(&columns, &summaries, "no plugins are installed"))?;
     Ok(Exit::Done)
 }
@@ -88,6 +88,10 @@ fn state(plugin: &Plugin) -> &'static str {
     }
 }
 
+fn source(plugin: &Plugin) -> &'static str {
+    if plugin.built_in { "built-in" } else { "installed" }
+}
+
 fn summary(plugin: &Plugin) -> Json {
     json!({
         "name": plugin.name,
@@ -95,6 +99,7 @@ fn summary(plugin: &Plugin) -> Json {
         "namespace": plugin.namespace,
         "state": state(plugin),
         "types": plugin.types.len(),
+        "source": source(plugin),
     })
 }
 
@@ -106,6 +111,7 @@ fn detail(plugin: &Plugin) -> Json {
         "namespace": plugin.namespace,
         "state": state(plugin),
         "faults": plugin.faults.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "source": source(plugin),
         "directory": plugin.directory,
         "manifest": plugin.manifest,
         "environment": plugin.variables,
@@ -139,6 +145,7 @@ fn page(plugin: &Plugin) -> String {
     line("summary", manifest.and_then(|it| it.summary.as_deref()).unwrap_or_default());
     line("namespace", &plugin.namespace);
     line("licence", manifest.map_or("", |it| it.license.as_str()));
+    line("source", source(plugin));
     let directory = plugin.directory.as_ref().map(|it| it.display().to_string());
     line("directory", &directory.unwrap_or_default());
     line("environment", &plugin.variables.join(", "));

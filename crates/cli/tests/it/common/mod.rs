@@ -292,6 +292,12 @@ pub struct Agent {
     child: Child,
 }
 
+impl From<Child> for Agent {
+    fn from(child: Child) -> Self {
+        Self { child }
+    }
+}
+
 impl Agent {
     pub fn pid(&self) -> u32 {
         self.child.id()

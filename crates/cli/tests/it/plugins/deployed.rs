@@ -126,6 +126,7 @@ fn what_is_installed_is_listed_with_what_is_wrong_with_it() {
         .as_array()
         .expect("a list")
         .iter()
+        .filter(|plugin| plugin["source"] == "installed")
         .map(|plugin| (text(plugin, "name"), text(plugin, "state")))
         .collect();
     assert_eq!(states, [("fake", "broken"), ("hollow", "broken"), ("rival", "broken")]);

@@ -33,7 +33,13 @@ fn listed(home: &Home) -> Vec<String> {
     let plugins = home.json(&["plugin", "list", "--output-consumer", "machine"]);
     let line =
         |plugin: &serde_json::Value| format!("{} {}", plugin["version"], plugin["state"]).replace('"', "");
-    plugins.as_array().expect("a list").iter().map(line).collect()
+    plugins
+        .as_array()
+        .expect("a list")
+        .iter()
+        .filter(|plugin| plugin["source"] == "installed")
+        .map(line)
+        .collect()
 }
 
 #[test]

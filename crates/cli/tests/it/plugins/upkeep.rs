@@ -193,7 +193,8 @@ fn what_there_is_is_told_by_routes() {
         [2, 3, 1]
     );
     let (_, plugin) = get("/plugins/fake-cloud");
-    assert_eq!((&plugin["Namespace"], get("/plugins").1), (&json!("FAKE"), json!([plugin])));
+    assert_eq!(plugin["Namespace"], "FAKE");
+    assert_eq!(get("/plugins").1, json!([plugin, get("/plugins/local").1, get("/plugins/postgres").1]));
     assert_eq!([get("/plugins/other").0, get("/resources/by-ksuid/other").0], [404, 404]);
 }
 

@@ -1,0 +1,94 @@
+//! The plugins that are compiled into this program, and the hidden subcommand that runs one as a child process.
+
+use formwork_config::DataDir;
+use formwork_plugin_host::{BuiltInPlugin, BuiltInPlugins};
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+/// `formwork __plugin NAME` is the process of a built-in plugin.
+const SUBCOMMAND: &str = "__plugin";
+/// The directory for their files, in the data directory or the user's cache.
+const DIRECTORY: &str = "built-in-plugins";
+/// On Linux, the running program, even after its file has been replaced or deleted.
+const RUNNING_PROGRAM: &str = "/proc/self/exe";
+
+/// A built-in plugin and its `main`.
+type Entry = (BuiltInPlugin, fn() -> ExitCode);
+
+const PLUGINS: &[Entry] = &[
+    #[cfg(feature = "local")]
+    (
+        BuiltInPlugin {
+            name: formwork_plugin_local::ABOUT.name,
+            version: formwork_plugin_local::ABOUT.version,
+            namespace: formwork_plugin_local::NAMESPACE,
+            files: formwork_plugin_local::FILES,
+        },
+        formwork_plugin_local::serve,
+    ),
+    #[cfg(feature = "postgres")]
+    (
+        BuiltInPlugin {
+            name: formwork_plugin_postgres::ABOUT.name,
+            version: formwork_plugin_postgres::ABOUT.version,
+            namespace: formwork_plugin_postgres::NAMESPACE,
+            files: formwork_plugin_postgres::FILES,
+        },
+        formwork_plugin_postgres::serve,
+    ),
+];
+
+/// Serves a plugin if the arguments ask for that, whatever name the program was called by.
+pub(crate) fn serve_if_asked() -> Option<ExitCode> {
+    let mut arguments = std::env::args_os().skip(1);
+    let name = arguments.next().filter(|first| first == SUBCOMMAND).and_then(|_| arguments.next())?;
+    PLUGINS.iter().find(|(plugin, _)| name == plugin.name).map(|(_, serve)| serve())
+}
+
+/// Whether a plugin of this name is built in.
+pub(crate) fn contains(name: &str) -> bool {
+    PLUGINS.iter().any(|(plugin, _)| plugin.name == name)
+}
+
+/// The built-in plugins, for the host. A command that only reads must not create the data directory, so until that
+/// exists their files go into the user's cache.
+pub(crate) fn plugins(data_dir: &DataDir) -> BuiltInPlugins {
+    let data = data_dir.exists().then(|| data_dir.path().to_owned());
+    let parents = data.into_iter().chain(crate::commands::pkl::cache_directory());
+    BuiltInPlugins {
+        plugins: PLUGINS.iter().map(|(plugin, _)| *plugin).collect(),
+        program: program(),
+        subcommand: SUBCOMMAND,
+        directories: parents.map(|parent| parent.join(DIRECTORY)).collect(),
+    }
+}
+
+fn program() -> PathBuf {
+    if Path::new(RUNNING_PROGRAM).exists() {
+        return RUNNING_PROGRAM.into();
+    }
+    // If the path is unknown, each plugin reports that its program is missing.
+    std::env::current_exe().unwrap_or_default()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn files(root: &Path, within: &Path) -> Vec<String> {
+        let Ok(entries) = std::fs::read_dir(root.join(within)) else {
+            return vec![within.display().to_string()];
+        };
+        entries.flat_map(|entry| files(root, &within.join(entry.expect("an entry").file_name()))).collect()
+    }
+
+    #[test]
+    fn the_manifest_and_every_file_of_the_schema_are_built_in() {
+        for (plugin, _) in PLUGINS {
+            let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../plugins").join(plugin.name);
+            let mut on_disk = ["formae-plugin.pkl", "schema"].map(|it| files(&root, Path::new(it))).concat();
+            on_disk.sort();
+            assert_eq!(plugin.files.iter().map(|(path, _)| *path).collect::<Vec<_>>(), on_disk);
+        }
+    }
+}
