@@ -4,6 +4,7 @@
 //!   `plugin.proto`;
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
+//! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator;
 //! - `cargo xtask corpus bless | check [--oracle <path>] [<part of a name>…]` writes the expectations of the
@@ -21,6 +22,7 @@
 mod bench;
 mod blackbox;
 mod conventions;
+mod dist;
 mod docs;
 mod formae;
 mod metamorphic;
@@ -58,7 +60,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | bench [pkl] [--write] | blackbox | pg-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | dist [--bin PATH] [--out DIR] | bench [pkl] [--write] | blackbox | pg-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -69,6 +71,7 @@ fn main() -> ExitCode {
     let done = match arguments.as_slice() {
         ["docs"] => docs::write(),
         ["check"] => docs::check().and_then(|()| workspace::check()).and_then(|()| conventions::check()),
+        ["dist", rest @ ..] => dist::run(rest),
         ["quick", rest @ ..] => quick::run(rest),
         ["bench"] => bench::run(false),
         ["bench", "--write"] => bench::run(true),
