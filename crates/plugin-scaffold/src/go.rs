@@ -1,6 +1,6 @@
 //! The source of the Go SDK, which is built into the binary, and the files of a new Go plugin.
 
-use crate::{File, Name, Source, TUTORIAL};
+use crate::{File, Name, Source, TUTORIAL, VENDORED, vendored};
 use std::path::{Path, PathBuf};
 
 /// The files below a directory, by their paths in it.
@@ -37,9 +37,6 @@ const SDK: &[(&str, &str)] = embedded! { "../../../sdk/go/":
 const TEMPLATE: &[(&str, &str)] =
     embedded! { "../../../sdk/go/template/": "go.mod" "go.sum" "main.go" "plugin.go" "plugin_test.go" };
 
-/// Where a new plugin has its copy of the SDK.
-const VENDORED: &str = "third_party/formwork-sdk";
-
 /// The prefix of the module paths that the SDK declares.
 const MODULE_PREFIX: &str = "github.com/platform-engineering-labs/formae/pkg";
 
@@ -63,7 +60,7 @@ pub fn go_files(name: &Name, source: &Source) -> Vec<File> {
     let mut files: Vec<File> = shared.chain(TEMPLATE).chain(&own).map(named).collect();
     // Go takes a replacement for a directory only if it begins with `./`, `../` or `/`.
     let sdk = match source {
-        Source::Repository => Path::new(".").join(VENDORED),
+        Source::Bundled => Path::new(".").join(VENDORED),
         Source::Checkout(root) => root.join("sdk/go"),
     };
     for file in files.iter_mut().filter(|file| file.path == "go.mod") {
@@ -72,8 +69,7 @@ pub fn go_files(name: &Name, source: &Source) -> Vec<File> {
             file.text = file.text.replace(&in_template, &format!("=> {:?}", directory.to_string_lossy()));
         }
     }
-    if *source == Source::Repository {
-        let vendored = |file: File| File { path: format!("{VENDORED}/{}", file.path), ..file };
+    if *source == Source::Bundled {
         files.extend(go_sdk().into_iter().map(vendored));
     }
     files.sort_by(|left, right| left.path.cmp(&right.path));
@@ -105,7 +101,7 @@ mod tests {
     fn a_go_plugin_uses_its_own_copy_of_the_sdk_or_a_checkout() {
         let name = Name::parse("my-cloud").unwrap();
         for (source, sdk) in [
-            (Source::Repository, "./third_party/formwork-sdk"),
+            (Source::Bundled, "./third_party/formwork-sdk"),
             (Source::Checkout("../form work".into()), "../form work/sdk/go"),
         ] {
             let files = go_files(&name, &source);
@@ -114,7 +110,7 @@ mod tests {
             assert!(module.contains(&format!("pkg/plugin => \"{sdk}/plugin\"\n")), "{module}");
             assert!(module.contains(&format!("pkg/model => \"{sdk}/model\"\n")), "{module}");
             let has_copy = files.iter().any(|file| file.path.starts_with(VENDORED));
-            assert_eq!(has_copy, source == Source::Repository);
+            assert_eq!(has_copy, source == Source::Bundled);
             assert!(files.iter().all(|file| !file.text.contains("NOTES")));
         }
     }

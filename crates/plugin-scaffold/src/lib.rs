@@ -4,10 +4,11 @@
 //! tested wherever the tutorial is. Nothing here touches a file.
 
 mod go;
+mod rust_sdk;
 
 pub use go::{go_files, go_sdk, go_sdk_modules};
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// A file of the tutorial's plugin, by its path there.
 macro_rules! tutorial {
@@ -37,6 +38,9 @@ const OWN: [(&str, &str); 3] = [
     (".github/workflows/ci.yml", include_str!("ci.yml.txt")),
     (".gitignore", "/target\n"),
 ];
+
+/// Where a new plugin has its copy of the SDK.
+const VENDORED: &str = "third_party/formwork-sdk";
 
 /// The longest name.
 const LONGEST: usize = 40;
@@ -172,8 +176,8 @@ const KEYWORDS: &[&str] = &[
 /// Where the plugin finds Formwork's crates.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// In its repository, at the version of this program.
-    Repository,
+    /// In a copy of the SDK that is written into the plugin's directory.
+    Bundled,
     /// In a checkout of it.
     Checkout(PathBuf),
 }
@@ -255,7 +259,7 @@ impl Name {
     }
 }
 
-/// The files of a new plugin, by path.
+/// The files of a new plugin, by path. Unless it uses a checkout, it has its own copy of the SDK.
 pub fn files(name: &Name, source: &Source) -> Vec<File> {
     let mut files: Vec<File> = TUTORIAL
         .iter()
@@ -265,6 +269,9 @@ pub fn files(name: &Name, source: &Source) -> Vec<File> {
     for file in &mut files {
         file.text = with_source(&file.text, source);
     }
+    if *source == Source::Bundled {
+        files.extend(rust_sdk::files().into_iter().map(vendored));
+    }
     files.sort_by(|left, right| left.path.cmp(&right.path));
     files
 }
@@ -273,21 +280,19 @@ pub fn files(name: &Name, source: &Source) -> Vec<File> {
 fn with_source(text: &str, source: &Source) -> String {
     let line = |line: &str| {
         let Some((package, rest)) = line.split_once(" = { @SOURCE@") else { return format!("{line}\n") };
-        let place = match source {
-            Source::Repository => format!(
-                "git = \"{}\", tag = \"v{}\"",
-                env!("CARGO_PKG_REPOSITORY"),
-                env!("CARGO_PKG_VERSION")
-            ),
-            Source::Checkout(root) => format!("path = {:?}", crate_in(root, package).to_string_lossy()),
+        let crates = match source {
+            Source::Bundled => PathBuf::from(VENDORED),
+            Source::Checkout(root) => root.join("crates"),
         };
-        format!("{package} = {{ {place}{rest}\n")
+        let path = crates.join(package.strip_prefix("formwork-").unwrap_or(package));
+        format!("{package} = {{ path = {:?}{rest}\n", path.to_string_lossy())
     };
     text.lines().map(line).collect()
 }
 
-fn crate_in(root: &Path, package: &str) -> PathBuf {
-    root.join("crates").join(package.strip_prefix("formwork-").unwrap_or(package))
+/// A file of an SDK, at its place in a new plugin.
+fn vendored(file: File) -> File {
+    File { path: format!("{VENDORED}/{}", file.path), ..file }
 }
 
 #[cfg(test)]
@@ -304,7 +309,7 @@ mod tests {
 
     #[test]
     fn a_plugin_has_its_own_name_everywhere() {
-        let files = rendered("my-cloud2", &Source::Repository);
+        let files = rendered("my-cloud2", &Source::Bundled);
         let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
         assert!(paths.is_sorted() && paths.contains(&"schema/pkl/my_cloud2.pkl"), "{paths:?}");
         assert!(text(&files, "formae-plugin.pkl").contains("name = \"my-cloud2\""));
@@ -317,7 +322,7 @@ mod tests {
         assert!(
             cargo.contains("name = \"formwork-plugin-my-cloud2\"") && cargo.contains("name = \"my-cloud2\"")
         );
-        for file in &files {
+        for file in files.iter().filter(|file| !file.path.starts_with(VENDORED)) {
             for left in ["NOTES", "NotesPlugin", "plugin-notes", "plugin_notes", "\"notes\"", "@SOURCE@"] {
                 assert!(!file.text.contains(left), "{} has {left}", file.path);
             }
@@ -326,22 +331,23 @@ mod tests {
 
     #[test]
     fn the_tutorials_own_name_changes_nothing() {
-        let files = rendered("notes", &Source::Repository);
+        let files = rendered("notes", &Source::Bundled);
         for (path, original) in TUTORIAL {
             assert_eq!(text(&files, path), original, "{path}");
         }
     }
 
     #[test]
-    fn the_crates_come_from_the_repository_or_a_checkout() {
-        let files = rendered("notes", &Source::Repository);
-        let version = env!("CARGO_PKG_VERSION");
-        let line = format!(
-            "formwork-plugin = {{ git = \"https://github.com/formwork/formwork\", tag = \"v{version}\", \
-             features = [\"serve\"] }}\n"
+    fn the_crates_come_from_a_bundled_copy_or_a_checkout() {
+        let files = rendered("notes", &Source::Bundled);
+        let line =
+            "formwork-plugin = { path = \"third_party/formwork-sdk/plugin\", features = [\"serve\"] }\n";
+        assert!(text(&files, "Cargo.toml").contains(line));
+        assert!(
+            text(&files, "third_party/formwork-sdk/plugin/src/lib.rs").contains("pub trait ResourcePlugin")
         );
-        assert!(text(&files, "Cargo.toml").contains(&line));
         let files = rendered("notes", &Source::Checkout("/src/formwork".into()));
+        assert!(files.iter().all(|file| !file.path.starts_with(VENDORED)));
         assert!(
             text(&files, "Cargo.toml")
                 .contains("formwork-model = { path = \"/src/formwork/crates/model\" }\n")
@@ -351,7 +357,7 @@ mod tests {
     #[test]
     fn a_namespace_can_be_another_than_the_name() {
         let name = |namespace: &str| Name::parse("my-cloud").and_then(|name| name.with_namespace(namespace));
-        let files = files(&name("MyCloud").expect("it is one"), &Source::Repository);
+        let files = files(&name("MyCloud").expect("it is one"), &Source::Bundled);
         assert!(text(&files, "formae-plugin.pkl").contains("namespace = \"MyCloud\""));
         assert!(text(&files, "scenarios/notes.yaml").contains("type: MyCloud::Book::Note"));
         for bad in ["", "my", "1A", "A-B", "A::B", &"A".repeat(41)] {

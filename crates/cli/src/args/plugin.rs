@@ -129,7 +129,7 @@ pub(crate) struct PluginInit {
     /// The directory to make; the name, if nothing is said
     #[arg(long, value_name = "DIR")]
     pub(crate) output_dir: Option<PathBuf>,
-    /// A checkout of Formwork to take the SDK from [default: the repository for Rust, a bundled copy for Go]
+    /// A checkout of Formwork to take the SDK from [default: a bundled copy]
     #[arg(long, value_name = "DIR")]
     pub(crate) checkout: Option<PathBuf>,
 }

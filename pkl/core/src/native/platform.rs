@@ -90,7 +90,7 @@ fn current_release(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     let info = format!("Pkl {} ({}, {name} {own_version})", language_version(), operating_system());
     let info = vm.heap.string(info);
     let commit = vm.heap.string(option_env!("PKL_CORE_COMMIT").unwrap_or_default());
-    let homepage = vm.heap.string(concat!(env!("CARGO_PKG_REPOSITORY"), "/"));
+    let homepage = vm.heap.string("https://github.com/apple/pkl/");
     let source_code = make(vm, MODULE, "SourceCode", &[("homepage", homepage)])?;
     let homepage = vm.heap.string(format!("https://pkl-lang.org/main/{}/", language_version()));
     let documentation = make(vm, MODULE, "Documentation", &[("homepage", homepage)])?;

@@ -20,7 +20,7 @@ pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
     let directory = arguments.output_dir.clone().unwrap_or_else(|| PathBuf::from(name.as_str()));
     let source = match &arguments.checkout {
         Some(root) => Source::Checkout(checkout(root, &directory)?),
-        None => Source::Repository,
+        None => Source::Bundled,
     };
     let (files, build) = match arguments.language {
         PluginLanguage::Rust => (files(&name, &source), "cargo build".to_owned()),

@@ -53,6 +53,20 @@ fn a_new_plugin_takes_nobodys_place() {
 }
 
 #[test]
+fn cargo_accepts_a_new_plugin_and_its_copy_of_the_sdk() {
+    let home = Home::new();
+    home.run(&["plugin", "init", "own"]).ok();
+    // In a workspace, Cargo reads the manifests of all path dependencies without resolving the others.
+    home.write("Cargo.toml", "[workspace]\nresolver = \"3\"\nmembers = [\"own\"]\n");
+    let mut cargo = std::process::Command::new(env!("CARGO"));
+    cargo.args(["metadata", "--offline", "--no-deps", "--format-version", "1"]).current_dir(home.path());
+    let ran = cargo.output().expect("it runs");
+    assert!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
+    let metadata: serde_json::Value = serde_json::from_slice(&ran.stdout).expect("JSON");
+    assert_eq!(metadata["packages"].as_array().map(Vec::len), Some(5), "the plugin and four crates");
+}
+
+#[test]
 fn a_checkout_gives_its_crates() {
     let home = Home::new();
     let root = repository(".").display().to_string();
