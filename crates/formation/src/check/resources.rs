@@ -7,7 +7,7 @@ use crate::template::Declaration;
 use crate::walk::Walk;
 use formwork_model::{
     CheckContext, DeletionPolicy, Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Label, NativeId, Path,
-    Segment, TypeName, UnknownType,
+    Segment, TARGET_TYPE, TypeName, UnknownType,
 };
 use indexmap::IndexMap;
 use std::sync::Arc;
@@ -100,7 +100,9 @@ impl Checker<'_> {
             // All types of a plugin that is not there are one mistake.
             UnknownType::NoPlugin(namespace) if !self.missed.insert(namespace.to_owned()) => return None,
             UnknownType::Unsupported(known) => {
-                let list = known.join(", ");
+                // Plugins add many types, and a name without a namespace is none of them.
+                let plain = known.iter().copied().filter(|name| !name.contains("::") && *name != TARGET_TYPE);
+                let list = plain.collect::<Vec<_>>().join(", ");
                 let message = format!("Unsupported resource type: {name}. Supported: {list}");
                 let mut error = Diagnostic::error(DiagnosticCode::UnknownType, path.key("type"), message)
                     .note(format!("supported: {list}"));
