@@ -10,6 +10,10 @@ use std::fs;
 pub(crate) fn write() -> Result<(), TaskError> {
     for (path, text) in generated()? {
         let full = root().join(&path);
+        // Some of these files are compiled, and writing them again would rebuild their crates.
+        if fs::read_to_string(&full).is_ok_and(|stored| stored == text) {
+            continue;
+        }
         if let Some(directory) = full.parent() {
             fs::create_dir_all(directory).map_err(|source| TaskError::File { path: path.clone(), source })?;
         }
