@@ -108,7 +108,10 @@ impl Walk<'_, '_, '_> {
             let Key::Property(name) = &member.key else { continue };
             let span = member.place.and_then(|code| self.sources.own_name(self.session, code));
             let is_read = if &**name == "outputs" { has_outputs } else { TOP_LEVEL.contains(&&**name) };
-            let Some(span) = span.filter(|_| !is_read) else { continue };
+            // A member with a type has no place. Of those, only `outputs` is likely to be a mistake.
+            if is_read || span.is_none() && &**name != "outputs" {
+                continue;
+            }
             let hint = match Suggest::default().nearest(name, TOP_LEVEL) {
                 _ if &**name == "outputs" => {
                     "for outputs, write `outputs { name = value }` without a type or a modifier; mark a helper value `local` or `hidden`".to_owned()
@@ -118,7 +121,11 @@ impl Walk<'_, '_, '_> {
             };
             let message = format!("Formwork does not read the top-level member `{name}`");
             let warning = Diagnostic::warning(DiagnosticCode::UnknownKey, Path::root(), message);
-            self.push(warning.at(self.place(span)).hint(hint));
+            let warning = match span {
+                Some(span) => warning.at(self.place(span)),
+                None => warning,
+            };
+            self.push(warning.hint(hint));
         }
         Ok(())
     }

@@ -97,7 +97,14 @@ fn the_official_evaluator_gives_the_same_bytes() {
 #[test]
 fn what_is_described_is_what_the_extractor_puts_out() {
     for Evaluated { package, written, .. } in PACKAGES.iter() {
-        let written: serde_json::Value = serde_json::from_str(written).unwrap();
+        let mut written: serde_json::Value = serde_json::from_str(written).unwrap();
+        // A descriptor is serialised without an empty list of outputs.
+        for resource in written["Resources"].as_array_mut().unwrap() {
+            resource
+                .as_object_mut()
+                .unwrap()
+                .retain(|key, value| key != "Outputs" || *value != serde_json::json!([]));
+        }
         let described = extract::describe(&evaluator(), &schema_package(package)).unwrap();
         let read = serde_json::json!({ "Resources": described.resources, "Configs": described.configs });
         assert!(read == written, "{} differs", package.name);

@@ -26,7 +26,7 @@ fn command(verb: &str, stack: &str, description: &Json) -> Json {
     let mut command = json!({ "command": verb, "forma": {
         "Stacks": [{ "Label": stack, "Description": "A stack" }],
         "Schemas": { MEMORY: schema },
-        "Resources": [{ "Label": stack, "Type": MEMORY, "Stack": stack, "Properties": properties }],
+        "Resources": [{ "Label": stack, "Type": MEMORY, "Stack": stack, "Target": "", "Properties": properties }],
     } });
     if verb == "apply" {
         command["mode"] = json!("reconcile");

@@ -101,8 +101,12 @@ fn a_forma_is_applied_changed_and_destroyed() {
     assert!(planned.stderr.contains("1 to update") && planned.stderr.contains("1 → 5"), "{}", planned.stderr);
     assert_eq!(effects(&cloud), 2, "a simulation does nothing");
     apply(&home, &["-p", "size=5"]).ok();
-    let sizes: Vec<Value> =
-        cloud.snapshot().objects.values().map(|object| object.properties["size"].clone()).collect();
+    let sizes: Vec<Value> = cloud
+        .snapshot()
+        .objects
+        .values()
+        .filter_map(|object| object.properties.get("size").cloned())
+        .collect();
     assert!(sizes.contains(&json!(5)), "{sizes:?}");
 
     home.write("main.pkl", forma(&bucket("two", secret)));

@@ -183,6 +183,11 @@ fn an_unknown_top_level_member_gets_a_warning() {
 #[test]
 fn an_extract_keeps_safeguards_and_the_outputs_of_every_stack() {
     let (home, _cloud) = project();
+    // An extract imports the plugin's schema, which must be a package for that.
+    let package = std::fs::read_to_string(home.path().join("PklProject")).expect("a project")
+        + "package { name = \"fake\"; baseUri = \"package://fake.invalid/fake\"; version = \"0.1.0\"; \
+           packageZipUrl = \"https://fake.invalid/fake.zip\" }\n";
+    std::fs::write(home.data().join("plugins/fake/v0.1.0/schema/pkl/PklProject"), package).expect("written");
     let in_data = "stack = new formae.StackResolvable { label = \"data\" }";
     let data = format!(
         "  new formae.Stack {{ label = \"data\"; protect = true; outputs {{ db = {}; sizes = List(1, 2) }} }}\n",
@@ -199,13 +204,14 @@ fn an_extract_keeps_safeguards_and_the_outputs_of_every_stack() {
     apply(&home, &[]).ok();
     assert_eq!(home.run(&["output", "db", "--stack", "data"]).ok().stdout, "db\n");
 
-    for split in ["none", "stack"] {
-        let written = home.run(&["extract", split, "--split", split]).ok();
+    for (directory, split) in [("whole", &[][..]), ("stacks", &["--split", "stack"])] {
+        let file = format!("{directory}/main.pkl");
+        let place = if split.is_empty() { &file } else { directory };
+        let written = home.run(&[&["extract", place], split].concat()).ok();
         assert!(!written.stderr.contains("differs"), "{}", written.stderr);
-        let file = format!("{split}/main.pkl");
         home.run(&["apply", &file, "--mode", "reconcile", "--simulate", "--detailed-exitcode"]).ok();
     }
-    let text = std::fs::read_to_string(home.path().join("none/main.pkl")).expect("it was written");
+    let text = std::fs::read_to_string(home.path().join("whole/main.pkl")).expect("it was written");
     insta::assert_snapshot!("extract_with_safeguards", text);
     let document = home.json(&["extract", "--output-schema", "json"]);
     assert_eq!(document["Stacks"][0]["Outputs"]["sizes"], json!([1, 2]));
