@@ -10,7 +10,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanFault {
     /// A step's id is not its index.
-    #[error("step {found} stands at index {index}")]
+    #[error("step {found} is at index {index}")]
     Id {
         /// Where it stands.
         index: usize,
@@ -26,7 +26,7 @@ pub enum PlanFault {
         on: StepId,
     },
     /// A step waits for one of a later wave of its stack.
-    #[error("step {step} waits for {on}, which is of a later wave")]
+    #[error("step {step} waits for {on}, which is in a later wave")]
     Wave {
         /// The step.
         step: StepId,
@@ -40,7 +40,7 @@ pub enum PlanFault {
         step: StepId,
     },
     /// A step of a stack that the plan does not list.
-    #[error("step {step} is of stack `{stack}`, which the plan does not change")]
+    #[error("step {step} belongs to stack `{stack}`, which the plan does not change")]
     Stack {
         /// The step.
         step: StepId,

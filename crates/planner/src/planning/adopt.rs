@@ -18,14 +18,14 @@ impl<'a> Draft<'_, 'a> {
         let Some(native_id) = &case.resource().import else { return false };
         match case.object() {
             Some(object) if object.native_id != *native_id => {
-                let why = format!("stands for `{}` already", object.native_id);
+                let why = format!("already manages `{}`", object.native_id);
                 self.refuse_import(case, native_id, &why, Some("take `import` off"));
             }
             Some(_) if matches!(case.seen, Seen::Gone) => {
                 self.refuse_import(
                     case,
                     native_id,
-                    "lost it: it was deleted outside",
+                    "no longer has that object, which was deleted outside Formwork",
                     Some("take `import` off"),
                 );
             }
@@ -42,7 +42,7 @@ impl<'a> Draft<'_, 'a> {
     fn importable(&self, case: &Case<'_, 'a>, native_id: &'a NativeId) -> Result<&'a Row, String> {
         let type_name = &case.resource().type_name;
         if case.is_resolving() {
-            return Err("has an earlier create whose outcome is not known: settle that first".to_owned());
+            return Err("has an earlier create whose outcome is unknown: resolve that first".to_owned());
         }
         if !case.capabilities.read {
             return Err(format!("is of type `{type_name}`, whose objects cannot be read"));
@@ -60,7 +60,7 @@ impl<'a> Draft<'_, 'a> {
         match self.world.request.imports.get(&key) {
             Some(Import::Free(row)) => Ok(row),
             Some(Import::Gone(why) | Import::Refused(why)) => Err(why.clone()),
-            None => Err("was not looked for".to_owned()),
+            None => Err("was not looked up".to_owned()),
         }
     }
 
@@ -68,7 +68,7 @@ impl<'a> Draft<'_, 'a> {
         let Some((object, (seen, _))) =
             row.current.as_ref().and_then(|object| Some((object, object.observed.as_ref()?)))
         else {
-            return self.refuse_import(case, native_id, "was not looked at", None);
+            return self.refuse_import(case, native_id, "was not read", None);
         };
         self.adopted.insert(ImportKey::new(case.resource(), native_id), case.index);
         let mut step = self.step(case, Action::Adopt { native_id: native_id.clone() });
@@ -109,9 +109,9 @@ impl<'a> Draft<'_, 'a> {
             format!("would have to replace it, since {} cannot be changed", fixed.join(", "))
         };
         let hint = if case.resource().handling.found {
-            "declare what is there, or another label"
+            "declare the object's current values, or use another label"
         } else {
-            "declare what is there, or take `import` off"
+            "declare the object's current values, or take `import` off"
         };
         self.refuse_import(case, native_id, &why, Some(hint));
     }

@@ -241,7 +241,7 @@ impl<'a> Draft<'_, 'a> {
         let Seen::Failed(message) = case.seen else { return };
         let label = &case.resource().label;
         let text =
-            format!("`{label}` could not be read ({message}); planned from what the ledger knows of it");
+            format!("`{label}` could not be read ({message}); planned from its last state in the ledger");
         let path = case.resource().path.clone();
         let place = declaration_place(self.world, case.resource());
         self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text).at(place));

@@ -207,15 +207,18 @@ fn in_the_way(whole: &Step, part: &Step) -> Option<Diagnostic> {
         return None;
     }
     let text = format!(
-        "`{}` is deleted while `{}` still holds on to it, and has to wait for a replacement; the provider may refuse that",
+        "`{}` is deleted while `{}`, which has to wait for a replacement, still depends on it; the \
+         provider may reject the deletion",
         whole.label, part.label
     );
     let path = Path::of(["resources"]).key(part.label.as_str());
     let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, path, text).at(part.place.clone());
-    Some(warning.hint(format!(
-        "apply the change of `{}` by itself first, or let it be replaced delete-first",
-        part.label
-    )))
+    Some(
+        warning.hint(format!(
+            "apply the change to `{}` separately first, or replace it delete-first",
+            part.label
+        )),
+    )
 }
 
 /// Whether a step deletes an object before its replacement comes.

@@ -31,12 +31,13 @@ impl<'a> Draft<'_, 'a> {
                 continue;
             }
             let message = format!(
-                "`{}.{path}` is a secret, but a `{}` is known by it: it would be kept and shown in the clear",
+                "`{}.{path}` is a secret, but it identifies a `{}`: it would be stored and shown in \
+                 plaintext",
                 resource.label, resource.type_name
             );
             let place = self.world.request.desired.source_map.place(&full);
             let error = Diagnostic::error(DiagnosticCode::ExposedCredential, full, message).at(place);
-            self.found.push(error.hint("give it a value that everybody may see"));
+            self.found.push(error.hint("use a value that is not secret"));
         }
     }
 

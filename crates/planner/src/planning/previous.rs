@@ -75,7 +75,7 @@ fn lacks(resource: &ResourceDesired, path: &Path, secret: bool) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let what = format!("`{}.{path}` keeps its previous value", resource.label);
     let (code, message) = if secret {
-        let why = "but the resource must be created and nobody holds the secret";
+        let why = "but the resource must be created and the secret's plaintext is not available";
         (DiagnosticCode::SecretUnavailable, format!("{what}, {why}"))
     } else {
         let why = "but the resource must be created and has none";

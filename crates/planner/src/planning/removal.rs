@@ -135,7 +135,7 @@ impl Draft<'_, '_> {
             Seen::Present(properties) if readable => Some(properties),
             Seen::Failed(message) => {
                 let text =
-                    format!("`{}` could not be read ({message}); it is deleted all the same", row.label);
+                    format!("`{}` could not be read ({message}); it will be deleted anyway", row.label);
                 self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text));
                 None
             }

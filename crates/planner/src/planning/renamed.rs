@@ -30,13 +30,14 @@ impl Draft<'_, '_> {
         for (made, gone) in renamed {
             let (made, gone) = (&self.steps[made.index()], &self.steps[gone.index()]);
             let message = format!(
-                "`{}` is made under the name of `{}`, which only goes afterwards: most providers refuse that",
+                "`{}` is created with the same name as `{}`, which is only deleted afterwards: most \
+                 providers reject that",
                 made.label, gone.label
             );
             let path = Path::of(["resources"]).key(made.label.as_str());
             let warning =
                 Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(made.place.clone());
-            let hint = format!("if it is the same one renamed, say `alias = \"{}\"`", gone.label);
+            let hint = format!("if this is a rename, set `alias = \"{}\"`", gone.label);
             self.found.push(warning.hint(hint));
         }
     }

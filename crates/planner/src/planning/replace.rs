@@ -132,7 +132,8 @@ impl<'a> Draft<'_, 'a> {
             let on = &self.world.node(*on).resource.label;
             let stack = &self.world.stack(case.node.stack).key.name;
             let text = format!(
-                "`{}` of the stack `{stack}` is made of `{on}`, which is replaced, in a way that only its own declaration says",
+                "`{}` in stack `{stack}` embeds a reference to `{on}`, which is being replaced, and cannot \
+                 be updated without its declaration",
                 follows.label
             );
             let error = Diagnostic::error(DiagnosticCode::DependentNotDeclared, resource.path.clone(), text);

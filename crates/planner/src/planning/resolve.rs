@@ -183,7 +183,8 @@ impl<'a> Resolver<'_, 'a> {
     fn too_deep(&self, reference: &Ref, path: &Path) -> Diagnostic {
         let full = self.resource.properties_path.join(path);
         let message = format!(
-            "`{reference}` is nested too deep for `{}.{path}`: properties can have {INPUT_DEPTH} levels at most",
+            "`{reference}` is nested too deeply for `{}.{path}`: properties can have at most {INPUT_DEPTH} \
+             levels",
             self.resource.label
         );
         let place = self.world.request.desired.source_map.place(&full);
@@ -392,7 +393,7 @@ impl Known {
 pub(crate) fn unavailable(world: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let message = format!(
-        "`{}.{path}` keeps its previous value, but nobody holds it in the clear any more",
+        "`{}.{path}` keeps its previous value, but its plaintext is no longer available",
         resource.label
     );
     let place = world.request.desired.source_map.place(&full);
