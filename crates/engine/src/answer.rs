@@ -56,7 +56,7 @@ pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrec
     }
     match result.operation_status {
         OperationStatus::Success if creates && result.native_id.is_none() => {
-            nonsense("the provider says that it made an object, but not which")
+            nonsense("the provider reported that it created an object, but returned no native id")
         }
         OperationStatus::Success => Answer::Success {
             native_id: result.native_id,
@@ -66,7 +66,9 @@ pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrec
         },
         OperationStatus::InProgress | OperationStatus::Pending => match result.request_id {
             Some(request_id) => Answer::InProgress { request_id, native_id: result.native_id },
-            None => nonsense("the provider says that it goes on, but not what to ask for"),
+            None => {
+                nonsense("the provider reported the call as in progress, but returned no request id to poll")
+            }
         },
         OperationStatus::Failure => refusal(result, secrecy.censor),
     }
@@ -157,7 +159,7 @@ pub(crate) fn found(raw: Raw<ReadResult>) -> Result<Option<Shown>, Unanswered> {
         (None, properties) if too_deep(properties.as_ref()) => Err(Unanswered::Nonsense(deeper())),
         (None, Some(properties)) => Ok(Some(Shown { properties, digests: result.secret_digests })),
         (None, None) => {
-            Err(Unanswered::Nonsense("the provider read an object without properties".to_owned()))
+            Err(Unanswered::Nonsense("the provider returned an object without properties".to_owned()))
         }
     }
 }
@@ -188,7 +190,7 @@ fn too_deep(properties: Option<&Json>) -> bool {
 }
 
 fn deeper() -> String {
-    format!("the provider's answer is nested deeper than {INPUT_DEPTH} levels")
+    format!("the provider's response is nested deeper than {INPUT_DEPTH} levels")
 }
 
 fn refusal(result: ProgressResult, censor: &OperationRedactor) -> Answer {
@@ -237,12 +239,12 @@ pub(crate) fn plugin_failure(error: &PluginError, censor: &OperationRedactor) ->
 fn code_failure(code: OperationErrorCode, message: Option<&str>, censor: &OperationRedactor) -> Failure {
     let message = match message.filter(|message| !message.trim().is_empty()) {
         Some(message) => censor.text(message),
-        None => format!("the provider answered `{code}`"),
+        None => format!("the provider returned `{code}`"),
     };
     Failure { code: code.as_str().to_owned(), message, meta: None }
 }
 
 /// A read that did not come back.
 pub(crate) fn deadline_failure() -> Failure {
-    Failure::new(WireCode::RequestTimeout, "the provider did not answer in time")
+    Failure::new(WireCode::RequestTimeout, "the provider did not respond in time")
 }

@@ -188,7 +188,7 @@ impl Calls {
     pub(crate) async fn make(&self, prepared: Prepared, read_back: Option<ReadBack>) -> Answer {
         let Prepared { plugin, context, request, places, censor } = prepared;
         if self.closed.load(Ordering::SeqCst) {
-            return Unmade::Unsent(Failure::new(WireCode::InternalError, "the operation was given up"))
+            return Unmade::Unsent(Failure::new(WireCode::InternalError, "the operation was abandoned"))
                 .into();
         }
         let polls = matches!(request, Request::Status(_));
@@ -333,7 +333,7 @@ impl Calls {
     ) -> Result<Secret<Json>, Unmade> {
         fill(stored, fills, &|slot| self.slots.get(slot).or_else(|| kept.get(slot))).map_err(
             |EmptySlot(slot)| {
-                let message = format!("the plaintext of `{slot}` is needed, and nobody holds it");
+                let message = format!("the plaintext of `{slot}` is needed, but is not available");
                 Unmade::Refused(Failure::new(WireCode::SecretUnavailable, message))
             },
         )

@@ -134,7 +134,7 @@ pub(crate) fn not_claimed(plan: &Plan, minted: &[RowId], row: &RowId) -> Option<
 }
 
 fn taken() -> Failure {
-    Failure::new(WireCode::ValidationFailed, "another resource has it")
+    Failure::new(WireCode::ValidationFailed, "another resource manages it")
 }
 
 fn lands_until(not_after: Timestamp, capabilities: Option<&TypeCapabilities>) -> Timestamp {

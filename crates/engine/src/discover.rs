@@ -322,7 +322,7 @@ impl Asked<'_> {
             return Ok(Listed::all(ids, None).collect());
         };
         let Some(above) = self.search.above.get(&parent.type_name) else {
-            let message = format!("`{}`, which it is part of, could not be listed", parent.type_name);
+            let message = format!("its parent `{}` could not be listed", parent.type_name);
             return Err(Failure::new(WireCode::ParentNotListed, message));
         };
         let (mut listed, mut known) = (Vec::new(), BTreeSet::new());

@@ -24,9 +24,9 @@ struct Filter {
     conditions: Vec<(JsonPath, String)>,
 }
 
-/// A query of a plugin that is no JSONPath.
+/// A query of a plugin that is not a valid JSONPath.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("`{query}` is no JSONPath: {reason}")]
+#[error("`{query}` is not a valid JSONPath: {reason}")]
 pub(crate) struct BadQuery {
     query: String,
     reason: String,
@@ -36,7 +36,7 @@ impl Queries {
     /// The queries of a plugin.
     ///
     /// # Errors
-    /// The first query that is no JSONPath: to pass over less than was meant would be wrong.
+    /// The first query that is not a valid JSONPath: to pass over less than was meant would be wrong.
     pub(crate) fn new(filters: &[MatchFilter], labels: &LabelConfig) -> Result<Self, BadQuery> {
         let filters = filters.iter().map(Filter::new).collect::<Result<_, _>>()?;
         let of_type = |(name, query): (&String, &String)| Ok((name.as_str().into(), parsed(query)?));
@@ -219,6 +219,6 @@ mod tests {
     fn what_is_no_query_is_told() {
         let labels = LabelConfig { default_query: "$.[".to_owned(), ..LabelConfig::default() };
         let error = Queries::new(&[], &labels).err().expect("it is none");
-        assert!(error.to_string().starts_with("`$.[` is no JSONPath: "), "{error}");
+        assert!(error.to_string().starts_with("`$.[` is not a valid JSONPath: "), "{error}");
     }
 }

@@ -209,7 +209,7 @@ impl Engine {
             }
         };
         if tokio::time::timeout(grace, all).await.is_err() {
-            tracing::warn!("the grace period is over; what is unfinished is left to recovery");
+            tracing::warn!("the grace period is over; unfinished operations are left to recovery");
         }
         self.shared.abort_all();
     }

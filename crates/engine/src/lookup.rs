@@ -68,7 +68,7 @@ pub(crate) async fn find(
         Lookup::ByNativeId(native_id) => search.by_native_id(native_id).await,
         Lookup::ByUnique(unique) => search.by_unique(unique).await,
         Lookup::Token | Lookup::None => {
-            Ok(Found::Unsure { detail: "objects of this type can't be looked for".to_owned() })
+            Ok(Found::Unsure { detail: "objects of this type cannot be looked up".to_owned() })
         }
     };
     found.unwrap_or_else(|failure| Found::Failed { failure })
@@ -114,7 +114,8 @@ impl Search<'_> {
             ListParameters::Known(_) => Found::Nothing,
             ListParameters::Missing(name) => {
                 let detail = format!(
-                    "none was found, but lists of `{}` are told `{name}`, which is not known of it",
+                    "no match was found, but listing `{}` requires `{name}`, which is unknown for this \
+                     object",
                     self.call.type_name
                 );
                 Found::Unsure { detail }
@@ -133,7 +134,9 @@ impl Search<'_> {
             return Found::Unsure { detail: format!("`{native_id}` belongs to another resource") };
         }
         if !is_sent {
-            return Found::Unsure { detail: format!("`{native_id}` matches, but is not what was sent") };
+            return Found::Unsure {
+                detail: format!("`{native_id}` matches, but differs from the properties that were sent"),
+            };
         }
         Found::One { native_id, properties }
     }

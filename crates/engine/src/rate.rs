@@ -175,7 +175,7 @@ impl Bucket {
         allowed.rate = (allowed.rate / 2.0).max(SLOWEST);
         allowed.lowered = Some(now);
         allowed.raised = now;
-        tracing::warn!(calls_per_second = allowed.rate, "the provider throttles; calling it more slowly");
+        tracing::warn!(calls_per_second = allowed.rate, "the provider is throttling; reducing the call rate");
     }
 
     fn lock(&self) -> MutexGuard<'_, Pace> {

@@ -76,7 +76,7 @@ impl Asking<'_> {
                 return Ok(listing);
             }
             if self.clock.now() >= until {
-                return Err(Unanswered::Endless("its list does not end in time".to_owned()));
+                return Err(Unanswered::Endless("listing did not finish in time".to_owned()));
             }
         }
     }
@@ -156,19 +156,21 @@ impl Listing {
             }
         }
         if self.ids.len() > most {
-            return Err(Unanswered::Endless(format!("there are more than {most} of them")));
+            return Err(Unanswered::Endless(format!("the list has more than {most} objects")));
         }
         if self.bytes > BYTES {
-            return Err(Unanswered::Endless(format!("their ids take more than {} MiB", BYTES >> 20)));
+            return Err(Unanswered::Endless(format!("the listed ids exceed {} MiB", BYTES >> 20)));
         }
         let Some(token) = page.next_page_token else { return Ok(None) };
         if !self.tokens.insert(sha256_hex(token.as_bytes())) {
-            let message = "its pages do not end: one names an earlier one as the next";
+            let message = "pagination does not end: a page token was repeated";
             return Err(Unanswered::Endless(message.to_owned()));
         }
         self.pages += 1;
         if self.pages == PAGES {
-            return Err(Unanswered::Endless(format!("its pages do not end: there are {PAGES} and more")));
+            return Err(Unanswered::Endless(format!(
+                "pagination does not end: the limit of {PAGES} pages was reached"
+            )));
         }
         Ok(Some(token))
     }

@@ -51,16 +51,16 @@ pub enum BeginError {
     Held(LeaseHolder),
     /// The ledger moved on since the plan was made: the first step that rests on something that is
     /// no longer so.
-    #[error("the ledger moved on since step {0} was planned")]
+    #[error("the ledger has changed since step {0} was planned")]
     Moved(StepId),
     /// As many operations run as may.
-    #[error("{running} operations are running, which is the most at once")]
+    #[error("{running} operations are already running, which is the limit")]
     TooMany {
         /// How many run.
         running: usize,
     },
     /// A decision comes too early: the call that it is about may still take effect.
-    #[error("the call that step {step} settles may take effect until {until}", until = .until.0)]
+    #[error("the call that step {step} settles may still take effect until {until}", until = .until.0)]
     MayLand {
         /// The step.
         step: StepId,

@@ -173,7 +173,7 @@ impl Observer {
         let redacted = |text: &str| censor.text(&config.censor.text(text));
         let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
             Raw::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,
-            Raw::Deadline => return Err(format!("no answer within {} s", TIMEOUT_MILLIS / 1000)),
+            Raw::Deadline => return Err(format!("no response within {} s", TIMEOUT_MILLIS / 1000)),
         };
         let left_out = review.warnings.len().saturating_sub(MOST_MESSAGES);
         review.warnings.truncate(MOST_MESSAGES);

@@ -36,7 +36,7 @@ impl Observer {
         target: &Endpoint,
     ) -> Result<Scope, Failure> {
         let asking = self.ask_for_scope(project, actor, target);
-        let late = || Failure::new(WireCode::PluginUnavailable, "the target did not answer in time");
+        let late = || Failure::new(WireCode::PluginUnavailable, "the target did not respond in time");
         tokio::time::timeout(Duration::from_millis(TIMEOUT_MILLIS), asking)
             .await
             .unwrap_or_else(|_| Err(late()))

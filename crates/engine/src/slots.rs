@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum SlotError {
     /// It is sealed under another key, or damaged.
-    #[error("the slot `{slot}` can't be opened")]
+    #[error("the slot `{slot}` cannot be decrypted")]
     Sealed {
         /// The slot.
         slot: SlotId,
@@ -151,7 +151,7 @@ impl Keeping {
             }
             for slot in now.difference(&before) {
                 let Some(value) = slots.get(slot) else {
-                    tracing::error!(row = %row.id, slot = %slot, "a row mentions a slot that nobody has");
+                    tracing::error!(row = %row.id, slot = %slot, "a row refers to a secret slot that does not exist");
                     continue;
                 };
                 let sealed = Some(seal(key, &of_row(&row.id, slot), value));

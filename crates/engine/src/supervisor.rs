@@ -35,10 +35,13 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
             Stop::Done { status, failure } => break Finished::Done { status, failure },
             Stop::Shutdown => break Finished::Left,
             Stop::LeaseLost => {
-                tracing::warn!("the lease is not sure; the operation goes on only if nobody else has it");
+                tracing::warn!(
+                    "the lease may have expired; the operation continues only if no other process has \
+                     taken it over"
+                );
             }
             Stop::Fault(StoreError::Referenced { row, by }) if !ends.refused.contains_key(&row) => {
-                tracing::warn!(%row, "other stacks refer to what would be deleted; it stays");
+                tracing::warn!(%row, "other stacks refer to an object that would be deleted; keeping it");
                 ends.refused.insert(row, still_referenced(&by));
                 patience.excuse();
             }
@@ -54,7 +57,7 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
             Err(finished) => break finished,
         }
     };
-    tracing::info!(?finished, "the operation leaves this process");
+    tracing::info!(?finished, "this process is releasing the operation");
     ends.waiting.send_replace(Vec::new());
     ends.finished.send_replace(Some(finished));
 }
@@ -65,7 +68,7 @@ async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience)
     let options = &shared.options;
     loop {
         let Some(pause) = patience.next() else {
-            tracing::error!("giving up after too many faults; the next recovery carries it on");
+            tracing::error!("stopping after too many faults; the next recovery resumes the operation");
             return Err(Finished::Left);
         };
         let mut stopping = shared.stopping();

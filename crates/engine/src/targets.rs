@@ -92,7 +92,8 @@ impl TargetLocation {
                     Box::pin(declared.borrow_into(providers, &mut config)).await?;
                 } else if let Some((path, ..)) = declared.borrowed().first() {
                     return Err(declared.unavailable(&format!(
-                        "`{path}` is a secret of another resource, so it can lend none to other targets"
+                        "`{path}` refers to another resource's secret, so resources on this target cannot \
+                         supply secrets to other targets"
                     )));
                 }
                 declared.filled(config)
@@ -188,7 +189,7 @@ impl Declared {
         for (number, (path, row, reference)) in self.borrowed().into_iter().enumerate() {
             let value = providers.secret_of(&row, &reference).await.map_err(|failure| Failure {
                 message: format!(
-                    "the configuration of the target `{}` is not whole: {}",
+                    "the configuration of the target `{}` is incomplete: {}",
                     self.name, failure.message
                 ),
                 ..failure
@@ -223,14 +224,14 @@ impl Declared {
         });
         match lost {
             Some(path) => {
-                Err(self.unavailable(&format!("`{path}` is a secret of which only a digest is kept")))
+                Err(self.unavailable(&format!("`{path}` is a secret that is stored only as a digest")))
             }
             None => Ok(fills),
         }
     }
 
     fn unavailable(&self, why: &str) -> Failure {
-        let message = format!("the configuration of the target `{}` is not whole: {why}", self.name);
+        let message = format!("the configuration of the target `{}` is incomplete: {why}", self.name);
         Failure::new(WireCode::SecretUnavailable, message)
     }
 }

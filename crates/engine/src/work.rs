@@ -395,7 +395,7 @@ impl Drop for Work {
 
 /// The input that reports a panicked task to its operation.
 fn broken(task_kind: TaskKind) -> Option<Input> {
-    let failure = Failure::new(WireCode::InternalError, "the call could not be carried out");
+    let failure = Failure::new(WireCode::InternalError, "the call could not be executed");
     match task_kind {
         TaskKind::Call(call) => Some(Input::Answered { call, answer: Unmade::Unasked(failure).into() }),
         TaskKind::Read(step) => {

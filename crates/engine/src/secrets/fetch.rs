@@ -36,7 +36,7 @@ impl Providers<'_> {
     pub(crate) async fn secret_of(&self, id: &RowId, reference: &Ref) -> Result<Secret<Json>, Failure> {
         let row = self.store.reader().row(id).await.map_err(|error| unreadable(&error))?;
         let Some((row, object)) = row.as_ref().and_then(|row| Some((row, row.current.as_ref()?))) else {
-            return Err(unavailable(reference, "its resource is gone"));
+            return Err(unavailable(reference, "its resource no longer exists"));
         };
         let path = match &reference.path {
             RefPath::NativeId => return Ok(Secret::new(Json::from(object.native_id.as_str()))),
@@ -52,7 +52,7 @@ impl Providers<'_> {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
             _ => match self.written(row, object, &path).await? {
                 Some(value) => part_of(value.expose().clone(), reference),
-                None => Err(unavailable(reference, "its provider does not tell it")),
+                None => Err(unavailable(reference, "its provider does not return it")),
             },
         }
     }
@@ -101,11 +101,13 @@ impl Providers<'_> {
         match bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.read(&context, request)).await {
             Raw::Answer(Ok(answer)) => match answer.error_code {
                 None => Ok(answer.resource_properties.unwrap_or_default()),
-                Some(OperationErrorCode::NotFound) => Err(unavailable(reference, "its object is gone")),
-                Some(code) => Err(unavailable(reference, &format!("its provider says `{code}`"))),
+                Some(OperationErrorCode::NotFound) => {
+                    Err(unavailable(reference, "its object no longer exists"))
+                }
+                Some(code) => Err(unavailable(reference, &format!("its provider returned `{code}`"))),
             },
             Raw::Answer(Err(_)) | Raw::Deadline => {
-                Err(unavailable(reference, "its provider does not answer"))
+                Err(unavailable(reference, "its provider does not respond"))
             }
         }
     }
@@ -129,15 +131,15 @@ fn part_of(value: Json, reference: &Ref) -> Result<Secret<Json>, Failure> {
         _ => Some(value),
     };
     let found = whole.and_then(|whole| part.get(&whole).cloned());
-    found.map(Secret::new).ok_or_else(|| unavailable(reference, "it has no such part"))
+    found.map(Secret::new).ok_or_else(|| unavailable(reference, "it has no value at that path"))
 }
 
 fn unavailable(reference: &Ref, why: &str) -> Failure {
-    let message = format!("the secret `{reference}` is needed, and {why}");
+    let message = format!("the secret `{reference}` is needed, but {why}");
     Failure::new(WireCode::SecretUnavailable, message)
 }
 
 fn unreadable(error: &StoreError) -> Failure {
-    tracing::warn!(%error, "the rows of a target's secrets can't be read");
+    tracing::warn!(%error, "cannot read the ledger rows that hold a target's secrets");
     Failure::new(WireCode::InternalError, "the stored resources can't be read")
 }

@@ -8,7 +8,7 @@ use std::convert::Infallible;
 
 /// A slot whose plaintext nobody holds.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the plaintext of slot `{0}` is not there")]
+#[error("the plaintext of slot `{0}` is not available")]
 pub(crate) struct EmptySlot(pub(crate) SlotId);
 
 /// The value with its secrets in the clear.

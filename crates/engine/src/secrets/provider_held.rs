@@ -75,7 +75,7 @@ impl Calls {
         not_after: Timestamp,
     ) -> Result<Secret<Json>, Unmade> {
         let plugin = self.plugin(&output.type_name).map_err(Unmade::Refused)?;
-        let place = held.place(output).ok_or_else(|| refused(output, "nobody knows where it lives"))?;
+        let place = held.place(output).ok_or_else(|| refused(output, "its target is unknown"))?;
         let target_config = self.target_config(&*plugin, place).await.map_err(Unmade::Refused)?;
         let request = ReadRequest {
             resource_type: output.type_name.clone(),
@@ -90,16 +90,16 @@ impl Calls {
         let answer = match self.read_raw(&*plugin, &context, request).await {
             Raw::Answer(Ok(answer)) => answer,
             Raw::Answer(Err(_)) | Raw::Deadline => {
-                return Err(Unmade::Unsent(failure(output, "its provider does not answer")));
+                return Err(Unmade::Unsent(failure(output, "its provider does not respond")));
             }
         };
         match answer.error_code {
             None => {}
-            Some(OperationErrorCode::NotFound) => return Err(refused(output, "its object is gone")),
+            Some(OperationErrorCode::NotFound) => return Err(refused(output, "its object no longer exists")),
             Some(code) if code.may_pass() => {
-                return Err(Unmade::Unsent(failure(output, &format!("its provider says `{code}`"))));
+                return Err(Unmade::Unsent(failure(output, &format!("its provider returned `{code}`"))));
             }
-            Some(code) => return Err(refused(output, &format!("its provider says `{code}`"))),
+            Some(code) => return Err(refused(output, &format!("its provider returned `{code}`"))),
         }
         let properties = answer.resource_properties.unwrap_or_default();
         let told = output.path.get(&properties).filter(|value| !value.is_null());
@@ -116,11 +116,12 @@ impl Calls {
                 // What it told it knows: from now on it may not be in its log either.
                 plugin.conceal(&Secret::new(value.clone()));
                 let part = select(value.clone(), output.json.as_ref());
-                let secret = Secret::new(part.ok_or_else(|| refused(output, "it has no such part"))?);
+                let secret =
+                    Secret::new(part.ok_or_else(|| refused(output, "it has no value at that path"))?);
                 plugin.conceal(&secret);
                 Ok(secret)
             }
-            None => Err(refused(output, "its provider does not tell it")),
+            None => Err(refused(output, "its provider does not return it")),
         }
     }
 }
@@ -130,6 +131,6 @@ fn refused(output: &SecretOutput, why: &str) -> Unmade {
 }
 
 fn failure(output: &SecretOutput, why: &str) -> Failure {
-    let message = format!("the secret `{}` of `{}` is needed, and {why}", output.path, output.label);
+    let message = format!("the secret `{}` of `{}` is needed, but {why}", output.path, output.label);
     Failure::new(WireCode::SecretUnavailable, message)
 }

@@ -244,7 +244,7 @@ async fn a_type_that_cannot_be_listed_is_left_out_with_what_is_below_it_and_noth
     assert_eq!(left_out.len(), 2);
     assert!(left_out[0].0 == KEY && left_out[0].1.contains("it died"), "{left_out:?}");
     assert_eq!(found.left_out[1].failure.code, "PARENT_NOT_LISTED");
-    assert_eq!(left_out[1], ("C::S::Part", "`C::S::Key`, which it is part of, could not be listed"));
+    assert_eq!(left_out[1], ("C::S::Part", "its parent `C::S::Key` could not be listed"));
     assert_eq!(labels(&found), ["logs", "pictures", "logs-2"]);
 }
 
@@ -269,8 +269,8 @@ async fn a_provider_that_throttles_is_asked_again_and_what_is_gone_is_left_out()
 
 #[tokio::test(start_paused = true)]
 async fn pages_without_an_end_and_queries_that_are_none_are_told() {
-    let again = "its pages do not end: one names an earlier one as the next";
-    let more = "its pages do not end: there are 10000 and more";
+    let again = "pagination does not end: a page token was repeated";
+    let more = "pagination does not end: the limit of 10000 pages was reached";
     for (tokens, message) in [(vec!["a"], again), (vec!["a", "b"], again), (vec!["new"], more)] {
         let cloud = Cloud { tokens, ..Cloud::new(&buckets()) };
         let found = discover(cloud, &[BUCKET], &[]).await;
@@ -279,7 +279,7 @@ async fn pages_without_an_end_and_queries_that_are_none_are_told() {
     }
     let cloud = Cloud { bad_query: true, ..Cloud::new(&buckets()) };
     let found = discover(cloud, &[BUCKET], &[]).await;
-    assert!(found.left_out[0].failure.message.starts_with("`$.[` is no JSONPath: "));
+    assert!(found.left_out[0].failure.message.starts_with("`$.[` is not a valid JSONPath: "));
     assert_eq!(found.found, []);
 }
 

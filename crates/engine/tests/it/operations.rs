@@ -361,7 +361,7 @@ async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
     let finished = run(&world.engine(), "op", child(json!({"name": "child"})), Vec::new()).await;
     let (code, message) = failure(&finished);
     assert_eq!(code, "OUTCOME_UNKNOWN");
-    assert!(message.contains("lists of `T` are told `value`, which is not known of it"), "{message}");
+    assert!(message.contains("listing `T` requires `value`, which is unknown for this object"), "{message}");
     assert_eq!(world.provider.created(), 1);
     assert!(row(&world.rows().await, "child").intent.is_some(), "a person decides");
 }
