@@ -123,8 +123,10 @@ impl Operation {
     /// The failure of an update whose object is gone; its code tells `fold` so.
     fn vanished(&self, key: Key, failure: Failure) -> Failure {
         let label = self.step(key.step).map_or("", |step| step.label.as_str());
-        let message =
-            format!("`{label}` was deleted outside, and the next plan makes it again: {}", failure.message);
+        let message = format!(
+            "`{label}` was deleted outside Formwork, and the next plan recreates it: {}",
+            failure.message
+        );
         Failure { code: Code::NotFound.as_str().to_owned(), message, meta: failure.meta }
     }
 
@@ -203,7 +205,7 @@ impl Operation {
             _ => now.plus(self.poll_limit(key)),
         };
         self.record(now, Entry::Accepted { attempt, request_id, native_id, poll_at, deadline });
-        self.tell_waiting(now, key, None, "the provider works on it");
+        self.tell_waiting(now, key, None, "in progress at the provider");
         self.poll_later(now, key);
     }
 
@@ -376,12 +378,13 @@ fn code_of(answer: &Answer) -> Option<Code> {
 fn failure_of(answer: Answer) -> Failure {
     match answer {
         Answer::Failure { failure, .. } | Answer::Lost { failure, .. } => failure,
-        Answer::Deadline => Failure::new(WireCode::RequestTimeout, "No answer came in time."),
+        Answer::Deadline => Failure::new(WireCode::RequestTimeout, "The provider did not respond in time."),
         Answer::Success { .. } => {
-            Failure::new(WireCode::InternalError, "The provider reported success without naming the object.")
+            Failure::new(WireCode::InternalError, "The provider reported success without a native id.")
         }
-        Answer::InProgress { .. } => {
-            Failure::new(WireCode::InternalError, "The provider works on it without saying how to ask.")
-        }
+        Answer::InProgress { .. } => Failure::new(
+            WireCode::InternalError,
+            "The provider reported the call as in progress without a request id to poll.",
+        ),
     }
 }

@@ -278,6 +278,6 @@ fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &Stored) -> L
 }
 
 fn missing_object(step: &Step) -> Failure {
-    let message = format!("The ledger no longer names the object of `{}`.", step.label);
+    let message = format!("The ledger no longer has a native id for `{}`.", step.label);
     Failure::new(WireCode::InternalError, message)
 }

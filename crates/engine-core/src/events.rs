@@ -80,7 +80,8 @@ impl Operation {
             event.native_id = native_id;
             event.attempt = attempt;
             if let Outcome::Collided { failure } = outcome {
-                let note = format!("it exists already, so the old one goes first: {}", failure.message);
+                let note =
+                    format!("it already exists, so the old object is deleted first: {}", failure.message);
                 event.note = Some(note);
                 return;
             }

@@ -256,7 +256,7 @@ impl Operation {
                 }
                 let failure = Failure::new(
                     formwork_model::WireCode::OutcomeUnknown,
-                    "The process ended before the answer came.",
+                    "The process exited before the provider responded.",
                 );
                 self.doubt(now, key, failure, false);
                 return;
@@ -322,8 +322,10 @@ impl Operation {
             return false;
         }
         let Some(step) = self.schedule.stuck() else { return false };
-        let failure =
-            Failure::new(formwork_model::WireCode::InternalError, "The step waits for what never happens.");
+        let failure = Failure::new(
+            formwork_model::WireCode::InternalError,
+            "The step is waiting for a dependency that will never finish.",
+        );
         self.settle(now, Key::forward(step), Outcome::Failed { failure });
         true
     }

@@ -50,11 +50,11 @@ impl Operation {
         let key = Key::forward(step.id);
         match &step.action {
             Action::Create => {
-                let failure = drifted(step, "it was seen to be gone, and exists again");
+                let failure = drifted(step, "it was missing at the last read, but exists again");
                 self.settle(now, key, Outcome::Failed { failure });
             }
             Action::Adopt { .. } if moved => {
-                let failure = drifted(step, "it was changed outside since the plan was made");
+                let failure = drifted(step, "it was changed outside Formwork since the plan was made");
                 self.settle(now, key, Outcome::Failed { failure });
             }
             Action::Adopt { native_id } => {
@@ -74,7 +74,7 @@ impl Operation {
                 self.settle(now, key, Outcome::NoOp);
             }
             _ if moved => {
-                let failure = drifted(step, "it was changed outside since the plan was made");
+                let failure = drifted(step, "it was changed outside Formwork since the plan was made");
                 self.settle(now, key, Outcome::Failed { failure });
             }
             _ => {
@@ -107,7 +107,7 @@ impl Operation {
                     format!("`{}` does not exist.", step.label),
                 ),
             },
-            _ => Outcome::Failed { failure: drifted(step, "it was deleted outside") },
+            _ => Outcome::Failed { failure: drifted(step, "it was deleted outside Formwork") },
         };
         self.settle(now, Key::forward(step.id), outcome);
     }
@@ -141,7 +141,7 @@ impl Operation {
     pub(crate) fn delete_again(&mut self, now: Timestamp, key: Key, at: Timestamp) {
         let failure = Failure::new(
             WireCode::OutcomeUnknown,
-            "An earlier call to delete it was never answered and may still take effect.",
+            "An earlier delete call got no response and may still take effect.",
         );
         self.put_off(now, key, at, failure, true, "waiting until no earlier call can take effect");
     }

@@ -250,7 +250,7 @@ impl Operation {
             let message = if self.is_unknown(holder) {
                 format!("kept, because `{label}` may have been created, and would refer to it.")
             } else {
-                format!("kept, because `{label}` was updated and refers to it now.")
+                format!("kept, because `{label}` was updated and now refers to it.")
             };
             return Some(Failure::new(WireCode::Unknown, message));
         }
@@ -259,7 +259,7 @@ impl Operation {
             return Some(failure);
         }
         let label = self.step(holder).map_or("", |holder| holder.label.as_str());
-        let message = format!("kept, because `{label}` could not be undone: {}", failure.message);
+        let message = format!("kept, because `{label}` could not be rolled back: {}", failure.message);
         Some(Failure { code: failure.code, message, meta: None })
     }
 
@@ -278,12 +278,11 @@ impl Operation {
             stays && made() || self.still_refers(*other, step)
         });
         if let Some(user) = user.and_then(|user| self.step(user)) {
-            let message = format!("`{}` of another stack builds on it.", user.label);
+            let message = format!("`{}` in another stack depends on it.", user.label);
             return Some(Failure::new(WireCode::Unknown, message));
         }
         let intent = self.row_of(step)?.intent.as_ref()?;
-        let message =
-            format!("Whether a call of operation `{}` had an effect is not known.", intent.operation);
+        let message = format!("The outcome of a call in operation `{}` is unknown.", intent.operation);
         Some(Failure::new(WireCode::OutcomeUnknown, message))
     }
 

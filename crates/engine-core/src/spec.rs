@@ -48,7 +48,7 @@ pub enum ReplayError {
     #[error("the journal does not begin with `started`")]
     NotStarted,
     /// An entry has a shape of a later version.
-    #[error("entry {sequence} has version {found}, later than this program's")]
+    #[error("entry {sequence} has version {found}, which is newer than this Formwork supports")]
     Version {
         /// The entry's number.
         sequence: u64,
@@ -64,7 +64,7 @@ pub enum ReplayError {
         found: OperationId,
     },
     /// An entry is missing.
-    #[error("entry {found} stands where {expected} should")]
+    #[error("found entry {found} where entry {expected} was expected")]
     Gap {
         /// The number that should come.
         expected: u64,
@@ -72,7 +72,7 @@ pub enum ReplayError {
         found: u64,
     },
     /// It was begun with another plan.
-    #[error("the journal was begun with plan {found}, not {expected}")]
+    #[error("the journal was started with plan {found}, not {expected}")]
     OtherPlan {
         /// The hash of the plan at hand.
         expected: PlanHash,
@@ -80,7 +80,7 @@ pub enum ReplayError {
         found: PlanHash,
     },
     /// An entry is about a step that the plan does not have.
-    #[error("entry {sequence} is about {step}, which the plan does not have")]
+    #[error("entry {sequence} refers to {step}, which is not in the plan")]
     NoSuchStep {
         /// The entry's number.
         sequence: u64,

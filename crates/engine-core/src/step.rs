@@ -290,11 +290,11 @@ impl Operation {
             }
         };
         if !holds {
-            return Err(drifted(step, "its record changed since the plan was made"));
+            return Err(drifted(step, "its ledger row changed since the plan was made"));
         }
         match (&step.action, current) {
             (Action::Create, Some(_)) if !own.resolved && !self.can_be_seen(step) => {
-                Err(drifted(step, "it exists already"))
+                Err(drifted(step, "it already exists"))
             }
             (Action::Update, None) => Err(drifted(step, "it does not exist")),
             _ => Ok(()),
@@ -377,9 +377,9 @@ impl Operation {
                 Err(Outcome::Recorded { object: recorded(step, row, &prepared) })
             }
             (Verdict::Update { .. }, Action::Create) => {
-                Err(failed(drifted(step, "an interrupted create had succeeded, with other properties")))
+                Err(failed(drifted(step, "an interrupted create had succeeded with different properties")))
             }
-            _ => Err(failed(drifted(step, "the change it needs is not the one that was planned"))),
+            _ => Err(failed(drifted(step, "it needs a different change from the one that was planned"))),
         }
     }
 
@@ -445,7 +445,7 @@ fn not_pinned(step: &Step) -> Failure {
 
 fn unsettled(step: &Step, intent: &OpenIntent) -> Failure {
     let message = format!(
-        "`{}` was not touched: whether an earlier call of operation `{}` had an effect is not known.",
+        "`{}` was not touched: the outcome of an earlier call in operation `{}` is unknown.",
         step.label, intent.operation
     );
     Failure::new(WireCode::OutcomeUnknown, message)

@@ -33,10 +33,10 @@ pub(crate) enum Unresolved {
     #[error("Unresolved ref: {0}")]
     Missing(Ref),
     /// It is a secret that nobody holds in the clear.
-    #[error("`{0}` is a secret that nobody holds in the clear any more")]
+    #[error("`{0}` is a secret whose plaintext is no longer available")]
     Unavailable(Ref),
     /// Its value would make the properties deeper than they may be.
-    #[error("`{0}` is nested too deep for `{1}`: properties can have {INPUT_DEPTH} levels at most")]
+    #[error("`{0}` is nested too deeply for `{1}`: properties can have at most {INPUT_DEPTH} levels")]
     TooDeep(Ref, Path),
 }
 

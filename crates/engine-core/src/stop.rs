@@ -70,14 +70,16 @@ impl Operation {
                 return failure.clone();
             }
             let label = self.step(step).map_or("", |step| step.label.as_str());
-            let message = format!("not begun, because `{label}` failed: {}", failure.message);
+            let message = format!("not started, because `{label}` failed: {}", failure.message);
             return Failure { code: failure.code.clone(), message, meta: None };
         }
         if self.facts.canceled.is_some() {
             return canceled();
         }
         let rolled = self.facts.rollbacks.last().map(|(_, failure)| failure.clone());
-        rolled.unwrap_or_else(|| Failure::new(WireCode::Unknown, "not begun, because its stack rolls back"))
+        rolled.unwrap_or_else(|| {
+            Failure::new(WireCode::Unknown, "not started, because its stack is rolling back")
+        })
     }
 
     /// Nothing new starts in this stack. What has not begun is given up without a record: that it

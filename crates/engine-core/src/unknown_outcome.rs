@@ -51,7 +51,7 @@ impl Operation {
         let attempt = Attempt { step: key.step, kind: self.kind(key), number };
         self.record(now, Entry::Ambiguous { attempt, resolve_at, failure: failure.clone() });
         self.set_live(now, key, State::Doubt);
-        self.tell_waiting(now, key, Some(failure), "whether it had an effect is not known yet");
+        self.tell_waiting(now, key, Some(failure), "the outcome of the call is not known yet");
         let timer = Timer { key: TimerKey::Resolve(key.step, attempt.kind), at: resolve_at };
         self.out.then.push(Act::SetTimer(timer));
     }

@@ -131,7 +131,10 @@ fn under_continue_only_dependents_are_skipped_and_say_why() {
         ]
     );
     let skipped = run.events.iter().rfind(|event| event.note.is_some()).expect("a skipped step");
-    assert_eq!(skipped.note.as_deref(), Some("not begun, because `a` failed: provider says INVALID_REQUEST"));
+    assert_eq!(
+        skipped.note.as_deref(),
+        Some("not started, because `a` failed: provider says INVALID_REQUEST")
+    );
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn what_an_object_refers_to_stays_if_its_own_undo_failed() {
     let skipped = run.events.iter().rfind(|event| event.note.is_some()).expect("a skipped undo");
     assert_eq!(
         skipped.note.as_deref(),
-        Some("kept, because `b` could not be undone: provider says ACCESS_DENIED")
+        Some("kept, because `b` could not be rolled back: provider says ACCESS_DENIED")
     );
     assert_eq!(run.row("b").current.as_ref().map(|object| object.native_id.as_str()), Some("b-1"));
     assert_eq!(run.status().1.map(|failure| failure.code).as_deref(), Some("INVALID_REQUEST"));
@@ -57,7 +57,7 @@ fn what_a_failed_undo_holds_is_kept_all_the_way_down() {
     assert!(kept("b") && kept("a"), "`top` builds on them through what is not undone");
     assert!(!kept("free"), "nothing builds on it");
     let notes: Vec<_> = run.events.iter().filter_map(|event| event.note.as_deref()).collect();
-    let why = "kept, because `top` could not be undone: provider says ACCESS_DENIED";
+    let why = "kept, because `top` could not be rolled back: provider says ACCESS_DENIED";
     assert_eq!(notes.iter().filter(|note| **note == why).count(), 2, "{notes:?}");
 }
 

@@ -77,7 +77,7 @@ fn an_update_that_finds_nothing_proves_the_object_gone_where_nothing_can_be_read
     assert_eq!(failure.code, "NOT_FOUND");
     assert_eq!(
         failure.message,
-        "`a` was deleted outside, and the next plan makes it again: provider says NOT_FOUND"
+        "`a` was deleted outside Formwork, and the next plan recreates it: provider says NOT_FOUND"
     );
     assert!(gone(true).row("a").current.is_some(), "a look tells more");
 }
