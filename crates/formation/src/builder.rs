@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 /// What is said of a text that holds U+0000, which not every store can keep.
-pub(crate) const NUL: &str = "A text can't hold the character U+0000";
+pub(crate) const NUL: &str = "A string cannot contain the character U+0000";
 
 /// What went over a limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -87,7 +87,7 @@ impl Pattern {
     fn violation(&self, value: &str) -> Option<String> {
         if value.len() > LONGEST_MATCHED {
             return Some(format!(
-                "must have at most {LONGEST_MATCHED} bytes to be compared with its pattern"
+                "must have at most {LONGEST_MATCHED} bytes to be matched against its pattern"
             ));
         }
         (!self.whole.is_match(value)).then(|| format!("must match the pattern '{}'", self.text))
@@ -147,7 +147,7 @@ mod tests {
         let long = "a".repeat(LONGEST_MATCHED + 1);
         assert_eq!(
             Pattern::new("a*").expect("right").violation(&long).expect("long"),
-            "must have at most 16384 bytes to be compared with its pattern"
+            "must have at most 16384 bytes to be matched against its pattern"
         );
     }
 }

@@ -29,7 +29,7 @@ pub struct Document {
 pub fn parse(name: &str, bytes: &[u8], limits: &Limits) -> Result<Document, Diagnostics> {
     let most = limits.max_bytes.min(u32::MAX as usize - 1);
     if bytes.len() > most {
-        let message = format!("The template has {} bytes; the most are {most}", bytes.len());
+        let message = format!("The template has {} bytes; the limit is {most}", bytes.len());
         return Err(at_start(name, DiagnosticCode::InputTooLarge, message));
     }
     let text = decode(name, bytes)?;
@@ -79,7 +79,7 @@ fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Diagnostics> {
     })?;
     match text.find('\0') {
         None => Ok(text),
-        Some(at) => Err(at_byte(name, bytes, at, "The template holds a NUL byte".to_owned())),
+        Some(at) => Err(at_byte(name, bytes, at, "The template contains a NUL byte".to_owned())),
     }
 }
 

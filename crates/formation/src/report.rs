@@ -21,7 +21,7 @@ impl<'a> Report<'a> {
 
     /// Reports a key that stands twice in the object at `path`.
     pub(crate) fn duplicate_key(&mut self, path: &Path, key: &str, first: Span, second: Span) {
-        let message = format!("The key `{key}` is there twice");
+        let message = format!("Duplicate key `{key}`");
         let first = self.place(first);
         let diagnostic = Diagnostic::error(DiagnosticCode::DuplicateKey, path.key(key), message);
         self.push(second, diagnostic.related("first here", first));

@@ -62,7 +62,7 @@ impl Checker<'_> {
             if seen.insert(text.as_str()) {
                 values.push(text.as_str().into());
             } else {
-                let message = "This value is there twice";
+                let message = "This value is listed twice";
                 self.error(entry.span(), DiagnosticCode::InvalidValue, path.index(index), message);
             }
         }
@@ -76,8 +76,7 @@ impl Checker<'_> {
         let pattern = if self.patterns > MOST_PATTERNS {
             Err(format!("A template can have at most {MOST_PATTERNS} patterns"))
         } else {
-            Pattern::new(&text)
-                .map_err(|why| format!("`pattern` is no regular expression that can be used: {why}"))
+            Pattern::new(&text).map_err(|why| format!("`pattern` is not a usable regular expression: {why}"))
         };
         match pattern {
             Ok(pattern) => Some(pattern),

@@ -142,7 +142,7 @@ impl Checker<'_> {
         } else if let Some(problem) = name_problem(text) {
             format!("The name of {what} {problem}")
         } else if text.chars().count() > LONGEST_NAME {
-            format!("The name of {what} can have {LONGEST_NAME} characters at most")
+            format!("The name of {what} can have at most {LONGEST_NAME} characters")
         } else {
             return;
         };

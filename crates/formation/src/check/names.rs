@@ -150,7 +150,7 @@ impl Names for CheckNames<'_, '_> {
             _ => self
                 .suggest
                 .hint(name, known.chain(self.labels.keys().map(String::as_str)))
-                .or_else(|| Some(format!("for the text itself, write `$${{{name}}}`"))),
+                .or_else(|| Some(format!("for the literal text, write `$${{{name}}}`"))),
         };
         let span = self.token_span(name, spot);
         self.unknown(span, format!("'{name}' is neither a parameter nor a resource logical id"), hint);
@@ -158,10 +158,11 @@ impl Names for CheckNames<'_, '_> {
     }
 
     fn stray(&mut self, spot: &Spot<'_>) {
-        let message = "This `${` begins no name: it has no closing `}`, or nothing before it, and stays text";
+        let message = "This `${` is kept as literal text: it has no closing `}`, or the name is empty";
         let code = DiagnosticCode::InvalidExpression;
         let warning = Diagnostic::warning(code, self.site.clone(), message);
-        self.report.push(spot.text_span(), warning.hint("write `${Name}`; for the text itself, write `$${`"));
+        self.report
+            .push(spot.text_span(), warning.hint("write `${Name}`; for the literal text, write `$${`"));
     }
 
     /// A reference to an attribute. In properties this is allowed only between resources that plugins provide;

@@ -184,9 +184,11 @@ impl Check<'_, '_, '_> {
         let mut diagnostic = Diagnostic::error(code, self.declared.path.key(name), message);
         diagnostic.hint = match (property.kind, value) {
             (Kind::String, Seen::Data(Json::Number(_) | Json::Bool(_))) => Some("quote it".to_owned()),
-            (Kind::String, Seen::Data(Json::Object(members))) if is_mask(members) => {
-                Some("this is what a credential reads as: give its value, or a parameter".to_owned())
-            }
+            (Kind::String, Seen::Data(Json::Object(members))) if is_mask(members) => Some(
+                "this is the mask that is shown in place of a credential: use the real value, or a \
+                     parameter"
+                    .to_owned(),
+            ),
             _ => None,
         };
         let node = member_node(self.declared.node, index, name).1;

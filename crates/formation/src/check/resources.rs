@@ -26,9 +26,13 @@ pub(crate) fn import_id(value: &Expr) -> Result<NativeId, &'static str> {
         Expr::Plain(Json::String(id)) if id.is_empty() => Err("`import` must not be empty"),
         Expr::Plain(Json::String(id)) if id.len() > LONGEST_ID => Err("`import` is longer than 1024 bytes"),
         Expr::Plain(Json::String(id)) => Ok(id.as_str().into()),
-        Expr::Leaf(ExprLeaf::Secret(_)) => Err("`import` is not secret: take `no_echo` off the parameter"),
-        Expr::Leaf(ExprLeaf::KeepPrevious) => Err("`import` has no value: give the parameter that it names"),
-        _ => Err("`import` must be a string: the id of what exists already"),
+        Expr::Leaf(ExprLeaf::Secret(_)) => {
+            Err("`import` cannot be a secret: remove `no_echo` from the parameter")
+        }
+        Expr::Leaf(ExprLeaf::KeepPrevious) => {
+            Err("`import` has no value: supply the parameter that it refers to")
+        }
+        _ => Err("`import` must be a string: the id of an existing object"),
     }
 }
 

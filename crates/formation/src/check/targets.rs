@@ -20,7 +20,7 @@ impl Checker<'_> {
         let namespace = info.map(|info| info.rules.target_namespace());
         let Some(declared) = declared else {
             if let (Some(info), Some(Some(namespace))) = (info, namespace) {
-                let message = format!("{} lives at a target, and none is named", info.sentence_title());
+                let message = format!("{} requires a target, but none is specified", info.sentence_title());
                 let mut error = Diagnostic::error(DiagnosticCode::MissingProperty, path, message);
                 error.hint = Some(in_words(&of_namespace(labels, namespace), namespace));
                 self.report.push(resource.key_span(), error);
@@ -28,7 +28,7 @@ impl Checker<'_> {
             return None;
         };
         if let (Some(info), Some(None)) = (info, namespace) {
-            let message = format!("{} has no target: it lives in one place only", info.sentence_title());
+            let message = format!("{} does not accept a target", info.sentence_title());
             self.error(declared.key_span(), DiagnosticCode::UnknownKey, path, message);
             return None;
         }
@@ -40,7 +40,7 @@ impl Checker<'_> {
         let problem = match labels.get(name) {
             None => Some(format!("target references unknown resource '{name}'")),
             Some(other) if type_of(other) != Some(TARGET_TYPE) => {
-                Some(format!("'{name}' is no target: its type is not `{TARGET_TYPE}`"))
+                Some(format!("'{name}' is not a target: its type is not `{TARGET_TYPE}`"))
             }
             Some(other) => match (namespace_of(other), namespace.flatten()) {
                 (Some(theirs), Some(ours)) if theirs != ours => {

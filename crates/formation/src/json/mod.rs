@@ -19,7 +19,7 @@ pub(crate) fn read(text: &str, limits: &Limits, report: &mut Report<'_>) -> Opti
     let built = reader.document().ok()?;
     reader.skip_space();
     if reader.at < reader.bytes.len() {
-        reader.syntax(reader.here(), "The text goes on after the end of the template");
+        reader.syntax(reader.here(), "Unexpected text after the end of the template");
     }
     Some(built)
 }
@@ -130,7 +130,7 @@ impl Reader<'_, '_, '_> {
                 self.at += 1;
                 self.skip_space();
                 if self.peek() == Some(closer) {
-                    self.syntax(comma, "JSON has no comma after the last member");
+                    self.syntax(comma, "JSON does not allow a trailing comma");
                     return self.close().map(Next::End);
                 }
                 self.next_member(in_object)
@@ -164,7 +164,7 @@ impl Reader<'_, '_, '_> {
                 let word = self.word();
                 self.push_syntax(
                     self.span(start),
-                    "A key stands in double quotes",
+                    "A key must be in double quotes",
                     Some(format!("write \"{word}\"")),
                 );
                 word.into()
@@ -202,7 +202,7 @@ impl Reader<'_, '_, '_> {
                 return;
             };
             self.at += length;
-            self.syntax(Span { end: to_u32(start + 2), ..self.span(start) }, "JSON has no comments");
+            self.syntax(Span { end: to_u32(start + 2), ..self.span(start) }, "JSON does not allow comments");
         }
     }
 

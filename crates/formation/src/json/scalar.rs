@@ -33,7 +33,7 @@ impl<'t> Reader<'t, '_, '_> {
             _ => None,
         };
         let hint = meant.map_or_else(|| format!("write \"{word}\""), |meant| format!("write `{meant}`"));
-        let message = format!("`{word}` is no JSON value");
+        let message = format!("`{word}` is not a JSON value");
         self.push_syntax(self.span(start), &message, Some(hint));
         Json::Null
     }
@@ -45,7 +45,7 @@ impl<'t> Reader<'t, '_, '_> {
             Some(Shape::Integer) => number::integer(&word),
             Some(Shape::MinusZero | Shape::Float) => number::float(&word),
             None => {
-                let message = format!("`{word}` is no JSON number");
+                let message = format!("`{word}` is not a JSON number");
                 self.syntax(self.span(start), &message);
                 return Json::Null;
             }
@@ -54,7 +54,7 @@ impl<'t> Reader<'t, '_, '_> {
             let path = self.builder.path();
             let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, bad.message(&word));
             let span = self.span(start);
-            self.report.push(span, diagnostic.hint("quote it to keep it as text"));
+            self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
             Json::Null
         };
         parsed.map_or_else(refuse, Json::Number)
@@ -83,7 +83,7 @@ impl<'t> Reader<'t, '_, '_> {
                 b'\\' => self.escape(text.to_mut()),
                 b'\n' | b'\r' => return Err(self.unterminated(start)),
                 byte => {
-                    let message = format!("A string holds the control character U+{byte:04X}");
+                    let message = format!("A string contains the control character U+{byte:04X}");
                     self.push_syntax(self.here(), &message, Some(format!("write \\u{byte:04x}")));
                     self.at += 1;
                 }
@@ -117,8 +117,8 @@ impl<'t> Reader<'t, '_, '_> {
                 let span = self.span(start);
                 return self.push_syntax(
                     span,
-                    "JSON has no such escape",
-                    Some("a backslash is `\\\\`".into()),
+                    "Invalid escape sequence in JSON",
+                    Some("write a backslash as `\\\\`".into()),
                 );
             }
         };
@@ -146,7 +146,7 @@ impl<'t> Reader<'t, '_, '_> {
         match char::from_u32(code) {
             Some('\0') => self.syntax(self.span(start), NUL),
             Some(character) => text.push(character),
-            None => self.syntax(self.span(start), "Half of a surrogate pair is no character"),
+            None => self.syntax(self.span(start), "An unpaired surrogate is not a valid character"),
         }
     }
 
@@ -170,7 +170,7 @@ impl<'t> Reader<'t, '_, '_> {
             return Err(self.unterminated(start));
         };
         self.at = start + 1 + end + 1;
-        self.syntax(self.span(start), "A string stands in double quotes");
+        self.syntax(self.span(start), "A string must be in double quotes");
         Ok(Cow::Borrowed(&rest[..end]))
     }
 }

@@ -89,7 +89,7 @@ impl Reader<'_, '_, '_> {
 
     fn begin(&mut self, mapping: bool, anchor: AnchorId, tag: Option<&Tag>, span: Span) -> Result<(), Stop> {
         if self.builder.expects_key() {
-            return Err(self.unsupported(span, "A key must be text, not a list or a mapping"));
+            return Err(self.unsupported(span, "A key must be a string, not a list or a mapping"));
         }
         let tagged = span;
         let span = self.positions.after_properties(span);
@@ -164,19 +164,19 @@ impl Reader<'_, '_, '_> {
                 Json::Null
             }
             Scalar::Mismatch { wanted } => {
-                let message = format!("`{text}` is no {wanted}, as its tag says");
+                let message = format!("`{text}` is not a valid {wanted}, which its tag requires");
                 self.report.push(span, Diagnostic::error(DiagnosticCode::WrongType, path, message));
                 Json::Null
             }
             Scalar::Number(bad) => {
                 let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, bad.message(text));
-                self.report.push(span, diagnostic.hint("quote it to keep it as text"));
+                self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
                 Json::Null
             }
             Scalar::NotFinite => {
-                let message = format!("`{text}` is not a number that JSON has");
+                let message = format!("`{text}` is not a number that JSON can represent");
                 let diagnostic = Diagnostic::error(DiagnosticCode::WrongType, path, message);
-                self.report.push(span, diagnostic.hint("quote it to keep it as text"));
+                self.report.push(span, diagnostic.hint("quote it to keep it as a string"));
                 Json::Null
             }
         }
@@ -184,7 +184,7 @@ impl Reader<'_, '_, '_> {
 
     fn alias(&mut self, anchor: AnchorId, span: Span) -> Result<(), Stop> {
         let Some(target) = self.anchors.get(&anchor) else {
-            return Err(self.unsupported(span, "This alias stands inside the value that it names"));
+            return Err(self.unsupported(span, "This alias is inside the value that it refers to"));
         };
         let (nodes, height) = (target.nodes, target.height);
         let room = self.builder.count(nodes).and_then(|()| self.builder.check_height(height));
@@ -192,7 +192,7 @@ impl Reader<'_, '_, '_> {
         let Some(target) = self.anchors.get(&anchor) else { return Err(Stop) };
         if self.builder.expects_key() {
             let Json::String(text) = &target.value else {
-                return Err(self.unsupported(span, "A key must be text"));
+                return Err(self.unsupported(span, "A key must be a string"));
             };
             self.builder.key(text, span, false);
             return Ok(());
@@ -246,7 +246,7 @@ impl Reader<'_, '_, '_> {
     /// Reports a tag that templates do not have, and reads on. Authors of CloudFormation
     /// templates learn what stands for theirs.
     fn unsupported_tag(&mut self, tag: &Tag, span: Span) {
-        let message = format!("Templates have no tag `{}`", scalar::tag_text(tag));
+        let message = format!("Templates do not support the tag `{}`", scalar::tag_text(tag));
         let mut diagnostic = Diagnostic::error(DiagnosticCode::UnsupportedYaml, self.builder.path(), message);
         diagnostic.hint = match tag.suffix.as_str() {
             "Ref" => Some("write `{ ref: LogicalId }` or `{ param: Name }`".to_owned()),

@@ -52,7 +52,7 @@ fn a_declaration_of_the_wrong_form_is_refused() {
             "parameters.P.allowed_values[1]",
             "Each of `allowed_values` must be a string",
         ),
-        ("{allowed_values: [a, a]}", "parameters.P.allowed_values[1]", "This value is there twice"),
+        ("{allowed_values: [a, a]}", "parameters.P.allowed_values[1]", "This value is listed twice"),
         ("{pattern: 1}", "parameters.P.pattern", "`pattern` must be a string"),
         ("{min_length: -1}", "parameters.P.min_length", "`min_length` must be a whole number, 0 or more"),
         ("{max_length: '3'}", "parameters.P.max_length", "`max_length` must be a whole number, 0 or more"),
@@ -76,14 +76,14 @@ fn a_pattern_that_does_not_compile_is_refused_where_it_stands() {
     let found = checked(&text("{pattern: '['}")).found;
     let error = found.errors().next().expect("refused").clone();
     assert_eq!(error.path.to_string(), "parameters.P.pattern");
-    assert!(error.message.starts_with("`pattern` is no regular expression that can be used: "), "{error:?}");
+    assert!(error.message.starts_with("`pattern` is not a usable regular expression: "), "{error:?}");
     let place = error.place.expect("it has a place");
     assert_eq!((place.line, place.column), (1, 28));
     assert_eq!(
         refused(&format!("{{pattern: '{}'}}", "a".repeat(1001))),
         one(
             "parameters.P.pattern",
-            "`pattern` is no regular expression that can be used: it may have at most 1000 bytes"
+            "`pattern` is not a usable regular expression: it may have at most 1000 bytes"
         )
     );
 }

@@ -338,7 +338,7 @@ resources:
     assert_eq!(import("None"), None);
 
     let unknown = try_lower(&template(text), &Supplied::default(), false).expect_err("a plan must know it");
-    let told = "`import` has no value: give the parameter that it names".to_owned();
+    let told = "`import` has no value: supply the parameter that it refers to".to_owned();
     let at = |label: &str| (format!("resources.{label}.import"), told.clone());
     assert_eq!(errors(&unknown), [at("Param"), at("Sub")]);
 
@@ -347,6 +347,6 @@ parameters: { S: { no_echo: true } }
 resources: { A: { type: agent, import: { param: S }, properties: { name: a } } }
 ";
     let refused = try_lower(&template(secret), &supplied([("S", "hunter2")]), true).expect_err("no secret");
-    let told = "`import` is not secret: take `no_echo` off the parameter".to_owned();
+    let told = "`import` cannot be a secret: remove `no_echo` from the parameter".to_owned();
     assert_eq!(errors(&refused), [("resources.A.import".to_owned(), told)]);
 }

@@ -207,7 +207,7 @@ fn a_text_beyond_the_limit_is_refused_unread() {
     let text = vec![b'['; 50 << 20];
     let error = only_error(&text, &Limits::default());
     assert_eq!(error.code, DiagnosticCode::InputTooLarge);
-    assert_eq!(error.message, "The template has 52428800 bytes; the most are 16777216");
+    assert_eq!(error.message, "The template has 52428800 bytes; the limit is 16777216");
 }
 
 #[test]

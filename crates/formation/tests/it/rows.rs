@@ -126,7 +126,7 @@ rows! {
     )];
     import_is_no_text: "resources: {A: {type: agent, import: 7, properties: {name: a}}}" => [(
         "resources.A.import",
-        "`import` must be a string: the id of what exists already"
+        "`import` must be a string: the id of an existing object"
     )];
     import_is_empty: "resources: {A: {type: agent, import: '', properties: {name: a}}}"
         => [("resources.A.import", "`import` must not be empty")];

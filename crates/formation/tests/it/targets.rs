@@ -65,7 +65,7 @@ fn a_type_that_lives_at_targets_must_name_one() {
     let database = "  app: { type: 'SQL::Server::Database', properties: {} }\n";
     let (path, message, hint) = refused(&format!("{OTHER}{database}"));
     assert_eq!(path, "resources.app.target");
-    assert_eq!(message, "SQL::Server::Database lives at a target, and none is named");
+    assert_eq!(message, "SQL::Server::Database requires a target, but none is specified");
     let hint = hint.expect("there is a hint");
     assert_eq!(hint, "declare one: `type: target`, with `namespace: SQL` and its `config` as properties");
     let (_, _, hint) = refused(&format!("{SQL}{database}"));
@@ -85,7 +85,7 @@ fn what_is_no_target_of_the_namespace_is_refused_with_the_nearest() {
     assert_eq!(message, "target references unknown resource 'mian'");
     assert!(hint.expect("a hint").contains("main"));
     assert_eq!(refused(&all("other")).1, "'other' is a target of `NOSQL`, not of `SQL`");
-    assert_eq!(refused(&all("bot")).1, "'bot' is no target: its type is not `target`");
+    assert_eq!(refused(&all("bot")).1, "'bot' is not a target: its type is not `target`");
     assert_eq!(refused(&all("[main]")).1, "`target` must be a string: the logical id of a target");
 }
 
@@ -94,5 +94,5 @@ fn a_type_with_one_place_only_takes_no_target() {
     let (path, message, _) =
         refused(&format!("{SQL}  bot: {{ type: agent, target: main, properties: {{}} }}\n"));
     assert_eq!(path, "resources.bot.target");
-    assert_eq!(message, "agent has no target: it lives in one place only");
+    assert_eq!(message, "agent does not accept a target");
 }

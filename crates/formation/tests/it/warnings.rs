@@ -38,7 +38,7 @@ fn a_sensitive_default_is_pointed_out() {
 fn an_opening_that_begins_no_name_stays_text_and_is_pointed_out() {
     let text = "{resources: {M: {type: memory, properties: {name: {sub: 'a ${M'}}}}}";
     let checked = checked(text);
-    let message = "This `${` begins no name: it has no closing `}`, or nothing before it, and stays text";
+    let message = "This `${` is kept as literal text: it has no closing `}`, or the name is empty";
     let expected = ("resources.M.properties".to_owned(), message.to_owned());
     assert_eq!(warnings(&checked.found), [expected]);
     assert_eq!(errors(&checked.found), []);
