@@ -14,7 +14,7 @@ pub enum Fault {
     #[error(transparent)]
     Launch(#[from] LaunchError),
     /// Its process did not say what it is when it was asked a while ago.
-    #[error("{said} (found out {age} s ago; it is asked again in {left} s, or once it is changed)")]
+    #[error("{said} (checked {age} s ago; Formwork retries in {left} s, or when the plugin changes)")]
     Silent {
         /// What was found out.
         said: String,
@@ -24,7 +24,7 @@ pub enum Fault {
         left: u64,
     },
     /// Looking at it failed.
-    #[error("it cannot be looked at: {reason}")]
+    #[error("it cannot be inspected: {reason}")]
     Unseen {
         /// Why.
         reason: String,
@@ -43,7 +43,8 @@ pub enum Fault {
     },
     /// Its schema says of a property what this program doesn't know.
     #[error(
-        "its schema says `{hint}` is `{found}` for `{property}` of `{type_name}`, which this program does not know"
+        "its schema sets `{hint}` to `{found}` for `{property}` of `{type_name}`, which this Formwork does \
+         not support"
     )]
     UnknownHint {
         /// The type.
@@ -95,13 +96,13 @@ pub enum InstallError {
         source: Arc<io::Error>,
     },
     /// Its program is not there.
-    #[error("its program `{}` is missing", path.display())]
+    #[error("its executable `{}` is missing", path.display())]
     NoProgram {
         /// Where it should be.
         path: PathBuf,
     },
     /// Everybody may change its program.
-    #[error("its program `{}` may be written by everybody (mode {mode:04o})", path.display())]
+    #[error("its executable `{}` is world-writable (mode {mode:04o})", path.display())]
     OpenProgram {
         /// Where it is.
         path: PathBuf,
@@ -133,7 +134,7 @@ pub enum InstallError {
         found: String,
     },
     /// It needs a newer formae.
-    #[error("it needs formae {needed} or newer, and this program speaks {spoken}")]
+    #[error("it needs formae {needed} or newer, and this Formwork supports {spoken}")]
     TooNew {
         /// What it needs.
         needed: String,
@@ -180,13 +181,13 @@ pub enum LaunchError {
         source: Arc<io::Error>,
     },
     /// There is no private directory for its socket.
-    #[error("there is no place for its socket: {reason}")]
+    #[error("cannot create a directory for its socket: {reason}")]
     Socket {
         /// Why.
         reason: String,
     },
     /// It ended before it said what it is.
-    #[error("its process ended before it said what it is ({how}){last_words}")]
+    #[error("its process exited before the handshake ({how}){last_words}")]
     Ended {
         /// How.
         how: String,
@@ -194,7 +195,7 @@ pub enum LaunchError {
         last_words: String,
     },
     /// It doesn't say what it is.
-    #[error("its process did not say what it is within {millis} ms{last_words}")]
+    #[error("its process did not complete the handshake within {millis} ms{last_words}")]
     Silent {
         /// How long was waited.
         millis: u64,
@@ -202,15 +203,15 @@ pub enum LaunchError {
         last_words: String,
     },
     /// What it says makes no sense.
-    #[error("what its process says of itself makes no sense: {reason}")]
+    #[error("its process sent an invalid handshake: {reason}")]
     Nonsense {
         /// Why.
         reason: String,
     },
     /// It speaks another version of the protocol.
     #[error(
-        "its process speaks version {theirs} of the plugin protocol, and this program version {ours}: {}",
-        if theirs < ours { "build it anew with a newer SDK" } else { "use a newer `formwork`" }
+        "its process uses version {theirs} of the plugin protocol, and this Formwork uses version {ours}: {}",
+        if theirs < ours { "rebuild it with a newer SDK" } else { "use a newer `formwork`" }
     )]
     Protocol {
         /// What it speaks.
@@ -219,7 +220,7 @@ pub enum LaunchError {
         ours: u32,
     },
     /// It isn't the process that was started.
-    #[error("what answers on its socket is not the process that was started: the token is another")]
+    #[error("the process on its socket is not the one that was started: the token does not match")]
     Token,
     /// It serves another namespace than the manifest says.
     #[error("its process serves the namespace `{announced}`, but its manifest says `{declared}`")]
@@ -231,7 +232,7 @@ pub enum LaunchError {
     },
     /// It says that it is another plugin, or another version, than the manifest: the program is not the one that
     /// belongs to it.
-    #[error("its process says that its {what} is `{announced}`, but its manifest says `{declared}`")]
+    #[error("its process reports its {what} as `{announced}`, but its manifest says `{declared}`")]
     Identity {
         /// What it says.
         what: &'static str,
@@ -242,7 +243,8 @@ pub enum LaunchError {
     },
     /// It serves a type otherwise than when it was asked first.
     #[error(
-        "its process serves `{type_name}` otherwise than when it was asked first; install it as another version"
+        "its process describes `{type_name}` differently than when it was first inspected; install it as a \
+         new version"
     )]
     Changed {
         /// The type.
@@ -263,6 +265,6 @@ pub enum LaunchError {
         type_name: String,
     },
     /// Plugins are no longer started.
-    #[error("this program is about to end")]
+    #[error("Formwork is shutting down")]
     Stopping,
 }

@@ -121,8 +121,8 @@ impl Hosted {
             Code::DeadlineExceeded => self.deadline(millis),
             // What the SDK says when a deadline has passed there before it has here.
             Code::Cancelled if status.message().contains("Timeout") => self.deadline(millis),
-            Code::OutOfRange => self.nonsense(format!("the answer has more than {LARGEST_MESSAGE} bytes")),
-            Code::Unimplemented => self.nonsense("its process does not know the call".to_owned()),
+            Code::OutOfRange => self.nonsense(format!("the response has more than {LARGEST_MESSAGE} bytes")),
+            Code::Unimplemented => self.nonsense("its process does not implement the call".to_owned()),
             code => self.nonsense(format!("the gRPC status {code:?}: {}", chain(status))),
         }
     }
@@ -144,7 +144,7 @@ impl Hosted {
             Some(Offence::Garbage(how)) => {
                 self.nonsense(format!("the connection to its process broke: {how}"))
             }
-            _ => self.lost("its process no longer answers".to_owned()),
+            _ => self.lost("its process no longer responds".to_owned()),
         }
     }
 
@@ -186,7 +186,7 @@ impl From<PluginError> for Unanswered {
 
 impl Unanswered {
     fn too_large(size: usize) -> String {
-        format!("the call takes {size} bytes, and a message has at most {LARGEST_MESSAGE}")
+        format!("the request has {size} bytes, and the limit for a message is {LARGEST_MESSAGE}")
     }
 
     /// For a call with an effect: one that was never made is refused, and nobody wonders about it.

@@ -141,7 +141,7 @@ impl Files {
     pub(crate) fn keep(&self, cache: &Path, installed: &Installed, inspected: &Inspected) {
         let kept = Kept { format: FORMAT, key: self.key.clone(), inspected: inspected.clone() };
         if let Err(error) = write(cache, &file(cache, installed), &kept) {
-            tracing::debug!(plugin = installed.name, %error, "what the plugin's schema says cannot be kept");
+            tracing::debug!(plugin = installed.name, %error, "cannot cache the plugin's schema");
         }
     }
 }
@@ -174,7 +174,7 @@ fn file(cache: &Path, installed: &Installed) -> PathBuf {
 pub(crate) fn read_file(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     if !found.is_file() {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is no file"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a file"));
     }
     let mut contents = Vec::new();
     fs::File::open(path)?.take(most + 1).read_to_end(&mut contents)?;
@@ -235,7 +235,7 @@ mod tests {
     fn a_silence_lasts_for_a_while_and_says_so() {
         let told = Silence::now("nothing came".to_owned()).told();
         assert!(told.is_some_and(|told| {
-            told.to_string().starts_with("nothing came (found out 0 s ago; it is asked again in 300 s")
+            told.to_string().starts_with("nothing came (checked 0 s ago; Formwork retries in 300 s")
         }));
         let at = |since| Silence { said: String::new(), since }.told();
         assert!(at(seconds_now() - 301).is_none());

@@ -80,7 +80,7 @@ pub(crate) fn find(directories: &[PathBuf]) -> Vec<Found> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => {
                 let path = directory.display();
-                tracing::warn!(%path, %error, "cannot look for plugins");
+                tracing::warn!(%path, %error, "cannot search for plugins");
                 continue;
             }
         };

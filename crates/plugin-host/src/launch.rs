@@ -127,7 +127,7 @@ impl Launch {
         if longest > LONGEST_SOCKET {
             let path = place.path().display();
             let reason =
-                format!("`{path}` is too long for the path of a socket: set `TMPDIR` to a shorter one");
+                format!("`{path}` is too long for a socket path: set `TMPDIR` to a shorter directory");
             return Err(LaunchError::Socket { reason });
         }
         Ok(place)
@@ -284,7 +284,7 @@ async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error>
     let only = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_| {
         let stream = only.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let gone = || io::Error::new(io::ErrorKind::NotConnected, "the connection to the process is gone");
+        let gone = || io::Error::new(io::ErrorKind::NotConnected, "the connection to the process is closed");
         std::future::ready(stream.map(TokioIo::new).ok_or_else(gone))
     });
     Endpoint::from_static("http://plugin.invalid")

@@ -107,7 +107,7 @@ impl PluginOptions {
                 tracing::warn!(
                     name,
                     hint,
-                    "the settings of a plugin's discovery name a type that it does not serve"
+                    "a plugin's discovery settings name a type that it does not serve"
                 );
             }
         }

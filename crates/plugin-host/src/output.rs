@@ -87,7 +87,7 @@ fn tell(writer: &Writer, stream: Stream, (line, whole): (&str, bool), pace: &mut
     match pace.allow(Instant::now()) {
         Allowed::No => return,
         Allowed::Yes { left_out: 0 } => {}
-        Allowed::Yes { left_out } => tracing::warn!(plugin, left_out, "the plugin wrote too much"),
+        Allowed::Yes { left_out } => tracing::warn!(plugin, left_out, "the plugin wrote too much output"),
     }
     let line = shown(&line, LONGEST_LINE);
     match level(&line, stream) {

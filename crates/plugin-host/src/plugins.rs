@@ -395,7 +395,7 @@ impl Plugin {
 
     /// Notes why a type can't be used; the answer is what the type says of it.
     fn cannot_serve(&mut self, fault: Fault) -> String {
-        let why = format!("the plugin `{}` cannot be used for it: {fault}", self.name);
+        let why = format!("the plugin `{}` cannot be used for this type: {fault}", self.name);
         self.faults.push(fault);
         why
     }

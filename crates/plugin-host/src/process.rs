@@ -63,7 +63,7 @@ impl Running {
 
     /// How it ended, with its last words.
     pub(crate) fn obituary(&self, how: Ended) -> String {
-        format!("its process ended ({how}){}", self.last_words.quoted())
+        format!("its process exited ({how}){}", self.last_words.quoted())
     }
 }
 
@@ -75,7 +75,7 @@ impl fmt::Display for Ended {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             Some(status) => status.fmt(formatter),
-            None => formatter.write_str("nobody knows how"),
+            None => formatter.write_str("status unknown"),
         }
     }
 }

@@ -125,7 +125,10 @@ impl Schemas for SchemaPackages {
 #[derive(Debug, thiserror::Error)]
 pub enum SchemaDiffError {
     /// There are no versions.
-    #[error("the schema in `{0}` has no versions: none of its directories is called as one, such as `v1.2`")]
+    #[error(
+        "the schema in `{0}` has no versions: none of its directories is named after a version, such as \
+         `v1.2`"
+    )]
     Unversioned(String),
     /// One of the versions is not there.
     #[error("the schema has no version `{}`", crate::escape::shown(version, 80))]

@@ -52,7 +52,7 @@ pub enum StageError {
         reason: String,
     },
     /// There is no program.
-    #[error("the program `{name}` of the plugin in `{}` is not there", path.display())]
+    #[error("cannot find the executable `{name}` of the plugin in `{}`", path.display())]
     NoProgram {
         /// What it is called.
         name: String,
@@ -112,11 +112,11 @@ impl Source {
             said.map_err(|reason| StageError::Manifest { path: manifest.clone(), reason })?;
         // They become a directory's name.
         if !is_name(&name) {
-            let reason = format!("`{}` is no name of a plugin", crate::escape::shown(&name, 80));
+            let reason = format!("`{}` is not a valid plugin name", crate::escape::shown(&name, 80));
             return Err(StageError::Manifest { path: manifest, reason });
         }
         if Version::parse(&version).is_none() {
-            let reason = format!("`{}` is no version", crate::escape::shown(&version, 80));
+            let reason = format!("`{}` is not a valid version", crate::escape::shown(&version, 80));
             return Err(StageError::Manifest { path: manifest, reason });
         }
         let Some(program) = program(&source, &name) else {

@@ -52,9 +52,7 @@ fn imports(text: &str) -> Vec<(Span, String)> {
 fn wrong(root: &Root, modules: &[String], module: &str, uri: &str) -> Option<String> {
     let shown = crate::escape::shown(uri, 200);
     let outside = || {
-        Some(format!(
-            "`{shown}` leads out of `{SCHEMA}`, and nothing beside that is installed with the plugin"
-        ))
+        Some(format!("`{shown}` is outside `{SCHEMA}`, and only that directory is installed with the plugin"))
     };
     // Others are looked for upwards, in packages, or in what this program brings along.
     if uri.starts_with('@') || uri.starts_with(".../") {

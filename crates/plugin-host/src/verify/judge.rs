@@ -49,9 +49,7 @@ fn named(type_name: &str, namespace: Option<&str>, wrong: &mut dyn FnMut(String)
     if let Some(namespace) = namespace
         && !is_of(type_name, namespace)
     {
-        wrong(format!(
-            "the type `{type_name}` is not one of the namespace `{namespace}`, which the manifest says"
-        ));
+        wrong(format!("the type `{type_name}` is not in the manifest's namespace `{namespace}`"));
     }
 }
 
@@ -62,10 +60,10 @@ fn entities(field: &FieldFacts) -> Option<Mistake> {
     let (is_set, index) = (hint.update_method == "EntitySet", hint.index_field.as_str());
     let message = match (is_set, index) {
         (true, "") => {
-            format!("`{key}` is an `EntitySet` without the `indexField` that tells its elements apart")
+            format!("`{key}` is an `EntitySet` without an `indexField` to identify its elements")
         }
         (false, "") => return None,
-        (false, _) => format!("`{key}` has an `indexField`, which only an `EntitySet` has"),
+        (false, _) => format!("`{key}` has an `indexField`, which is only valid for an `EntitySet`"),
         (true, _) => {
             let first = index.split('.').next().unwrap_or_default();
             // Of elements of no known class nothing can be said.
@@ -143,13 +141,13 @@ impl<'a> Known<'a> {
         let Some(parent) = &class.parent else {
             if !class.parent_refs.is_empty() || !class.list_params.is_empty() {
                 let name = &class.name;
-                wrong(format!("`{name}` says what it carries of its parent, but not what its `parent` is"));
+                wrong(format!("`{name}` refers to properties of its parent, but declares no `parent`"));
             }
             return;
         };
         let Some(parents) = self.by_type.get(parent.as_str()) else {
             let near = near(parent, self.by_type.keys().copied());
-            return wrong(format!("the parent `{parent}` is no type of this schema{near}"));
+            return wrong(format!("the parent `{parent}` is not a type in this schema{near}"));
         };
         for (parents_property, childs_property) in pairs.chain(older) {
             let holds = |class: &ClassFacts, property: &str| {
@@ -163,9 +161,7 @@ impl<'a> Known<'a> {
             }
             if let Some(property) = childs_property.filter(|property| !holds(class, property)) {
                 let name = &class.name;
-                wrong(format!(
-                    "`{name}` has no property `{property}`, which should carry that of its parent"
-                ));
+                wrong(format!("`{name}` has no property `{property}` to hold its parent's value"));
             }
         }
     }

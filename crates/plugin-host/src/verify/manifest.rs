@@ -122,7 +122,8 @@ impl Fields {
             wrong(field.name, format!("`{}` is missing", field.name));
         }
         if self.field("name").is_some_and(|name| !is_name(name)) {
-            let rule = "must begin with a lower-case letter and have only those, digits and hyphens";
+            let rule =
+                "must begin with a lower-case letter and contain only lower-case letters, digits and hyphens";
             wrong("name", format!("`name` {rule}"));
         }
         if self.field("version").is_some_and(|version| Version::parse(version).is_none()) {
@@ -142,7 +143,7 @@ impl Fields {
             && least.precedence(&spoken).is_gt()
         {
             let message =
-                format!("it needs formae {needed} or newer, and this program speaks {}", package::VERSION);
+                format!("it needs formae {needed} or newer, and this Formwork supports {}", package::VERSION);
             wrong("minFormaeVersion", message);
         }
         self.field("namespace").map(str::to_owned)

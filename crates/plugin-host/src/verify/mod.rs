@@ -54,7 +54,7 @@ pub struct Mistake {
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
     /// There is no plugin.
-    #[error("`{}` is no plugin's directory: it has neither `{MANIFEST}` nor `{SCHEMA}`", .0.display())]
+    #[error("`{}` is not a plugin directory: it has neither `{MANIFEST}` nor `{SCHEMA}`", .0.display())]
     NoPlugin(PathBuf),
     /// A directory can't be read.
     #[error("`{}` cannot be read", path.display())]
@@ -88,7 +88,7 @@ pub fn verify(directory: &Path, packages: &PackageSource) -> Result<Verified, Ve
     let types = if has_schema {
         check_schema(&root, packages, namespace.as_deref(), &mut found)?
     } else {
-        found.errors.insert(Mistake::of_file(SCHEMA, "the directory of the schema is missing"));
+        found.errors.insert(Mistake::of_file(SCHEMA, "the schema directory is missing"));
         Vec::new()
     };
     let Findings { errors, warnings } = found;
@@ -117,7 +117,7 @@ fn check_schema(
     judge::judge(&facts, namespace, found);
     let types = facts.types();
     if types.is_empty() && found.errors.is_empty() {
-        let message = "the schema declares no type: no class of it has a `ResourceHint`";
+        let message = "the schema declares no type: none of its classes has a `ResourceHint`";
         found.errors.insert(Mistake::of_file(SCHEMA, message));
     }
     Ok(types)

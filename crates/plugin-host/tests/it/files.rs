@@ -33,10 +33,10 @@ async fn faults(make: impl FnOnce(&Path)) -> Vec<String> {
 async fn what_is_no_file_is_not_read() {
     let manifest = "<home>/plugins/odd/v1.0.0/formae-plugin.pkl";
     let found = faults(|place| pipe(&place.join("formae-plugin.pkl"))).await;
-    assert_eq!(found, [format!("`{manifest}` cannot be read: it is no file")]);
+    assert_eq!(found, [format!("`{manifest}` cannot be read: it is not a file")]);
     let endless = |place: &Path| std::os::unix::fs::symlink("/dev/zero", place.join("formae-plugin.pkl"));
     let found = faults(|place| endless(place).unwrap()).await;
-    assert_eq!(found, [format!("`{manifest}` cannot be read: it is no file")]);
+    assert_eq!(found, [format!("`{manifest}` cannot be read: it is not a file")]);
     let huge = vec![b'/'; (1 << 20) + 1];
     let found = faults(|place| fs::write(place.join("formae-plugin.pkl"), huge).unwrap()).await;
     assert_eq!(found, [format!("`{manifest}` cannot be read: it has more than 1048576 bytes")]);

@@ -152,7 +152,7 @@ fn what_is_no_plugin_is_an_error() {
     assert!(matches!(verify(empty.path()), Err(VerifyError::NoPlugin(_))));
     assert!(matches!(verify(&empty.path().join("nothing")), Err(VerifyError::Read { .. })));
     let missing = told(&[("formae-plugin.pkl", MANIFEST)]);
-    assert_eq!(missing, "types: \nschema/pkl: the directory of the schema is missing\n");
+    assert_eq!(missing, "types: \nschema/pkl: the schema directory is missing\n");
 }
 
 #[test]
@@ -183,7 +183,7 @@ fn imports_that_lead_nowhere_are_mistakes_where_they_stand() {
 fn a_schema_without_types_is_a_mistake() {
     assert_eq!(
         told(&[("formae-plugin.pkl", MANIFEST), ("schema/pkl/a.pkl", "module a\n")]),
-        "types: \nschema/pkl: the schema declares no type: no class of it has a `ResourceHint`\n"
+        "types: \nschema/pkl: the schema declares no type: none of its classes has a `ResourceHint`\n"
     );
 }
 

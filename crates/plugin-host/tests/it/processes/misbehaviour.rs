@@ -95,15 +95,15 @@ fn lives(process: u32) -> bool {
 async fn a_process_that_does_not_say_what_it_must_is_not_used() {
     // The transport's own words depend on whether the garbage comes before the question is sent, or after.
     let garbage = fault_of(&World::with("garbage")).await;
-    assert!(garbage.starts_with("what its process says of itself makes no sense: "), "{garbage}");
+    assert!(garbage.starts_with("its process sent an invalid handshake: "), "{garbage}");
     let mut faults = Vec::new();
     for behaviour in ["exits", "protocol", "token", "namespace"] {
         faults.push(format!("{behaviour}: {}", fault_of(&World::with(behaviour)).await));
     }
     insta::assert_snapshot!(faults.join("\n"), @r"
-    exits: its process ended before it said what it is (exit status: 3); it wrote: ERROR no credentials for the cloud
-    protocol: its process speaks version 2 of the plugin protocol, and this program version 1: use a newer `formwork`
-    token: what answers on its socket is not the process that was started: the token is another
+    exits: its process exited before the handshake (exit status: 3); it wrote: ERROR no credentials for the cloud
+    protocol: its process uses version 2 of the plugin protocol, and this Formwork uses version 1: use a newer `formwork`
+    token: the process on its socket is not the one that was started: the token does not match
     namespace: its process serves the namespace `OTHER`, but its manifest says `UNRULY`
     ");
 }
@@ -117,8 +117,8 @@ async fn a_program_that_is_not_the_manifests_is_not_used() {
         faults.push(fault_of(&world).await);
     }
     insta::assert_snapshot!(faults.join("\n"), @r"
-    its process says that its name is `other`, but its manifest says `unruly`
-    its process says that its version is `0.0.9`, but its manifest says `0.1.0`
+    its process reports its name as `other`, but its manifest says `unruly`
+    its process reports its version as `0.0.9`, but its manifest says `0.1.0`
     ");
 }
 
@@ -130,8 +130,7 @@ async fn a_process_that_serves_something_else_than_at_first_is_not_called() {
     assert!(reason(create(&*plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
     world.install(&Made { serves: &[THING, "UNRULY::Test::More"], ..Made::default() });
     let refused = reason(create(&*plugin, json!({}), LONG).await);
-    let changed =
-        "unavailable: its process serves `UNRULY::Test::More` otherwise than when it was asked first";
+    let changed = "unavailable: its process describes `UNRULY::Test::More` differently than when it was first inspected";
     assert!(refused.starts_with(changed), "{refused}");
     plugins.stop().await;
     assert_eq!(world.sockets(), 0);
@@ -173,7 +172,7 @@ async fn a_start_is_not_waited_for_when_everything_ends() {
     plugins.stop().await;
     assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
     assert_eq!(world.sockets(), 0);
-    assert_eq!(reason(waiting.await.expect("no panic")), "unavailable: this program is about to end");
+    assert_eq!(reason(waiting.await.expect("no panic")), "unavailable: Formwork is shutting down");
 }
 
 #[tokio::test]
@@ -183,7 +182,7 @@ async fn a_process_that_says_nothing_is_not_waited_for() {
     options.limits.start = Duration::from_millis(700);
     let plugins = Plugins::load(options).await;
     insta::assert_snapshot!(fault(&plugins), @r"
-    its process did not say what it is within 700 ms
+    its process did not complete the handshake within 700 ms
     ");
     plugins.stop().await;
     assert_eq!(world.sockets(), 0);
@@ -229,14 +228,14 @@ async fn what_is_not_installed_whole_is_not_used() {
     fs::rename(world.install(&Made::default()), world.path().join("plugins/unruly/v0.2.0")).expect("moved");
     faults.push(format!("another version: {}", fault_of(&world).await));
     insta::assert_snapshot!(faults.join("\n"), @r#"
-    no program: its program `<world>/plugins/unruly/v0.1.0/unruly` is missing
+    no program: its executable `<world>/plugins/unruly/v0.1.0/unruly` is missing
     no permission: `<world>/plugins/unruly/v0.1.0/unruly` cannot be started: Permission denied (os error 13)
-    open program: its program `<world>/plugins/unruly/v0.1.0/unruly` may be written by everybody (mode 0777)
+    open program: its executable `<world>/plugins/unruly/v0.1.0/unruly` is world-writable (mode 0777)
     no manifest: its manifest `<world>/plugins/unruly/v0.1.0/formae-plugin.pkl` is missing
     no schema: it has no schema: `<world>/plugins/unruly/v0.1.0/schema/pkl` is missing
     broken schema: its schema cannot be evaluated: Unexpected end of file. (<world>/plugins/unruly/v0.1.0/schema/pkl/other.pkl:3)
     broken manifest: its manifest `<world>/plugins/unruly/v0.1.0/formae-plugin.pkl` cannot be evaluated: Type constraint `matches(Regex("[A-Z][A-Za-z0-9]*"))` violated. Value: "un-ruly" (<world>/plugins/unruly/v0.1.0/formae-plugin.pkl:5)
-    newer formae: it needs formae 99.0.0 or newer, and this program speaks 0.89.0
+    newer formae: it needs formae 99.0.0 or newer, and this Formwork supports 0.89.0
     another version: its manifest says that the version is `0.1.0`, but its directory says `0.2.0`
     "#);
 }
@@ -254,7 +253,7 @@ async fn schema_and_process_must_agree() {
     assert_eq!(plugins.get(&THING.into()).expect("a type").unavailable(), None);
     let said = plugins.get(&less.into()).expect("a type").unavailable().map(str::to_owned);
     insta::assert_snapshot!(said.expect("it can't be used"), @r"
-    the plugin `unruly` cannot be used for it: its schema declares `UNRULY::Test::Less`, which its process does not serve
+    the plugin `unruly` cannot be used for this type: its schema declares `UNRULY::Test::Less`, which its process does not serve
     ");
     plugins.stop().await;
 }
@@ -341,7 +340,7 @@ async fn what_a_process_wrote_is_shown_without_the_secrets_that_it_was_told() {
         "Word": "correct%20horse at the key of the cloud",
     });
     let said = reason(create(&*plugin, told, LONG).await);
-    insta::assert_snapshot!(said, @"lost: its process ended (signal: 6 (SIGABRT)); it wrote: ERROR going down, (secret) at (secret)");
+    insta::assert_snapshot!(said, @"lost: its process exited (signal: 6 (SIGABRT)); it wrote: ERROR going down, (secret) at (secret)");
     plugins.stop().await;
 }
 
@@ -358,10 +357,10 @@ async fn a_crash_costs_the_calls_in_flight_and_the_next_one_works() {
     let began = Instant::now();
     let crashed = create(&*plugin, json!({"Do": "crash"}), LONG).await;
     insta::assert_snapshot!(reason(crashed), @r"
-    lost: its process ended (signal: 6 (SIGABRT)); it wrote: ERROR going down
+    lost: its process exited (signal: 6 (SIGABRT)); it wrote: ERROR going down
     ");
     let other = reason(waiting.await.expect("no panic"));
-    assert!(other.starts_with("lost: its process ended (signal: 6 (SIGABRT)"), "{other}");
+    assert!(other.starts_with("lost: its process exited (signal: 6 (SIGABRT)"), "{other}");
     assert!(began.elapsed() < LONG / 2);
     let made = create(&*plugin, json!({"Name": "a"}), LONG).await.expect("it was started again");
     assert_eq!(made.operation_status, OperationStatus::Success);
@@ -382,7 +381,7 @@ async fn a_plugin_that_always_crashes_is_started_less_and_less_often() {
     }
     let began = Instant::now();
     let refused = reason(create(&*plugin, json!({}), LONG).await);
-    assert!(refused.starts_with("unavailable: its process ended before"), "{refused}");
+    assert!(refused.starts_with("unavailable: its process exited before"), "{refused}");
     assert!(began.elapsed() < Duration::from_secs(10), "nobody waits for what will not come soon");
     plugins.stop().await;
 }
@@ -429,7 +428,7 @@ async fn an_answer_that_is_too_large_is_one_error() {
         let plugins = world.load().await;
         let plugin = hosted(&plugins);
         let huge = create(&*plugin, json!({"Do": "huge"}), LONG).await;
-        assert_eq!(reason(huge), "nonsense: the answer has more than 16777216 bytes", "{behaviour}");
+        assert_eq!(reason(huge), "nonsense: the response has more than 16777216 bytes", "{behaviour}");
         create(&*plugin, json!({}), LONG).await.expect("the next call works");
         plugins.stop().await;
     }
@@ -488,7 +487,7 @@ async fn a_process_that_does_not_want_to_end_is_ended() {
     assert!(began.elapsed() < Duration::from_secs(20));
     assert_eq!(world.sockets(), 0);
     let refused = reason(create(&*hosted(&plugins), json!({}), LONG).await);
-    assert_eq!(refused, "unavailable: this program is about to end");
+    assert_eq!(refused, "unavailable: Formwork is shutting down");
 }
 
 #[tokio::test]
