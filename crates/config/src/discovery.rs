@@ -41,7 +41,7 @@ impl TryFrom<String> for Query {
     fn try_from(text: String) -> Result<Self, String> {
         match JsonPath::parse(&text) {
             Ok(_) => Ok(Self(text)),
-            Err(error) => Err(format!("`{text}` is no JSONPath: {}", error.message())),
+            Err(error) => Err(format!("`{text}` is not a valid JSONPath: {}", error.message())),
         }
     }
 }

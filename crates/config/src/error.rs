@@ -23,7 +23,7 @@ pub enum ConfigError {
         expected: &'static str,
     },
     /// One of two variables that go together is missing.
-    #[error("`{set}` is set, but `{unset}` is not: they go together")]
+    #[error("`{set}` is set, but `{unset}` is not: set both or neither")]
     Incomplete {
         /// The one that is there.
         set: &'static str,
@@ -39,13 +39,13 @@ pub enum ConfigError {
         least: usize,
     },
     /// `FORMWORK_DATABASE_URL` names a database that Formwork cannot use.
-    #[error("`FORMWORK_DATABASE_URL` begins with `{scheme}:`, which is not a database Formwork knows")]
+    #[error("`FORMWORK_DATABASE_URL` begins with `{scheme}:`, which is not a supported database")]
     UnknownDatabase {
         /// What stands before the colon.
         scheme: String,
     },
     /// There is no home directory to build a default from.
-    #[error("there is no place for the data directory: neither `FORMWORK_DATA_DIR` nor `HOME` is set")]
+    #[error("cannot locate the data directory: neither `FORMWORK_DATA_DIR` nor `HOME` is set")]
     NoHome,
     /// A data directory is not a directory.
     #[error("the data directory `{path}` is not a directory")]
@@ -62,7 +62,7 @@ pub enum ConfigError {
         mode: u32,
     },
     /// A file with a secret can be read by others.
-    #[error("`{path}` is open to group or others (mode {mode:04o})")]
+    #[error("`{path}` is accessible to group or others (mode {mode:04o})")]
     Exposed {
         /// The file.
         path: PathBuf,
@@ -86,7 +86,7 @@ pub enum ConfigError {
         source: io::Error,
     },
     /// A plugin is to have a variable that is Formwork's own.
-    #[error("`{path}`: the plugin `{plugin}` may not have the variable `{variable}`")]
+    #[error("`{path}`: the variable `{variable}` cannot be passed to the plugin `{plugin}`")]
     PrivateVariable {
         /// The file.
         path: PathBuf,
@@ -108,7 +108,7 @@ pub enum ConfigError {
         nearest: Option<&'static str>,
     },
     /// A setting of a plugin is not what it must be.
-    #[error("`{}`: {place} is wrong: {reason}", path.display())]
+    #[error("`{}`: {place} is invalid: {reason}", path.display())]
     InvalidPluginSetting {
         /// The file.
         path: PathBuf,
@@ -176,10 +176,11 @@ impl ConfigError {
             Self::OpenDirectory { path, .. } => Some(format!("run `chmod 700 {}`", path.display())),
             Self::Exposed { path, .. } => Some(format!("run `chmod 600 {}`", path.display())),
             Self::MalformedToken { path } => {
-                Some(format!("delete `{}`; the next start makes a new token", path.display()))
+                Some(format!("delete `{}`; the next start generates a new token", path.display()))
             }
             Self::PrivateVariable { .. } => Some(
-                "plugins get none of Formwork's own variables; give the provider's under another name"
+                "Formwork's own variables are never passed to plugins; use another name for the provider's \
+                 variable"
                     .to_owned(),
             ),
             Self::UnknownPluginKey { nearest: None, .. } => {
@@ -194,7 +195,7 @@ impl ConfigError {
             }
             Self::ProfileNotFound { files, .. } => {
                 let files: Vec<_> = files.iter().map(|file| format!("`{}`", file.display())).collect();
-                (!files.is_empty()).then(|| format!("looked into {}", files.join(" and ")))
+                (!files.is_empty()).then(|| format!("searched {}", files.join(" and ")))
             }
             Self::ProfileWithoutUrl { .. } => {
                 Some("add `baseUrl` to the profile, or set `FORMWORK_URL`".to_owned())

@@ -27,7 +27,8 @@ impl SyncIntervals {
         let wrong = || ConfigError::InvalidVariable {
             name: name::SYNC_INTERVAL,
             value: text.to_owned(),
-            expected: "an interval of at least a second such as `5m`, or `off`, and after commas those of types: `AWS::S3::*=1h`",
+            expected: "an interval of at least a second such as `5m`, or `off`, optionally followed by \
+                 comma-separated intervals for types, such as `AWS::S3::*=1h`",
         };
         let mut intervals = Self::default();
         for (at, part) in text.split(',').map(str::trim).enumerate() {

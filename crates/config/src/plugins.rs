@@ -171,7 +171,7 @@ fn parse_entry(
             "environment" => {
                 let names = value.as_array().map(|names| names.iter().map(Value::as_str));
                 let names: Option<Vec<&str>> = names.and_then(Iterator::collect);
-                let names = names.ok_or_else(|| invalid(path, place(), "a list of names of variables"))?;
+                let names = names.ok_or_else(|| invalid(path, place(), "a list of variable names"))?;
                 for variable in names {
                     if is_private_variable(variable) {
                         let (plugin, variable) = (plugin.to_owned(), variable.to_owned());

@@ -157,7 +157,7 @@ fn trusted_proxies(environment: &Environment) -> Result<Vec<IpNet>, ConfigError>
     parsed.ok_or_else(|| ConfigError::InvalidVariable {
         name: name::TRUSTED_PROXIES,
         value: text.to_owned(),
-        expected: "addresses or networks with commas between, such as `10.0.0.5, fd00::/8`",
+        expected: "comma-separated addresses or networks, such as `10.0.0.5, fd00::/8`",
     })
 }
 
@@ -261,7 +261,7 @@ mod tests {
         insta::assert_snapshot!(shown.join("\n"), @r"
         `FORMWORK_LISTEN` is `here`, but must be an address and port such as `127.0.0.1:5047`
         `FORMWORK_LOG` is `loud`, but must be `off`, `error`, `warn`, `info`, `debug` or `trace`
-        `SOAT_ADMIN_USERNAME` is set, but `SOAT_ADMIN_PASSWORD` is not: they go together
+        `SOAT_ADMIN_USERNAME` is set, but `SOAT_ADMIN_PASSWORD` is not: set both or neither
         `JWT_SECRET` must have at least 32 bytes
         ");
     }
