@@ -32,7 +32,7 @@ pub enum KeyError {
         source: HexError,
     },
     /// The key file is open to other users of the machine, who may have read it.
-    #[error("`{path}` is open to group or others (mode {mode:04o})")]
+    #[error("`{path}` is accessible to group or others (mode {mode:04o})")]
     Exposed {
         /// The key file.
         path: PathBuf,
@@ -62,14 +62,15 @@ impl KeyError {
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Exposed { path, .. } => Some(format!(
-                "run `chmod 600 {}`; if others may have read it, make a new key",
+                "run `chmod 600 {}`; if others may have read it, generate a new key",
                 path.display()
             )),
             Self::Create { path, source } if source.kind() == io::ErrorKind::NotFound => {
                 Some(format!("create the directory of `{}` first", path.display()))
             }
             Self::Malformed { .. } | Self::MalformedFile { .. } => Some(String::from(
-                "`openssl rand -hex 32` prints a new key; what the old one sealed stays sealed",
+                "`openssl rand -hex 32` prints a new key; it cannot decrypt values that were encrypted \
+                 with the old one",
             )),
             Self::Read { .. } | Self::Create { .. } => None,
         }

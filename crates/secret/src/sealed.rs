@@ -26,7 +26,7 @@ pub struct Sealed(String);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum OpenError {
     /// It was sealed under another instance key.
-    #[error("sealed under instance key `{found}`, but this instance has key `{expected}`")]
+    #[error("encrypted with instance key `{found}`, but this instance has key `{expected}`")]
     OtherKey {
         /// The key that was asked to open it.
         expected: KeyId,
@@ -34,10 +34,10 @@ pub enum OpenError {
         found: KeyId,
     },
     /// It was changed, cut, or belongs to another record.
-    #[error("the sealed value is damaged or belongs to another record")]
+    #[error("the encrypted value is damaged or belongs to another record")]
     Corrupt,
     /// A newer Formwork sealed it, in a form this one does not know.
-    #[error("sealed in form v{found}, but this version of Formwork knows only v{VERSION}")]
+    #[error("encrypted in format v{found}, but this version of Formwork supports only v{VERSION}")]
     Version {
         /// The form's number.
         found: u32,
