@@ -61,15 +61,15 @@ impl PostgresStore {
     /// [`StoreError::Newer`] for the store of a newer version, which is left as it is;
     /// [`StoreError::Fault`].
     pub async fn open(url: &str, options: &PostgresOptions) -> Result<Self, StoreError> {
-        let config: Config = url.parse().map_err(|error| fault("read the database's address", error))?;
+        let config: Config = url.parse().map_err(|error| fault("reading the database's address", error))?;
         let readers = options.readers.max(1);
         let (answer, answered) = oneshot::channel();
         // The client blocks, and must neither be made nor dropped where an async runtime runs.
         thread::Builder::new()
             .name("store-open".to_owned())
             .spawn(move || drop(answer.send(connect(&config, readers))))
-            .map_err(|error| fault("started a thread", error))?;
-        answered.await.map_err(|error| fault("opened the store", error))?
+            .map_err(|error| fault("starting a thread", error))?;
+        answered.await.map_err(|error| fault("opening the store", error))?
     }
 }
 
@@ -132,7 +132,7 @@ fn new_client(config: &Config) -> Stored<Client> {
         client.batch_execute(SESSION)?;
         Ok(client)
     };
-    connect().map_err(|error: ::postgres::Error| fault("connected to the database", error))
+    connect().map_err(|error: ::postgres::Error| fault("connecting to the database", error))
 }
 
 impl ToSql for Param<'_> {
@@ -159,11 +159,11 @@ fn dynamic<'a>(params: &'a [Param<'a>]) -> Vec<&'a (dyn ToSql + Sync)> {
 
 impl SqlRow for ::postgres::Row {
     fn maybe_text(&self, column: usize) -> Stored<Option<&str>> {
-        self.try_get(column).map_err(|error| fault("read a record", error))
+        self.try_get(column).map_err(|error| fault("reading a record", error))
     }
 
     fn maybe_int(&self, column: usize) -> Stored<Option<i64>> {
-        self.try_get(column).map_err(|error| fault("read a record", error))
+        self.try_get(column).map_err(|error| fault("reading a record", error))
     }
 }
 
@@ -171,7 +171,7 @@ impl SqlTx for PostgresConnection {
     fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
         self.statement(sql)
             .and_then(|statement| self.client.execute(&statement, &dynamic(params)))
-            .map_err(|error| self.spoil("wrote a record")(error))
+            .map_err(|error| self.spoil("writing a record")(error))
     }
 
     fn query(
@@ -183,7 +183,7 @@ impl SqlTx for PostgresConnection {
         let rows = self
             .statement(sql)
             .and_then(|statement| self.client.query(&statement, &dynamic(params)))
-            .map_err(|error| self.spoil("read a record")(error))?;
+            .map_err(|error| self.spoil("reading a record")(error))?;
         rows.iter().try_for_each(|row| each(row))
     }
 
@@ -205,16 +205,16 @@ impl Connection for PostgresConnection {
             (Control::Begin, Role::Writer) => (
                 "BEGIN ISOLATION LEVEL READ COMMITTED; \
                  SELECT pg_catalog.pg_advisory_xact_lock(x'666f726d776f726b'::bigint)",
-                "began a transaction",
+                "beginning a transaction",
             ),
             (Control::Begin, Role::Reader) => {
-                ("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY", "began a transaction")
+                ("BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY", "beginning a transaction")
             }
-            (Control::Commit, _) => ("COMMIT", "committed"),
-            (Control::RollBack, _) => ("ROLLBACK", "rolled back"),
-            (Control::Savepoint, _) => ("SAVEPOINT unit", "began a unit"),
-            (Control::Release, _) => ("RELEASE SAVEPOINT unit", "ended a unit"),
-            (Control::RollBackTo, _) => ("ROLLBACK TO SAVEPOINT unit", "rolled a unit back"),
+            (Control::Commit, _) => ("COMMIT", "committing"),
+            (Control::RollBack, _) => ("ROLLBACK", "rolling back"),
+            (Control::Savepoint, _) => ("SAVEPOINT unit", "beginning a unit"),
+            (Control::Release, _) => ("RELEASE SAVEPOINT unit", "ending a unit"),
+            (Control::RollBackTo, _) => ("ROLLBACK TO SAVEPOINT unit", "rolling back a unit"),
         };
         self.spoiled = false;
         self.client.batch_execute(statement).map_err(|error| fault(doing, error))

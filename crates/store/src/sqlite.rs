@@ -63,7 +63,7 @@ impl SqliteStore {
     /// [`StoreError::Fault`].
     pub fn open(path: impl AsRef<Path>, options: &SqliteOptions) -> Result<Self, StoreError> {
         let path = path.as_ref();
-        restrict(path).map_err(|error| fault("opened the store", error))?;
+        restrict(path).map_err(|error| fault("opening the store", error))?;
         let mut writer = SqliteConnection::open(path, Role::Writer, options)?;
         writer.control(Control::Begin)?;
         migrate(&mut writer, DIALECT)?;
@@ -139,7 +139,7 @@ impl SqliteConnection {
             }
             Ok(connection)
         };
-        let connection = connect().map_err(|error: rusqlite::Error| fault("opened the store", error))?;
+        let connection = connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
         Ok(Self { connection, role, clock: options.clock.clone(), spoiled: false })
     }
 
@@ -153,7 +153,7 @@ impl SqliteConnection {
         // Some errors roll the whole transaction back; what follows must not stand alone.
         if self.connection.is_autocommit() {
             self.spoiled = true;
-            return Err(fault("ran a statement", NoTransaction));
+            return Err(fault("running a statement", NoTransaction));
         }
         let ran = self
             .connection
@@ -164,7 +164,7 @@ impl SqliteConnection {
                 }
                 Ok(statement)
             })
-            .map_err(|error| fault("prepared a statement", error))
+            .map_err(|error| fault("preparing a statement", error))
             .and_then(|mut statement| run(&mut statement));
         self.spoiled |= matches!(ran, Err(StoreError::Fault { .. }));
         ran
@@ -183,12 +183,12 @@ impl ToSql for Param<'_> {
 
 impl SqlRow for rusqlite::Row<'_> {
     fn maybe_text(&self, column: usize) -> Stored<Option<&str>> {
-        let value = self.get_ref(column).map_err(|error| fault("read a record", error))?;
+        let value = self.get_ref(column).map_err(|error| fault("reading a record", error))?;
         value.as_str_or_null().map_err(|error| damaged(column, &error))
     }
 
     fn maybe_int(&self, column: usize) -> Stored<Option<i64>> {
-        let value = self.get_ref(column).map_err(|error| fault("read a record", error))?;
+        let value = self.get_ref(column).map_err(|error| fault("reading a record", error))?;
         value.as_i64_or_null().map_err(|error| damaged(column, &error))
     }
 }
@@ -201,7 +201,7 @@ fn damaged(column: usize, error: &rusqlite::types::FromSqlError) -> StoreError {
 impl SqlTx for SqliteConnection {
     fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
         self.run(sql, params, |statement| {
-            let changed = statement.raw_execute().map_err(|error| fault("wrote a record", error))?;
+            let changed = statement.raw_execute().map_err(|error| fault("writing a record", error))?;
             Ok(changed as u64)
         })
     }
@@ -214,7 +214,7 @@ impl SqlTx for SqliteConnection {
     ) -> Stored<()> {
         self.run(sql, params, |statement| {
             let mut rows = statement.raw_query();
-            while let Some(row) = rows.next().map_err(|error| fault("read a record", error))? {
+            while let Some(row) = rows.next().map_err(|error| fault("reading a record", error))? {
                 each(row)?;
             }
             Ok(())
@@ -229,13 +229,13 @@ impl SqlTx for SqliteConnection {
 impl Connection for SqliteConnection {
     fn control(&mut self, control: Control) -> Stored<()> {
         let (statement, doing) = match (control, self.role) {
-            (Control::Begin, Role::Writer) => ("BEGIN IMMEDIATE", "began a transaction"),
-            (Control::Begin, Role::Reader) => ("BEGIN", "began a transaction"),
-            (Control::Commit, _) => ("COMMIT", "committed"),
-            (Control::RollBack, _) => ("ROLLBACK", "rolled back"),
-            (Control::Savepoint, _) => ("SAVEPOINT unit", "began a unit"),
-            (Control::Release, _) => ("RELEASE unit", "ended a unit"),
-            (Control::RollBackTo, _) => ("ROLLBACK TO unit", "rolled a unit back"),
+            (Control::Begin, Role::Writer) => ("BEGIN IMMEDIATE", "beginning a transaction"),
+            (Control::Begin, Role::Reader) => ("BEGIN", "beginning a transaction"),
+            (Control::Commit, _) => ("COMMIT", "committing"),
+            (Control::RollBack, _) => ("ROLLBACK", "rolling back"),
+            (Control::Savepoint, _) => ("SAVEPOINT unit", "beginning a unit"),
+            (Control::Release, _) => ("RELEASE unit", "ending a unit"),
+            (Control::RollBackTo, _) => ("ROLLBACK TO unit", "rolling back a unit"),
         };
         self.spoiled = false;
         self.connection

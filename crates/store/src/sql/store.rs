@@ -45,7 +45,7 @@ impl<Database> SqlStore<Database> {
 }
 
 fn no_thread(error: std::io::Error) -> StoreError {
-    StoreError::Fault { doing: "started a thread", source: Box::new(error) }
+    StoreError::Fault { doing: "starting a thread", source: Box::new(error) }
 }
 
 impl<Database: 'static> Backend for SqlStore<Database> {
@@ -97,7 +97,7 @@ impl Snapshots for SqlReader {
         &self,
         job: impl FnOnce(&mut dyn Tables) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, StoreError> {
-        const DOING: &str = "read";
+        const DOING: &str = "reading";
         let (answer, answered) = oneshot::channel();
         let job = Box::new(move |tables: Result<&mut SqlTables<'_>, Lost>| {
             let read = match tables {

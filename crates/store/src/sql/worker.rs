@@ -58,7 +58,7 @@ pub(super) enum Lost {
     Closed,
     #[error("the transaction it belonged to failed")]
     Group(#[source] Arc<StoreError>),
-    #[error("a statement of it failed")]
+    #[error("one of its statements failed")]
     Spoiled,
 }
 
