@@ -12,7 +12,7 @@ pub enum StoreError {
         operation: OperationId,
     },
     /// The store can't be reached or written; whether the write is durable is not known.
-    #[error("the store failed while it {doing}")]
+    #[error("the store failed while {doing}")]
     Fault {
         /// What it was doing.
         doing: &'static str,
@@ -29,7 +29,7 @@ pub enum StoreError {
         reason: String,
     },
     /// The store was written by a newer version of this program.
-    #[error("the store has format {found}, this program knows up to {known}")]
+    #[error("the store has format {found}, but this Formwork supports only formats up to {known}")]
     Newer {
         /// The store's format.
         found: u32,
@@ -124,7 +124,7 @@ pub enum DomainError {
         meta: Option<formwork_model::Json>,
     },
     /// The store failed.
-    #[error("the store failed in a job over objects")]
+    #[error("the store failed in a transaction on objects")]
     Fault(#[source] Box<dyn std::error::Error + Send + Sync>),
 }
 

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 /// The description of a write transaction.
 #[derive(Clone, Debug)]
 pub struct Write {
-    /// Completes "the store failed while it …".
+    /// Completes "the store failed while …".
     pub doing: &'static str,
     /// The stacks whose leases the transaction relies on.
     pub stacks: Vec<StackId>,
@@ -64,19 +64,19 @@ impl<B: Backend> Store for B {
 
     async fn begin(&self, begin: Begin) -> Result<Begun, StoreError> {
         let stacks = begin.operation.stacks.clone();
-        let write = Write { doing: "began an operation", stacks };
+        let write = Write { doing: "starting an operation", stacks };
         self.write(write, move |tables| rules::begin(tables, begin)).await
     }
 
     async fn commit(&self, guard: &LeaseGuard, unit: Unit) -> Result<(), StoreError> {
         let guard = guard.clone();
-        let write = Write::under("stored a unit of an operation", &guard);
+        let write = Write::under("storing a unit of an operation", &guard);
         self.write(write, move |tables| rules::commit(tables, &guard, unit)).await
     }
 
     async fn renew(&self, guard: &LeaseGuard, ttl_millis: u64) -> Result<(), StoreError> {
         let guard = guard.clone();
-        let write = Write::under("renewed a lease", &guard);
+        let write = Write::under("renewing a lease", &guard);
         self.write(write, move |tables| rules::renew(tables, &guard, ttl_millis)).await
     }
 
@@ -88,7 +88,7 @@ impl<B: Backend> Store for B {
         ttl_millis: u64,
     ) -> Result<TakenOver, StoreError> {
         let (operation, owner, dead) = (operation.clone(), owner.clone(), dead.cloned());
-        self.write(Write::new("took over an operation"), move |tables| {
+        self.write(Write::new("taking over an operation"), move |tables| {
             rules::take_over(tables, &operation, &owner, dead.as_ref(), ttl_millis)
         })
         .await
@@ -101,25 +101,25 @@ impl<B: Backend> Store for B {
         job: DomainJob,
     ) -> Result<Json, DomainFailure> {
         let stacks = fence.iter().map(|(stack, _)| stack.clone()).collect();
-        let write = Write { doing: "changed objects", stacks };
+        let write = Write { doing: "changing objects", stacks };
         self.write(write, move |tables| rules::domain(tables, fence, token, job)).await
     }
 
     async fn save_plan(&self, plan: SavedPlan) -> Result<(), StoreError> {
-        self.write(Write::new("saved a plan"), move |tables| rules::save_plan(tables, &plan)).await
+        self.write(Write::new("saving a plan"), move |tables| rules::save_plan(tables, &plan)).await
     }
 
     async fn observe(&self, observations: Vec<ObservationWrite>) -> Result<usize, StoreError> {
-        let write = Write::new("stored observations");
+        let write = Write::new("storing observations");
         self.write(write, move |tables| rules::observe(tables, observations)).await
     }
 
     async fn audit(&self, record: AuditRecord) -> Result<(), StoreError> {
-        self.write(Write::new("appended to the audit"), move |tables| tables.append_audit(&record)).await
+        self.write(Write::new("appending to the audit log"), move |tables| tables.append_audit(&record)).await
     }
 
     async fn compact(&self, before: Timestamp, most: usize) -> Result<usize, StoreError> {
-        let write = Write::new("deleted old journals");
+        let write = Write::new("deleting old journals");
         self.write(write, move |tables| rules::compact(tables, before, most)).await
     }
 }

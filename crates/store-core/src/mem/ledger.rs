@@ -20,7 +20,7 @@ pub(super) struct Exists(pub(super) String);
 
 impl Exists {
     pub(super) fn error(id: &(impl ToString + ?Sized)) -> StoreError {
-        StoreError::Fault { doing: "stored a record", source: Box::new(Self(id.to_string())) }
+        StoreError::Fault { doing: "storing a record", source: Box::new(Self(id.to_string())) }
     }
 }
 

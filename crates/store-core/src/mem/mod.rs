@@ -262,7 +262,7 @@ impl Snapshots for MemStore {
     ) -> Result<T, StoreError> {
         let mut inner = self.shared.lock();
         if inner.gone {
-            return Err(Injected::Gone.error("read"));
+            return Err(Injected::Gone.error("reading"));
         }
         let answer = job(&mut inner.tables(&self.shared.options));
         // A reading job changes nothing, and if it did, nobody would see it.

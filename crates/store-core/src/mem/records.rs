@@ -232,5 +232,5 @@ impl RecordTables for MemTables<'_> {
 /// A record as the other stores write it.
 fn text(record: &impl Serialize) -> Stored<String> {
     serde_json::to_string(record)
-        .map_err(|error| StoreError::Fault { doing: "wrote a record", source: Box::new(error) })
+        .map_err(|error| StoreError::Fault { doing: "writing a record", source: Box::new(error) })
 }

@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// A job ended by a panic; what it had changed is rolled back like after any failure.
 #[derive(Debug, thiserror::Error)]
-#[error("the job over objects panicked")]
+#[error("the transaction on objects panicked")]
 struct JobPanicked;
 
 /// [`Store::domain`](crate::Store::domain).
