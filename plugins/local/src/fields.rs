@@ -105,7 +105,7 @@ impl<'a> Fields<'a> {
         for name in unknown {
             let nearest = Suggest::default().hint(name, self.known.iter().copied());
             let hint = nearest.map(|hint| format!("; {hint}")).unwrap_or_default();
-            self.problem(self.at.key(name.as_str()), format!("is not a property here{hint}"));
+            self.problem(self.at.key(name.as_str()), format!("is not a known property{hint}"));
         }
         self.problems
     }
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(
             fault.message,
             "`name` is required; `size` must be a whole number between 1 and 9; `inner.flag` must be true or \
-             false; `nmae` is not a property here; did you mean `name`?"
+             false; `nmae` is not a known property; did you mean `name`?"
         );
         assert_eq!(read("a thing", &json!([]), sample).unwrap_err().message, "a thing must be an object");
     }

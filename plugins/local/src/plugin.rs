@@ -85,7 +85,8 @@ impl LocalPlugin {
         });
         acting.await.map_err(|error| PluginError::Lost {
             namespace: NAMESPACE.to_owned(),
-            reason: if error.is_panic() { "a call panicked" } else { "it is stopping" }.to_owned(),
+            reason: if error.is_panic() { "a call panicked" } else { "the plugin is shutting down" }
+                .to_owned(),
         })
     }
 }
@@ -104,7 +105,7 @@ fn type_of(name: &TypeName) -> Result<&'static dyn LocalType, Fault> {
     let found = TYPES.iter().find(|(known, _)| *known == name.as_str());
     found.map(|(_, found)| *found).ok_or_else(|| {
         let known = TYPES.map(|(known, _)| known).join("`, `");
-        Fault::invalid(format!("there is no type `{name}` here; there is `{known}`"))
+        Fault::invalid(format!("unknown type `{name}`; known types: `{known}`"))
     })
 }
 

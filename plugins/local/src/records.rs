@@ -116,7 +116,7 @@ impl<'a> Shelf<'a> {
     }
 
     fn name_of(&self, id: &str) -> Result<String, Fault> {
-        file_name(id).ok_or_else(|| Fault::invalid(format!("`{id}` is no id of {}", self.name)))
+        file_name(id).ok_or_else(|| Fault::invalid(format!("`{id}` is not the id of {}", self.name)))
     }
 
     /// The directory of the records; `None` if there is none yet.
@@ -149,7 +149,7 @@ impl<'a> Shelf<'a> {
 fn written(record: &Record) -> Result<Secret<Vec<u8>>, Fault> {
     let bytes = record.to_bytes();
     if bytes.expose().len() as u64 > LONGEST {
-        return Err(Fault::invalid(format!("what is declared has more than {LONGEST} bytes")));
+        return Err(Fault::invalid(format!("the declared properties exceed {LONGEST} bytes")));
     }
     Ok(bytes)
 }
@@ -165,7 +165,8 @@ fn ensure_private(directory: &Directory) -> Result<(), Fault> {
         return Ok(());
     }
     Err(Fault::denied(format!(
-        "`{}` holds secrets and must be a directory of this user that nobody else can enter (mode 0700)",
+        "`{}` holds secrets and must be a directory that this user owns and no other user can access (mode \
+         0700)",
         directory.path()
     )))
 }

@@ -44,7 +44,7 @@ fn root_path(value: &Json) -> Result<&str, String> {
         return Err("must be the absolute path of a directory".to_owned());
     }
     if path.split('/').any(|name| name == "..") {
-        return Err("must not have `..` in it".to_owned());
+        return Err("must not contain `..`".to_owned());
     }
     Ok(path)
 }

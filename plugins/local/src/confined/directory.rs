@@ -124,7 +124,7 @@ impl Directory {
             // asked for the message.
             Err(errno @ (Errno::NOTDIR | Errno::LOOP)) => match self.status(name) {
                 Ok(Some(Status { kind: Kind::Symlink, .. })) => {
-                    Err(Fault::denied(format!("`{path}` is a symbolic link, and none is followed")))
+                    Err(Fault::denied(format!("`{path}` is a symbolic link, and links are not followed")))
                 }
                 _ if errno == Errno::NOTDIR => Err(Fault::missing(format!("`{path}` is not a directory"))),
                 _ => Err(Fault::system(errno, format_args!("open `{path}`"))),
@@ -138,7 +138,7 @@ impl Directory {
         match rustix::fs::statat(&self.descriptor, name, AtFlags::SYMLINK_NOFOLLOW) {
             Ok(stat) => Ok(Some(Status::of(&stat))),
             Err(Errno::NOENT) => Ok(None),
-            Err(errno) => Err(self.fault(errno, "look at", name)),
+            Err(errno) => Err(self.fault(errno, "inspect", name)),
         }
     }
 
@@ -146,7 +146,7 @@ impl Directory {
     pub(crate) fn own_status(&self) -> Result<Status, Fault> {
         match rustix::fs::fstat(&self.descriptor) {
             Ok(stat) => Ok(Status::of(&stat)),
-            Err(errno) => Err(Fault::system(errno, format_args!("look at `{}`", self.path))),
+            Err(errno) => Err(Fault::system(errno, format_args!("inspect `{}`", self.path))),
         }
     }
 
@@ -171,7 +171,7 @@ impl Directory {
             Err(Errno::NOENT | Errno::LOOP | Errno::NXIO) => return Ok(None),
             Err(errno) => return Err(self.fault(errno, "open", name)),
         };
-        let stat = rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "look at", name))?;
+        let stat = rustix::fs::fstat(&descriptor).map_err(|errno| self.fault(errno, "inspect", name))?;
         let status = Status::of(&stat);
         Ok((status.kind == Kind::File).then(|| Found { file: File::from(descriptor), status }))
     }
@@ -184,7 +184,7 @@ impl Directory {
         match rustix::fs::readlinkat(&self.descriptor, name, Vec::new()) {
             Ok(target) => match target.into_string() {
                 Ok(target) => Ok(Some(target)),
-                Err(_) => Err(self.fault(Errno::ILSEQ, "read where it points of", name)),
+                Err(_) => Err(self.fault(Errno::ILSEQ, "read the destination of", name)),
             },
             // `INVAL`: it is something else.
             Err(Errno::NOENT | Errno::INVAL) => Ok(None),
@@ -243,7 +243,7 @@ impl Directory {
         let listing = Dir::read_from(&self.descriptor).map_err(failed)?;
         for (count, entry) in listing.enumerate() {
             if count >= MOST_ENTRIES {
-                let message = format!("`{}` has more than {MOST_ENTRIES} names", self.path);
+                let message = format!("`{}` has more than {MOST_ENTRIES} entries", self.path);
                 return Err(Fault::invalid(message));
             }
             let entry = entry.map_err(failed)?;

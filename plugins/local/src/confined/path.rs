@@ -36,7 +36,7 @@ impl FilePath {
             return Err(format!("must have at most {LONGEST} bytes"));
         }
         if text.starts_with('/') {
-            return Err("must be relative to the target's root, without a slash at its beginning".to_owned());
+            return Err("must be relative to the target's root, without a leading slash".to_owned());
         }
         for (depth, name) in text.split('/').enumerate() {
             check_name(name)?;
@@ -98,14 +98,14 @@ impl fmt::Display for FilePath {
 
 fn check_name(name: &str) -> Result<(), String> {
     match name {
-        "" => Err("must not have an empty name in it".to_owned()),
-        "." | ".." => Err(format!("must not have `{name}` in it")),
-        _ if name.contains('\0') => Err("must not have a NUL in it".to_owned()),
+        "" => Err("must not contain an empty path component".to_owned()),
+        "." | ".." => Err(format!("must not contain `{name}`")),
+        _ if name.contains('\0') => Err("must not contain a NUL".to_owned()),
         _ if name.len() > LONGEST_NAME => {
-            Err(format!("must not have a name of more than {LONGEST_NAME} bytes in it"))
+            Err(format!("must not contain a path component of more than {LONGEST_NAME} bytes"))
         }
         _ if is_temporary(name) => {
-            Err(format!("must not have `{name}` in it, a name that the plugin gives to unfinished files"))
+            Err(format!("must not contain `{name}`, a name that the plugin reserves for temporary files"))
         }
         _ => Ok(()),
     }

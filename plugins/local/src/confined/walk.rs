@@ -79,7 +79,7 @@ pub(crate) fn list(root: &Root, query: &Query<'_>) -> Result<Listing, Fault> {
                 Ok(frame) => stack.extend(frame),
                 Err(fault) => {
                     let (path, reason) = (path.as_str(), fault.message.as_str());
-                    tracing::warn!(path, reason, "a directory is left out of a listing");
+                    tracing::warn!(path, reason, "skipping a directory in a listing");
                 }
             }
         }

@@ -169,7 +169,7 @@ impl Directory {
     fn taken(&self, errno: Errno, attempt: &str, name: &str) -> Fault {
         match errno {
             Errno::EXIST => {
-                Fault::exists(format!("there is something at `{}` already", self.path.within(name)))
+                Fault::exists(format!("something already exists at `{}`", self.path.within(name)))
             }
             _ => self.fault(errno, attempt, name),
         }

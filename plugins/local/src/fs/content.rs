@@ -68,10 +68,12 @@ impl Content {
             declared.extend(bytes.map(|bytes| (spelling, bytes)));
         }
         if declared.len() > 1 {
-            fields
-                .report("content", "excludes `contentBase64` and `secretContent`, of which one is declared");
+            fields.report(
+                "content",
+                "conflicts with `contentBase64` and `secretContent`: declare only one of the three",
+            );
         } else if declared.is_empty() && !was_wrong && fields.is_whole() {
-            fields.report("content", "is required, or else `contentBase64` or `secretContent`");
+            fields.report("content", "is required unless `contentBase64` or `secretContent` is set");
         }
         declared.pop().map(|(spelling, bytes)| Self { spelling, bytes })
     }
@@ -90,9 +92,9 @@ fn bytes_of(spelling: Spelling, value: &Json) -> Result<Secret<Vec<u8>>, String>
     let text = text(value)?;
     let bytes = match spelling {
         Spelling::Text | Spelling::Secret => text.as_bytes().to_vec(),
-        Spelling::Base64 => STANDARD.decode(text).map_err(|_| {
-            "must be Base64 of RFC 4648, section 4, on one line and with its padding".to_owned()
-        })?,
+        Spelling::Base64 => STANDARD
+            .decode(text)
+            .map_err(|_| "must be padded Base64 (RFC 4648, section 4) on one line".to_owned())?,
     };
     let bytes = Secret::new(bytes);
     if bytes.expose().len() as u64 > MOST {

@@ -36,7 +36,7 @@ fn desired(fields: &mut Fields<'_>) -> Option<Declared> {
     if let (Some(path), Some(directory)) = (&path, directory)
         && (path.parent() != directory || path.is_root())
     {
-        fields.report("directory", "must be what `path` is in");
+        fields.report("directory", "must be the parent directory of `path`");
     }
     let attributes = attributes(fields, Needed::Enter);
     Some(Declared { path: path?, attributes })
@@ -109,7 +109,7 @@ impl LocalType for DirectoryType {
             if entries.len() > TOLD {
                 told.push(format!("{} more", entries.len() - TOLD));
             }
-            let message = format!("the directory `{path}` is not empty: there is {} in it", told.join(", "));
+            let message = format!("the directory `{path}` is not empty: it contains {}", told.join(", "));
             return Err(Fault::invalid(message));
         }
         // Only the unfinished files of a process that was killed are left.

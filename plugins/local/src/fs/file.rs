@@ -81,7 +81,7 @@ impl LocalType for FileType {
         let parent = into_directory(site.root.parent_of(&path))?;
         if let Some(status) = parent.status(path.name())? {
             let what = if status.kind == Kind::File { "a file" } else { "something" };
-            return Err(Fault::exists(format!("there is {what} at `{path}` already")));
+            return Err(Fault::exists(format!("{what} already exists at `{path}`")));
         }
         Spellings::new(&site.root)
             .around(&path, &content, || parent.make_file(path.name(), content.bytes.expose(), attributes))?;

@@ -32,7 +32,7 @@ pub(super) fn location(fields: &mut Fields<'_>) -> Option<FilePath> {
     if let (Some(path), Some(directory)) = (&path, directory)
         && path.parent() != directory
     {
-        fields.report(DIRECTORY, format!("must be `{}`, which `path` is in", path.parent()));
+        fields.report(DIRECTORY, format!("must be `{}`, the parent directory of `path`", path.parent()));
     }
     path
 }
@@ -69,7 +69,7 @@ fn kept_open(mode: u32, needed: Needed, is_superuser: bool) -> Result<u32, Strin
     if is_superuser || mode & bits == bits {
         return Ok(mode);
     }
-    Err(format!("must let the owner {what}: nobody could tell what is there, nor remove it"))
+    Err(format!("must let the owner {what}: otherwise the plugin cannot inspect or remove it"))
 }
 
 fn mode(value: &Json) -> Result<u32, String> {
@@ -138,7 +138,7 @@ pub(super) fn page_of(site: &Site, kind: Kind, page: Page<'_>) -> Result<ListRes
     let mut scope = Scope::Everywhere;
     for (name, value) in page.parameters {
         if name != DIRECTORY {
-            return Err(Fault::invalid(format!("`{name}` is not a parameter of lists; `{DIRECTORY}` is")));
+            return Err(Fault::invalid(format!("`{name}` is not a list parameter; use `{DIRECTORY}`")));
         }
         let path = text(value).and_then(FilePath::parse);
         scope = Scope::In(path.map_err(|message| Fault::invalid(format!("`{DIRECTORY}` {message}")))?);

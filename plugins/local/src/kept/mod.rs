@@ -141,7 +141,10 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
             return Ok(Object { native_id: id.to_owned(), properties: shown });
         }
         if !M::CHANGES {
-            let message = format!("the {} `{id}` cannot change; what is declared needs another", M::NOUN);
+            let message = format!(
+                "the {} `{id}` cannot be changed; the declared properties require a replacement",
+                M::NOUN
+            );
             return Err(Fault::invalid(message));
         }
         let record = self.record(site, desired)?;
@@ -155,7 +158,7 @@ impl<M: Maker + 'static> LocalType for Kept<M> {
 
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
         if let Some(name) = page.parameters.keys().next() {
-            return Err(Fault::invalid(format!("`{name}` is not a parameter of lists of {}", M::SHELF)));
+            return Err(Fault::invalid(format!("`{name}` is not a list parameter of {}", M::SHELF)));
         }
         let (ids, is_more) = Self::shelf(site).ids(page.after, page.limit)?;
         let next_page_token = ids.last().filter(|_| is_more).cloned();
@@ -168,7 +171,10 @@ impl<M: Maker> Kept<M> {
         if same(&record.declared, declared) {
             return Ok(self.object(site, id, record));
         }
-        Err(Fault::invalid(format!("the call's token made the {} `{id}` of other properties", M::NOUN)))
+        Err(Fault::invalid(format!(
+            "the call's token was already used to create the {} `{id}` with different properties",
+            M::NOUN
+        )))
     }
 }
 

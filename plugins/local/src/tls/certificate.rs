@@ -74,7 +74,7 @@ fn declared<'a>(fields: &mut Fields<'a>) -> Option<Declared<'a>> {
     });
     fields.optional("readyForRenewal", |value| {
         if flag(value)? {
-            return Err("must be false: it is seen to be true when the certificate is due".to_owned());
+            return Err("must be false: it reads as true when the certificate is due for renewal".to_owned());
         }
         Ok(())
     });
@@ -101,7 +101,7 @@ fn period(now: SystemTime, hours: u64) -> Result<(SystemTime, SystemTime), Fault
 }
 
 fn shown(time: SystemTime) -> Result<Json, Fault> {
-    let time = Timestamp::try_from(time).map_err(|error| failed("tell a time", &error))?;
+    let time = Timestamp::try_from(time).map_err(|error| failed("convert a timestamp", &error))?;
     Ok(time.to_string().into())
 }
 

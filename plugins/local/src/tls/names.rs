@@ -47,7 +47,7 @@ pub(super) fn declared(fields: &mut Fields<'_>) -> Names {
         alternatives.extend(found.into_iter().flatten());
     }
     if fields.is_whole() && alternatives.is_empty() && subject.iter().next().is_none() {
-        fields.report("subject", "must say something, unless there are `dnsNames` or other names");
+        fields.report("subject", "must not be empty, unless `dnsNames` or other names are set");
     }
     Names { subject, alternatives }
 }
@@ -83,9 +83,7 @@ fn dns_name(text: &str) -> Result<SanType, String> {
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'))
     };
     if text.len() > 253 || !name.split('.').all(is_label) {
-        return Err(format!(
-            "has `{text}`, which is not a DNS name (those with other letters are written in punycode)"
-        ));
+        return Err(format!("has `{text}`, which is not a DNS name (write non-ASCII names in punycode)"));
     }
     ascii(text, None).map(SanType::DnsName)
 }
@@ -94,7 +92,7 @@ fn ip_address(text: &str) -> Result<SanType, String> {
     match text.parse::<IpAddr>() {
         // Otherwise what is read back would not be what was declared.
         Ok(address) if address.to_string() == text => Ok(SanType::IpAddress(address)),
-        Ok(address) => Err(format!("has `{text}`, which is written `{address}`")),
+        Ok(address) => Err(format!("has `{text}`, which must be written as `{address}`")),
         Err(_) => Err(format!("has `{text}`, which is not an IP address")),
     }
 }
@@ -106,7 +104,7 @@ fn ascii(text: &str, mark: Option<char>) -> Result<Ia5String, String> {
         && mark.is_none_or(|mark| text.trim_matches(mark).contains(mark));
     match Ia5String::try_from(text) {
         Ok(found) if is_fit => Ok(found),
-        _ => Err(format!("has `{}`, which is not of its kind", text.escape_debug())),
+        _ => Err(format!("has `{}`, which is not a valid name of that kind", text.escape_debug())),
     }
 }
 

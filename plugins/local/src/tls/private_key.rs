@@ -79,13 +79,13 @@ fn generate(algorithm: Algorithm) -> Result<KeyPair, Fault> {
         Algorithm::Ed25519 => return ed25519(),
         Algorithm::Rsa(bits) => return rsa(bits),
     };
-    pair.map_err(|error| failed("make a key", &error))
+    pair.map_err(|error| failed("generate a key", &error))
 }
 
 /// The library for certificates signs with RSA keys but does not make them.
 fn rsa(bits: usize) -> Result<KeyPair, Fault> {
     let mut random = ChaCha20Rng::from_seed(formwork_secret::random_bytes());
-    let key = rsa::PrivateKey::new(&mut random, bits).map_err(|error| failed("make a key", &error))?;
+    let key = rsa::PrivateKey::new(&mut random, bits).map_err(|error| failed("generate a key", &error))?;
     let pem = key.to_pkcs8_pem(LineEnding::LF).map_err(|error| failed("write a key", &error))?;
     read(&pem)
 }
@@ -94,7 +94,7 @@ fn rsa(bits: usize) -> Result<KeyPair, Fault> {
 /// public one (RFC 5958), which OpenSSL and others refuse.
 fn ed25519() -> Result<KeyPair, Fault> {
     let der = Secret::new([&ED25519_BEGIN[..], &formwork_secret::random_bytes::<32>()].concat());
-    KeyPair::try_from(der.expose().as_slice()).map_err(|error| failed("make a key", &error))
+    KeyPair::try_from(der.expose().as_slice()).map_err(|error| failed("generate a key", &error))
 }
 
 fn read(pem: &str) -> Result<KeyPair, Fault> {
@@ -135,7 +135,8 @@ pub(super) fn find(site: &Site, id: &str) -> Result<KeyPair, Fault> {
     let pem = record.and_then(|record| {
         record.secrets.expose().get("privateKeyPem")?.as_str().map(|pem| Secret::new(pem.to_owned()))
     });
-    let missing =
-        || Fault::invalid(format!("`keyId` names no `LOCAL::TLS::PrivateKey` of this target: `{id}`"));
+    let missing = || {
+        Fault::invalid(format!("`keyId` does not refer to a `LOCAL::TLS::PrivateKey` of this target: `{id}`"))
+    };
     read(pem.ok_or_else(missing)?.expose())
 }

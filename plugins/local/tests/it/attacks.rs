@@ -45,7 +45,7 @@ async fn no_symbolic_link_is_followed() {
     for path in ["way/new", "way/theirs", "near/new"] {
         let message =
             refused(site.create(FILE, json!({ "path": path, "content": "ours" })).await, Code::AccessDenied);
-        assert!(message.contains("is a symbolic link, and none is followed"), "{message}");
+        assert!(message.contains("is a symbolic link, and links are not followed"), "{message}");
         assert_eq!(site.read(FILE, path).await.error_code, Some(Code::AccessDenied));
         refused(site.delete(FILE, path).await, Code::AccessDenied);
         refused(site.create(DIRECTORY, json!({ "path": path })).await, Code::AccessDenied);
@@ -168,7 +168,7 @@ async fn any_name_of_a_file_system_is_a_name() {
 async fn an_unknown_type_or_target_is_refused() {
     let site = Site::new();
     let message = refused(site.create("LOCAL::FS::Device", json!({})).await, Code::InvalidRequest);
-    assert!(message.contains("there is no type `LOCAL::FS::Device`"), "{message}");
+    assert!(message.contains("unknown type `LOCAL::FS::Device`"), "{message}");
     let gone = Site::at(std::path::Path::new("/nowhere/at/all"));
     // Not `NOT_FOUND`: a root that isn't mounted must not look as if all in it were deleted.
     assert_eq!(gone.read(FILE, "a").await.error_code, Some(Code::InvalidRequest));

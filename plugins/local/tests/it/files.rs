@@ -146,7 +146,7 @@ async fn only_an_empty_directory_is_deleted() {
         fs::write(site.path("d").join(name), "").unwrap();
     }
     let message = refused(site.delete(DIRECTORY, "d").await, Code::InvalidRequest);
-    assert_eq!(message, "the directory `d` is not empty: there is `a`, `b`, `c`, 2 more in it");
+    assert_eq!(message, "the directory `d` is not empty: it contains `a`, `b`, `c`, 2 more");
     for name in ["a", "b", "c", "e", "f"] {
         fs::remove_file(site.path("d").join(name)).unwrap();
     }
@@ -204,7 +204,7 @@ async fn owners_are_numbers_that_are_kept() {
 async fn content_is_declared_in_one_way_and_within_bounds() {
     let site = Site::new();
     for (properties, says) in [
-        (json!({ "path": "a" }), "`content` is required, or else"),
+        (json!({ "path": "a" }), "`content` is required unless"),
         (json!({ "path": "a", "content": "", "secretContent": "" }), "excludes"),
         (json!({ "path": "a", "contentBase64": "YQ" }), "padding"),
         (json!({ "path": "a", "contentBase64": "YR==" }), "Base64"),
@@ -212,7 +212,10 @@ async fn content_is_declared_in_one_way_and_within_bounds() {
         (json!({ "path": "a", "content": "x".repeat((2 << 20) + 1) }), "at most 2097152 bytes"),
         (json!({ "path": "a", "content": "", "mode": "644" }), "four octal digits"),
         (json!({ "path": "a", "content": "", "mode": 420 }), "string"),
-        (json!({ "path": "a", "content": "", "directory": "b" }), "must be `.`, which `path` is in"),
+        (
+            json!({ "path": "a", "content": "", "directory": "b" }),
+            "must be `.`, the parent directory of `path`",
+        ),
         (json!({ "path": "a", "content": "", "pth": "b" }), "did you mean `path`?"),
     ] {
         let message = refused(site.create(FILE, properties).await, Code::InvalidRequest);

@@ -61,7 +61,7 @@ async fn what_cannot_change_says_so() {
     let site = Site::new();
     let (id, made) = site.made(PASSWORD, json!({ "length": 20 })).await;
     let message = refused(site.update(PASSWORD, &id, json!({ "length": 21 })).await, Code::InvalidRequest);
-    assert!(message.contains("cannot change"), "{message}");
+    assert!(message.contains("cannot be changed"), "{message}");
     // The same again is no change.
     assert_eq!(succeeded(site.update(PASSWORD, &id, json!({ "length": 20 })).await).1, made);
     refused(site.update(PASSWORD, &"pw-0".into(), json!({ "length": 20 })).await, Code::NotFound);
@@ -175,16 +175,16 @@ async fn what_no_certificate_can_be_made_of_is_refused() {
     let site = Site::new();
     let (key, _) = site.made(KEY, json!({})).await;
     for (change, says) in [
-        (json!({ "keyId": "key-0" }), "names no `LOCAL::TLS::PrivateKey`"),
+        (json!({ "keyId": "key-0" }), "does not refer to a `LOCAL::TLS::PrivateKey`"),
         (json!({ "keyId": null }), "`keyId` is required"),
-        (json!({ "dnsNames": null }), "must say something"),
+        (json!({ "dnsNames": null }), "must not be empty, unless"),
         (json!({ "dnsNames": ["a b"] }), "not a DNS name"),
         (json!({ "ipAddresses": ["1.2.3"] }), "not an IP address"),
         (json!({ "renewBeforeHours": 48 }), "less than `validityHours`"),
         (json!({ "usages": ["all"] }), "must be a list of `digitalSignature`"),
         (json!({ "readyForRenewal": true }), "must be false"),
         (json!({ "subject": { "country": "nl" } }), "two capital letters"),
-        (json!({ "subject": { "cn": "a" } }), "`subject.cn` is not a property here"),
+        (json!({ "subject": { "cn": "a" } }), "`subject.cn` is not a known property"),
     ] {
         let mut properties = server(key.as_str());
         for (name, value) in change.as_object().unwrap() {
