@@ -60,7 +60,7 @@ impl Call {
         let database = &self.pool.target.database;
         match self.begin(database, lock_timeout).await {
             Err(failure) if failure.is(OperationErrorCode::NotFound) => {
-                Err(Failure::invalid(format!("the database `{database}` of the target is not there")))
+                Err(Failure::invalid(format!("the target's database `{database}` does not exist")))
             }
             begun => begun,
         }
@@ -260,7 +260,9 @@ pub(crate) async fn respell(
     }
     match &outcome {
         Ok(()) => *found = spelled,
-        Err(failure) => tracing::debug!(?failure, "a declared spelling can't be compared"),
+        Err(failure) => {
+            tracing::debug!(?failure, "cannot compare a declared value with the server's form of it")
+        }
     }
     Ok(outcome.is_ok())
 }

@@ -109,7 +109,7 @@ impl PostgresPlugin {
         let outcome = outcome.unwrap_or_else(|_| {
             let millis = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
             if doubt.is_nothing_done() {
-                let message = format!("the server did not answer within {millis} ms; nothing was done");
+                let message = format!("the server did not respond within {millis} ms; nothing was changed");
                 return Err(Failure::new(OperationErrorCode::ServiceUnavailable, message).into());
             }
             Err(Ended::Unknown(PluginError::Deadline { namespace: NAMESPACE.to_owned(), millis }))

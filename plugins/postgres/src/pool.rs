@@ -109,7 +109,7 @@ impl Pools {
 impl Pool {
     /// Begins a transaction in a database.
     pub(crate) async fn begin(self: &Arc<Self>, database: &str, limits: &Limits) -> Result<Session, Failure> {
-        let closed = |_| Failure::new(OperationErrorCode::ServiceUnavailable, "the plugin stops");
+        let closed = |_| Failure::new(OperationErrorCode::ServiceUnavailable, "the plugin is shutting down");
         let permit = self.permits.clone().acquire_owned().await.map_err(closed)?;
         let kept = self.take(database);
         let begin = |connection, permit| {
@@ -195,7 +195,7 @@ impl Pool {
             }),
             Err(_) => {
                 let seconds = self.target.connect_timeout.as_secs();
-                let message = format!("{}: no answer within {seconds} s", place());
+                let message = format!("{}: no response within {seconds} s", place());
                 Err(Failure::new(OperationErrorCode::ServiceUnavailable, message))
             }
         }

@@ -25,7 +25,8 @@ impl TryFrom<String> for Name {
         if text.len() > LONGEST_NAME {
             let length = text.len();
             return Err(format!(
-                "a name has at most {LONGEST_NAME} bytes, and `{text}` has {length}: PostgreSQL would cut it off"
+                "a name can have at most {LONGEST_NAME} bytes, and `{text}` has {length}: PostgreSQL would \
+                 truncate it"
             ));
         }
         Ok(Self(text))
@@ -53,7 +54,7 @@ impl TryFrom<String> for Text {
 
     fn try_from(text: String) -> Result<Self, String> {
         if text.contains('\0') {
-            return Err("PostgreSQL stores no texts with the character U+0000".to_owned());
+            return Err("PostgreSQL cannot store strings that contain the character U+0000".to_owned());
         }
         Ok(Self(text))
     }

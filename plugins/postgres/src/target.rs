@@ -74,14 +74,14 @@ impl Target {
             .map_err(|problem| Failure::invalid(format!("the target's `Password` {problem}")))?;
         let written: Written = serde_path_to_error::deserialize(config).map_err(|error| {
             Failure::invalid(format!(
-                "the target's configuration is wrong at `{}`: {}",
+                "the target's configuration is invalid at `{}`: {}",
                 error.path(),
                 error.inner()
             ))
         })?;
-        written
-            .check()
-            .map_err(|problem| Failure::invalid(format!("the target's configuration is wrong: {problem}")))?;
+        written.check().map_err(|problem| {
+            Failure::invalid(format!("the target's configuration is invalid: {problem}"))
+        })?;
         let is_socket = written.host.starts_with('/');
         let tls = written.ssl_mode.unwrap_or(if is_socket { TlsMode::Disable } else { TlsMode::VerifyFull });
         Ok(Self {
@@ -139,7 +139,9 @@ impl Written {
         }
         let verifies = !matches!(self.ssl_mode, Some(TlsMode::Disable | TlsMode::Require));
         if self.ca_certificate.is_some() && !verifies {
-            return Err("`CaCertificate` is for the modes `verify-ca` and `verify-full`".to_owned());
+            return Err(
+                "`CaCertificate` is only valid with the modes `verify-ca` and `verify-full`".to_owned()
+            );
         }
         Ok(())
     }

@@ -33,7 +33,7 @@ impl Verifier {
             return Ok(Self { chain: None, checks_name: false, pinned: Vec::new(), algorithms });
         }
         let wrong = |error: &dyn std::fmt::Display| {
-            Failure::invalid(format!("the target's `CaCertificate` is wrong: {error}"))
+            Failure::invalid(format!("the target's `CaCertificate` is invalid: {error}"))
         };
         let pem = target.authority.as_deref().unwrap_or_default();
         let pinned: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem.as_bytes()).collect();
@@ -46,8 +46,8 @@ impl Verifier {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
         if roots.is_empty() {
-            let message = "there is no certificate authority to check the server with: \
-                name one in the target's `CaCertificate`";
+            let message = "no certificate authority is available to verify the server: set one in the target's \
+                 `CaCertificate`";
             return Err(Failure::invalid(message));
         }
         let chain = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();
@@ -145,8 +145,8 @@ pub(crate) fn advice(error: &Error) -> Option<&'static str> {
                  `verify-ca`",
             ),
             webpki::Error::CaUsedAsEndEntity => Some(
-                "the server's certificate is an authority's, as self-signed ones usually are. To trust it, put it \
-                 in the target's `caCertificate`",
+                "the server's certificate is a CA certificate, as self-signed ones usually are. To trust \
+                 it, put it in the target's `caCertificate`",
             ),
             _ => None,
         },

@@ -303,7 +303,7 @@ impl Kind for Function {
         let definition = Definition::read(session, change.desired).await?;
         if definition.signature() != id.part(3) {
             let message = format!(
-                "a function of other arguments is another one: `{}` can't become `{}`",
+                "changing a function's arguments makes it a different function: `{}` cannot become `{}`",
                 id.part(3),
                 definition.signature()
             );

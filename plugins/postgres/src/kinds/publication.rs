@@ -78,7 +78,7 @@ impl Properties {
         let has_parts = properties.tables.iter().flatten().next().is_some()
             || properties.schemas.iter().flatten().next().is_some();
         if properties.all_tables == Some(true) && has_parts {
-            return Err(Failure::invalid("`allTables` leaves no room for `tables` or `schemas`"));
+            return Err(Failure::invalid("`allTables` cannot be combined with `tables` or `schemas`"));
         }
         Ok(properties)
     }

@@ -34,7 +34,7 @@ impl ObjectType {
 
     pub(super) fn of(keyword: &str) -> Result<Self, Failure> {
         let found = Self::ALL.into_iter().find(|kind| kind.keyword() == keyword);
-        found.ok_or_else(|| Failure::invalid(format!("there are no grants on a `{keyword}`")))
+        found.ok_or_else(|| Failure::invalid(format!("grants on a `{keyword}` are not supported")))
     }
 
     pub(super) fn is_in_schema(self) -> bool {

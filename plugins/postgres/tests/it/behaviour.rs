@@ -241,7 +241,7 @@ async fn without_the_target_s_database_nothing_is_known_of_a_role() {
     assert_eq!(fixture.read(ROLE, &id, None).await.error_code, Some(OperationErrorCode::InvalidRequest));
     let (code, message) = failure(&fixture.delete(ROLE, &id).await);
     assert_eq!(code, OperationErrorCode::InvalidRequest);
-    assert_eq!(message, "the database `nowhere` of the target is not there");
+    assert_eq!(message, "the target's database `nowhere` does not exist");
     fixture.target = there;
     assert_eq!(fixture.read(ROLE, &id, None).await.error_code, None, "it is still there");
     assert_eq!(fixture.delete(ROLE, &id).await.operation_status, OperationStatus::Success);

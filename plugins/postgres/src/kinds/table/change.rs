@@ -123,7 +123,7 @@ impl<'a> Parts<'a> {
                 Some(_) => name_of(now)?,
                 None => {
                     return Err(Failure::invalid(
-                        "`primaryKey`: to change it, declare its present `name` first",
+                        "`primaryKey`: to change it, declare its current `name` first",
                     ));
                 }
             };
@@ -197,7 +197,10 @@ pub(super) fn refusal(declared: &Properties, losses: &[Loss]) -> Option<String> 
         }
     };
     let losses: Vec<_> = losses.iter().map(words).collect();
-    Some(format!("data would be lost: {}. Set `allowDataLoss` to true if that is meant", losses.join("; ")))
+    Some(format!(
+        "data would be lost: {}. Set `allowDataLoss` to true if that is intended",
+        losses.join("; ")
+    ))
 }
 
 /// The actions of ALTER TABLE that make the columns what they should be, and the data that they may lose.
@@ -247,8 +250,8 @@ impl ColumnChange<'_> {
             if self.column.generated.is_some() {
                 let name = self.column.name.as_str();
                 let message = format!(
-                    "`columns`: PostgreSQL can't change what `{name}` is generated from in place: remove the \
-                     column and add it again"
+                    "`columns`: PostgreSQL cannot change the generation expression of `{name}` in place: \
+                     remove the column and add it again"
                 );
                 return Err(Failure::invalid(message));
             }

@@ -150,7 +150,7 @@ impl Properties {
             if index.keys.iter().any(|key| key.name.is_some() == key.expression.is_some()) {
                 let name = index.name.as_str();
                 let message =
-                    format!("`indexes`: each key of `{name}` has either a `name` or an `expression`");
+                    format!("`indexes`: each key of `{name}` must have either a `name` or an `expression`");
                 return Err(Failure::invalid(message));
             }
         }
