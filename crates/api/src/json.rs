@@ -46,7 +46,7 @@ pub enum JsonProblem {
     #[error("a text holds the character U+0000, which can't be kept")]
     Nul,
     /// An integer that would lose digits.
-    #[error("an integer does not fit into 64 bits; quote it to keep it as text")]
+    #[error("an integer does not fit into 64 bits; quote it to keep it as a string")]
     Integer,
 }
 

@@ -48,7 +48,7 @@ async fn u_0000_in_the_text_of_a_template_has_a_place_in_it() {
     ] {
         let found = world.post("/formations/validate", json!({ "template": text })).await.body;
         assert_eq!(found["valid"], false, "{found}");
-        assert_eq!(found["errors"][0]["message"], "A text can't hold the character U+0000", "{found}");
+        assert_eq!(found["errors"][0]["message"], "A string cannot contain the character U+0000", "{found}");
         assert_eq!(found["errors"][0]["line"], 2, "{found}");
         let made = world.post("/formations", json!({ "name": "s", "template": text })).await;
         assert_eq!(made.outcome(), (400, "VALIDATION_FAILED"), "{}", made.text);
@@ -69,7 +69,7 @@ async fn an_integer_that_would_lose_digits_is_refused() {
     .await;
     assert_eq!(
         refused(&reply),
-        "The body is not acceptable JSON: an integer does not fit into 64 bits; quote it to keep it as text at line 2, \
+        "The body is not acceptable JSON: an integer does not fit into 64 bits; quote it to keep it as a string at line 2, \
          column 31"
     );
     let reply = send(

@@ -95,7 +95,7 @@ fn what_another_formation_has_cannot_be_adopted() {
         refusal = ran.stderr;
         !early
     });
-    assert!(refusal.contains("'Chan' can't adopt the object: another resource has it."), "{refusal}");
+    assert!(refusal.contains("'Chan' can't adopt the object: another resource manages it."), "{refusal}");
     assert!(!refusal.contains(&other), "whose it is, is not for everybody to know");
     assert_eq!(world.channels(), has);
     // Once nobody has it any more, it is free.

@@ -170,9 +170,7 @@ fn no_secret_becomes_what_an_object_is_known_by() {
     let template = json!({ "parameters": parameters, "resources": { "Here": target(), "One": bucket } });
     home.write("one.json", serde_json::to_string_pretty(&template).expect("a text"));
     let refused = home.run(&["create-formation", "--name", "s", "--template-file", "one.json"]).exits(1);
-    for part in
-        ["exposed-credential", "one.json:", "`One.name` is a secret", "a value that everybody may see"]
-    {
+    for part in ["exposed-credential", "one.json:", "`One.name` is a secret", "a value that is not secret"] {
         assert!(refused.stderr.contains(part), "{part}\n{}", refused.stderr);
     }
     assert!(!refused.stderr.contains("canary-in-a-name"), "{}", refused.stderr);

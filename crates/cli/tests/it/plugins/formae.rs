@@ -393,7 +393,7 @@ fn what_waits_for_something_that_fails_says_for_what() {
     home.write("main.pkl", forma(&(bucket("one", "size = 1") + &two)));
     cloud.script(Rule::any().label("one").refuse(OperationErrorCode::AccessDenied, "not you"));
     let failed = apply(&home, &[]).exits(1);
-    let told = failed.stderr.contains("two skipped: not begun, because `one` failed: not you");
+    let told = failed.stderr.contains("two skipped: not started, because `one` failed: not you");
     assert!(told, "{}", failed.stderr);
 }
 

@@ -139,10 +139,9 @@ impl World {
 
 #[test]
 fn a_plugin_that_dies_hangs_or_says_too_much_fails_one_resource_and_says_why() {
-    let dies = "the plugin `fake-cloud` is not available: its process ended (exit status: 70)";
-    let hangs = "No answer came in time.";
-    let huge =
-        "the plugin `fake-cloud` gave an answer that makes no sense: the answer has more than 16777216 bytes";
+    let dies = "the plugin `fake-cloud` is not available: its process exited (exit status: 70)";
+    let hangs = "The provider did not respond in time.";
+    let huge = "the plugin `fake-cloud` gave an answer that makes no sense: the response has more than 16777216 bytes";
     for (rule, why) in [
         (Rule { before: Pause::Crash, ..Rule::default() }, dies),
         (Rule { after: Pause::Crash, ..Rule::default() }, dies),

@@ -79,21 +79,21 @@ fn a_plugin_for_a_newer_formae() {
 #[test]
 fn a_plugin_that_sends_garbage() {
     let (home, _) = world("garbage");
-    is_alone(&home, &["`fake` cannot be used", "makes no sense"]);
+    is_alone(&home, &["`fake` cannot be used", "sent an invalid handshake"]);
 }
 
 #[test]
 fn a_plugin_that_hangs_at_its_start_is_asked_once() {
     let (home, place) = world("silent");
-    is_alone(&home, &["`fake` cannot be used", "did not say what it is within 10000 ms"]);
+    is_alone(&home, &["`fake` cannot be used", "did not complete the handshake within 10000 ms"]);
     let began = Instant::now();
     let listed = home.run(&["plugin", "info", "fake"]).exits(1).stdout;
     assert!(began.elapsed() < Duration::from_secs(8), "{:?}", began.elapsed());
-    assert!(listed.contains("s ago; it is asked again in"), "{listed}");
+    assert!(listed.contains("s ago; Formwork retries in"), "{listed}");
     // Another program in its place is asked at once.
     write_program(&place.join("fake"), &script("garbage"));
     let listed = home.run(&["plugin", "info", "fake"]).exits(1).stdout;
-    assert!(listed.contains("makes no sense"), "{listed}");
+    assert!(listed.contains("sent an invalid handshake"), "{listed}");
 }
 
 #[test]
