@@ -210,7 +210,7 @@ fn registry(
         for type_name in types {
             // Whatever is wrong with a plugin is no reason not to start: the type stays with who has it.
             if let Err(clash) = registry.register(plugin.clone(), [type_name]) {
-                tracing::warn!("{clash}, and the first goes on to");
+                tracing::warn!("{clash}; keeping the first");
             }
         }
     }

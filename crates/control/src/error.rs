@@ -88,7 +88,8 @@ impl ControlError {
     pub(crate) fn may_land(step: StepId, plan: &formwork_model::Plan, millis: u64) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
         Self::validation(format!(
-            "It is too early to decide about '{label}': the call that may have created it can still take effect. Look again, and decide, in {} s.",
+            "It is too early to decide about '{label}': the call that may have created it can still take \
+             effect. Check again and decide in {} s.",
             millis.div_ceil(1000),
         ))
     }

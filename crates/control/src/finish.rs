@@ -33,7 +33,7 @@ impl Hooks for Finisher {
             let Ok(mut doc) = serde_json::from_value::<FormationDoc>(object.doc) else {
                 return Err(StoreError::Unreadable {
                     record: object.id,
-                    reason: "the formation's record is not of a known shape".to_owned(),
+                    reason: "the formation's record has an unknown format".to_owned(),
                 });
             };
             // Another operation's business: ours was recorded already.

@@ -79,7 +79,9 @@ impl TypeRules for TargetRules {
             && !is_namespace(&text)
         {
             context.report(&Path::of(["namespace"]), |path| {
-                let message = format!("`{text}` is no namespace: a capital letter, then letters and digits");
+                let message = format!(
+                    "`{text}` is not a valid namespace: use a capital letter, then letters and digits"
+                );
                 Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
             });
         }
@@ -88,15 +90,15 @@ impl TypeRules for TargetRules {
                 Diagnostic::error(
                     DiagnosticCode::InvalidValue,
                     path,
-                    "Only the reaper says that a target is `reaped`",
+                    "`reaped` cannot be declared: Formwork sets it when it reaps a target",
                 )
             });
         }
         properties.for_each_leaf(&mut |at, leaf| {
             if is_lost(leaf) {
                 context.report(at, |path| {
-                    let message = "A secret in the configuration of a target must be a value of its own: a text \
-                                   that is made of one can't be kept";
+                    let message = "A secret in a target's configuration must be a whole value: a string with a \
+                         secret embedded in it cannot be stored";
                     Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
                 });
             }

@@ -71,7 +71,7 @@ impl Control {
         let end = offset.saturating_add(limit);
         if end > FARTHEST {
             return Err(ControlError::validation(format!(
-                "Beyond the newest {FARTHEST} entries, name the project: `project_id`"
+                "To page beyond the newest {FARTHEST} entries, pass `project_id`"
             )));
         }
         let mut found = Page { items: Vec::new(), total: 0 };

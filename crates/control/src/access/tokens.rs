@@ -122,8 +122,9 @@ impl Control {
         let token = found.ok_or_else(|| ControlError::not_found("Token", id))?;
         if token.is_local_admin() && (id == ADMIN || id == p.actor.as_str()) {
             return Err(ControlError::validation(
-                "The data directory's own token can't be revoked: its commands would be locked out until the \
-                 agent starts again. To replace it, delete the file `admin.token` and start the agent again.",
+                "The data directory's own token cannot be revoked: local commands would be locked out \
+                 until the agent restarts. To replace it, delete the file `admin.token` and restart the \
+                 agent.",
             ));
         }
         let record = permit.record(id, serde_json::json!({ "project_id": token.project_id }));

@@ -207,7 +207,7 @@ fn missing(id: &str) -> DomainError {
 }
 
 fn already_completed() -> DomainError {
-    refused(WireCode::BootstrapAlreadyCompleted, "There are users already: log in as one of them.".to_owned())
+    refused(WireCode::BootstrapAlreadyCompleted, "Users already exist: log in as one of them.".to_owned())
 }
 
 fn demand_policy(tx: &mut dyn DomainTx, id: &str) -> Result<(), DomainError> {

@@ -89,7 +89,7 @@ impl CheckedObject {
         Err(DomainError::Refused {
             code: WireCode::Forbidden.as_str().to_owned(),
             message: format!(
-                "Not permitted to delete what goes along with '{}': {}.",
+                "Not permitted to delete the resources that deleting '{}' cascades to: {}.",
                 self.object.id,
                 words.join(", ")
             ),

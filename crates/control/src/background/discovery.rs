@@ -105,7 +105,7 @@ impl Control {
                         self.discover_at(&p, &project, &target, all.get_or_insert_default()).await
                     {
                         let error = &error as &dyn std::error::Error;
-                        tracing::warn!(%project, target = %target.label, error, "cannot discover");
+                        tracing::warn!(%project, target = %target.label, error, "discovery failed");
                     }
                     due = self.clock.now().plus(interval);
                 }

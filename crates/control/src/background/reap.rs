@@ -43,7 +43,7 @@ impl Control {
             match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
                 Ok(reaping) => all.extend(reaping),
                 Err(error) => {
-                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "cannot reap");
+                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "reaping failed");
                 }
             }
         }

@@ -109,7 +109,8 @@ impl Control {
         let named = self.named_policies(&project).await?;
         if interval(&effective(&stack.doc.policies, &named)).is_none() {
             let message = format!(
-                "The stack '{label}' has no auto-reconcile policy, so nothing says that it may be made as declared without its forma. Declare one, or apply the forma."
+                "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
+                 Declare one, or apply the forma."
             );
             return Err(ControlError::new(WireCode::Forbidden, message));
         }
@@ -253,7 +254,7 @@ fn leave_out_lost(desired: &mut Desired, error: &ControlError) -> bool {
     let lost: Vec<&Diagnostic> =
         error.diagnostics.iter().filter(|it| it.code == DiagnosticCode::SecretUnavailable).collect();
     for one in &lost {
-        tracing::warn!(reason = one.message, "only its forma can restore a resource");
+        tracing::warn!(reason = one.message, "skipping a resource that only applying its forma can restore");
     }
     for stack in &mut desired.stacks {
         stack.resources.retain(|resource| lost.iter().all(|one| !resource.path.contains(&one.path)));

@@ -130,7 +130,7 @@ impl Synchronized {
 }
 
 fn unlooked(project: &ProjectId, error: &ControlError) {
-    tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot look at a project's objects");
+    tracing::warn!(%project, error = error as &dyn std::error::Error, "cannot sync a project's objects");
 }
 
 /// The id and name of a stack or formation whose objects are to be read.
@@ -490,7 +490,7 @@ impl SyncContext<'_> {
 impl Synchronized {
     fn pass_over(&mut self, stack: &StackRef, resources: usize) {
         self.skipped += resources;
-        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation changes it");
+        self.unseen(SkipScope::Stack(stack.name.clone()), resources, "an operation is changing it");
     }
 
     fn count(&mut self, stack: &StackRef, row: &Row, drift: Option<ResourceDrift>) {

@@ -31,7 +31,7 @@ pub(crate) fn decided_steps(
     for (name, adopt) in decisions {
         let step = named_step(plan, name, |step| is_create(&step.row, rows))?;
         if steps.insert(step.id, adopt.clone()).is_some() {
-            return Err(ControlError::validation(format!("'{}' is decided twice.", step.label)));
+            return Err(ControlError::validation(format!("'{}' has more than one decision.", step.label)));
         }
     }
     Ok(steps)
@@ -56,7 +56,7 @@ fn named_step<'p>(
     match named[..] {
         [step] => Ok(step),
         [] => Err(ControlError::validation(format!(
-            "Nothing is to be decided about '{name}': it has no create whose outcome is unknown."
+            "'{name}' needs no decision: it has no create whose outcome is unknown."
         ))),
         _ => {
             let full_name = |step: &&Step| {

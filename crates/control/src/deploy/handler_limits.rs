@@ -65,7 +65,9 @@ impl HandlerLimits {
         if caller.requests >= REQUESTS_EACH {
             return Err(ControlError::new(
                 WireCode::RateLimited,
-                format!("{REQUESTS_EACH} requests of yours wait for handlers already. Try again later."),
+                format!(
+                    "{REQUESTS_EACH} of your requests are already waiting for handlers. Try again later."
+                ),
             )
             .with_meta(serde_json::json!({ "retry_after_seconds": 1 })));
         }

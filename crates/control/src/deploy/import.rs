@@ -161,7 +161,7 @@ fn key(wanted: &ImportRequest<'_>) -> ImportKey {
 }
 
 fn names_nothing(wanted: &ImportRequest<'_>) -> String {
-    format!("names no `{}` of this project", wanted.resource.type_name)
+    format!("matches no `{}` in this project", wanted.resource.type_name)
 }
 
 /// A row that stands for the object, to look at it.

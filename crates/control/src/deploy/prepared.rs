@@ -54,8 +54,9 @@ impl Deployer {
     ) -> Result<(), ControlError> {
         let Some(approved) = approved.filter(|approved| *approved != prepared.hash) else { return Ok(()) };
         let difference = self.first_difference(approved, &prepared.plan).await;
-        let difference = difference
-            .unwrap_or_else(|| "The template, its parameters, the ledger or reality changed.".to_owned());
+        let difference = difference.unwrap_or_else(|| {
+            "The template, its parameters, the ledger or the live state changed.".to_owned()
+        });
         Err(ControlError::new(
             WireCode::PlanOutdated,
             format!("The plan is not the one that was approved. {difference} Plan again."),
@@ -75,7 +76,7 @@ impl Deployer {
             )
         };
         Some(format!(
-            "The first step that differs: approved was {}, now it would be {}.",
+            "The first step that differs: the approved plan has {}, the new one has {}.",
             words(old.get(position)),
             words(new.get(position))
         ))
@@ -113,7 +114,7 @@ fn open_json(
     let refused = || {
         ControlError::new(
             WireCode::SecretNotDecryptable,
-            "A kept secret can't be opened with this instance key.",
+            "A stored secret cannot be decrypted with this instance key.",
         )
     };
     let opened = key.open(aad, sealed).map_err(|_| refused())?;

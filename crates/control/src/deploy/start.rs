@@ -80,11 +80,11 @@ impl Deployer {
             Err(BeginError::Moved(step)) => Err(ControlError::moved(step, &plan)),
             Err(BeginError::TooMany { running }) => Err(ControlError::new(
                 WireCode::OperationInProgress,
-                format!("{running} operations are in progress, which is the most at once. Try again later."),
+                format!("{running} operations are already in progress, which is the limit. Try again later."),
             )),
             Err(BeginError::ShuttingDown) => Err(ControlError::new(
                 WireCode::ShuttingDown,
-                "The server is shutting down; nothing was begun. Try again later.",
+                "The server is shutting down; nothing was started. Try again later.",
             )),
             // The project was deleted meanwhile, which it could be while it was empty.
             Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))

@@ -15,7 +15,7 @@ impl Deployer {
     pub(crate) fn why_stuck(&self, row: &Row, target: &str, leaves: bool) -> Option<&'static str> {
         let is_there = |at: &TargetRev| at.name.as_str() == target;
         if row.intent.as_ref().is_some_and(|intent| is_there(&intent.target)) {
-            return Some("has a call whose outcome is not known: apply once more first");
+            return Some("has a call whose outcome is unknown: apply once more first");
         }
         if row.deposed.iter().any(|object| is_there(&object.target)) {
             return Some("has an old object there that could not be deleted: apply once more first");
@@ -56,8 +56,8 @@ pub(crate) fn cannot_move(
 ) -> Diagnostic {
     let (path, place) = at;
     let message = format!(
-        "`{key}` of the target `{label}` can't change in place, and not all that lives there may be created anew \
-         elsewhere"
+        "`{key}` of the target `{label}` cannot change in place, and not all of its resources can be \
+         recreated elsewhere"
     );
     let mut error = Diagnostic::error(DiagnosticCode::ImmutableProperty, path, message)
         .at(place)

@@ -279,7 +279,7 @@ pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
         return None;
     }
     let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), told(cascaded));
-    let mut warning = warning.hint("this takes `--on-dependents cascade`");
+    let mut warning = warning.hint("applying this requires `--on-dependents cascade`");
     warning.notes = cascaded.iter().map(CascadedChange::in_words).collect();
     Some(warning)
 }
@@ -288,7 +288,7 @@ fn told(cascaded: &[CascadedChange]) -> String {
     let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::in_words).collect();
     let more = if cascaded.len() > named.len() { ", …" } else { "" };
     format!(
-        "{} resource(s) of stacks that the forma does not name would follow: {}{more}.",
+        "{} resource(s) in stacks outside the forma would also change: {}{more}.",
         cascaded.len(),
         named.join(", ")
     )
@@ -332,7 +332,8 @@ fn stack_in<'d>(
 
 fn of_a_formation(row: &Row) -> Diagnostic {
     let message = format!(
-        "`{}` of the formation `{}` refers to what is replaced or goes, and only its template says how it follows",
+        "`{}` in the formation `{}` refers to a resource that is being replaced or deleted, and cannot be \
+         updated without its template",
         row.label, row.stack
     );
     Diagnostic::error(DiagnosticCode::DependentNotDeclared, Path::root(), message)
@@ -341,7 +342,7 @@ fn of_a_formation(row: &Row) -> Diagnostic {
 
 fn unsettled(row: &Row) -> Diagnostic {
     let message = format!(
-        "`{}` refers to what is replaced, and the outcome of an earlier call of it is not known",
+        "`{}` refers to a resource that is being replaced, and has an earlier call whose outcome is unknown",
         row.label
     );
     Diagnostic::error(DiagnosticCode::OutcomeUnknown, Path::root(), message)

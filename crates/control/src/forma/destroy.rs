@@ -86,7 +86,8 @@ impl DestroySelector {
             Self::Found(text) => {
                 let query = Query::parse(text, &DESTROYABLE)?;
                 if query.is_empty() {
-                    let message = "The query asks for nothing in particular, so everything would be destroyed. Name what is to go: `stack:NAME`.";
+                    let message = "The query has no filter, so everything would be destroyed. Specify what to \
+                         destroy: `stack:NAME`.";
                     return Err(ControlError::validation(message));
                 }
                 Ok(RowFilter::Found(query))
@@ -152,9 +153,9 @@ impl DestroySet {
 /// Nothing was destroyed, since this depends on it.
 fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
     let others = match what {
-        DestroySelector::Declared(_) => "that the forma does not declare depend on what it does",
-        DestroySelector::Stack(_) => "of other stacks depend on what this one has",
-        DestroySelector::Found(_) => "that the query does not find depend on what it does",
+        DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
+        DestroySelector::Stack(_) => "in other stacks depend on resources in this stack",
+        DestroySelector::Found(_) => "outside the query depend on resources that it matches",
     };
     let message = format!(
         "{} resource(s) {others}; nothing was destroyed. Destroy them too with --on-dependents cascade.",

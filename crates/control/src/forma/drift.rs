@@ -70,7 +70,8 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
     let named: Vec<String> =
         drift.iter().map(|it| format!("{} ({})", it.logical_id, it.resource_type)).collect();
     let message = format!(
-        "{} resource(s) changed since they were last applied: {}. Take the changes into the forma, or overwrite them with --force.",
+        "{} resource(s) changed since they were last applied: {}. Absorb the changes into the forma, or \
+         overwrite them with --force.",
         named.len(),
         named.join(", "),
     );
@@ -81,7 +82,9 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
-            found.push(error.hint("`drift --absorb` takes it into the forma, `--force` overwrites it"));
+            found.push(
+                error.hint("`drift --absorb` writes the change into the forma, `--force` overwrites it"),
+            );
         }
     }
     Err(ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned()))
@@ -109,7 +112,7 @@ fn told(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
         DriftFound::Unreadable(why) => {
             vec![(
                 None,
-                format!("whether `{label}` was changed since it was last applied is not known: {why}"),
+                format!("cannot tell whether `{label}` was changed since it was last applied: {why}"),
             )]
         }
     }

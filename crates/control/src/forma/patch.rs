@@ -95,9 +95,9 @@ fn changed(row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json>
 
 fn kept_by_hand(resource: &ResourceDesired, name: &str) -> Diagnostic {
     let message = format!(
-        "`{}.{name}` was changed out of band; this patch keeps the change, which then is no drift any more",
+        "`{}.{name}` was changed out of band; this patch keeps the change, so it no longer counts as drift",
         resource.label
     );
     Diagnostic::warning(DiagnosticCode::Drifted, resource.path.clone(), message)
-        .hint("to set it back, name it in the patch")
+        .hint("to revert it, set it in the patch")
 }

@@ -161,7 +161,8 @@ impl Control {
     ) -> Result<AppliedForma, ControlError> {
         let PlanFile { public, secrets, rest } = self.opened(&request.text)?;
         if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
-            let message = format!("The plan is of the project '{}', not of '{named}'.", public.project_id);
+            let message =
+                format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
             return Err(ControlError::validation(message));
         }
         let project = self.project_to_write(p, Some(&public.project_id), APPLY).await?;
@@ -204,19 +205,20 @@ impl Control {
 
     fn opened(&self, text: &str) -> Result<PlanFile, ControlError> {
         let refused = |why: &str| ControlError::validation(format!("The plan file can't be used: {why}."));
-        let mut document: Json = read_stored(text).map_err(|_| refused("it is no plan of Formwork"))?;
+        let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
         match format {
             Some(FORMAT) => {}
             Some(_) => return Err(refused("it was made by another version of Formwork; plan again")),
-            None => return Err(refused("it is no plan of Formwork")),
+            None => return Err(refused("it is not a Formwork plan")),
         }
         let edited = || refused("it was damaged or edited; plan again");
         let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
         if instance != self.key.id() {
             return Err(ControlError::new(
                 WireCode::SecretNotDecryptable,
-                "The plan file was made by another instance: only the one that made a plan can carry it out.",
+                "The plan file was made by another instance: only the instance that made a plan can apply \
+                 it.",
             ));
         }
         let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));

@@ -45,7 +45,8 @@ impl ReapedTargets {
     fn demand_none(self) -> Result<(), ControlError> {
         let Some(first) = self.0.first() else { return Ok(()) };
         let message = format!(
-            "The target '{first}' was reaped: it was out of reach for too long. Apply a forma that declares it to get its resources back."
+            "The target '{first}' was reaped: it was unreachable for too long. Apply a forma that declares \
+             it to manage its resources again."
         );
         Err(ControlError::new(WireCode::TargetReaped, message)
             .with_meta(serde_json::json!({ "targets": self.0 })))

@@ -71,7 +71,7 @@ pub(super) fn still_replaced(mut replacements: TargetReplacements, desired: &Des
 
 fn another_namespace(forma: &Forma, target: &Target, before: &str) -> Diagnostic {
     let message = format!(
-        "The target `{}` is of the namespace `{before}`, not of `{}`: what lives there would be nobody's",
+        "Cannot change the namespace of target `{}` from `{before}` to `{}`: its resources would be orphaned",
         target.label, target.namespace
     );
     let place = forma.source_map.place(&target.path);

@@ -118,7 +118,7 @@ fn misplaced(
     let error = |message| Diagnostic::error(DiagnosticCode::InvalidValue, path.key("Target"), message);
     let Some(needs) = needs else {
         let message =
-            || format!("`{label}` has a target, but a resource of type `{type_name}` lives at none");
+            || format!("`{label}` has a target, but a resource of type `{type_name}` does not accept one");
         return target.is_some().then(|| error(message()).hint("leave `target` out"));
     };
     let but = match target {
@@ -126,12 +126,12 @@ fn misplaced(
         Some(target) => {
             // That there is no such target is for the planner to say.
             let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;
-            format!("`{target}` is one of `{has}`")
+            format!("`{target}` is a target of `{has}`")
         }
     };
     let hint = match namespaces.iter().find(|(_, has)| has.eq_ignore_ascii_case(needs)) {
         Some((fitting, _)) => {
-            format!("set its `target` to `{fitting}`: without one it is at the forma's first")
+            format!("set its `target` to `{fitting}`: the default is the forma's first target")
         }
         None => format!("declare a target of `{needs}`"),
     };
@@ -217,7 +217,7 @@ fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
         let place =
             |resource: &ResourceDesired| desired.source_map.place(&resource.properties_path.join(path));
         let message = format!(
-            "`{}` and `{}` are one object: both have the {path} `{}`",
+            "`{}` and `{}` are the same object: both have the {path} `{}`",
             resource.label, other.label, key.2
         );
         let twice = Diagnostic::error(

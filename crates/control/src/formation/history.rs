@@ -150,7 +150,7 @@ impl Control {
     ) -> Result<TemplateInput, ControlError> {
         let Some(number) = revision else { return self.template_or_stored(input, existing) };
         if input.is_some() {
-            return Err(ControlError::validation("`template` and `revision` exclude each other"));
+            return Err(ControlError::validation("Pass either `template` or `revision`, not both"));
         }
         let Some(record) = existing else {
             return Err(ControlError::validation("`revision` needs a `formation_id`"));

@@ -41,7 +41,7 @@ pub(crate) fn taken_from_the_project(desired: &Desired) -> Vec<Diagnostic> {
     let inheriting = resources.filter(|resource| names_none(&resource.type_name, &resource.properties));
     let taken = inheriting.map(|resource| {
         let message = format!(
-            "'{}' names no {}: it takes the default model route of its project, which must have one",
+            "'{}' names no {}: it inherits the default model route of its project, which must have one",
             resource.label,
             bindings(&resource.type_name)
         );

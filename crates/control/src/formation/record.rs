@@ -211,7 +211,7 @@ pub(crate) fn open_template(key: &InstanceKey, id: &StackId, sealed: &Sealed) ->
     let refused = || {
         ControlError::new(
             WireCode::SecretNotDecryptable,
-            format!("The template of formation '{id}' can't be opened with this instance key."),
+            format!("The template of formation '{id}' cannot be decrypted with this instance key."),
         )
     };
     let opened = key.open(&template_aad(id), sealed).map_err(|_| refused())?;

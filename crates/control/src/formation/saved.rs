@@ -248,7 +248,7 @@ impl Control {
         let refused = || {
             ControlError::new(
                 WireCode::SecretNotDecryptable,
-                "The plan's secrets can't be opened with this instance key.",
+                "The plan's secrets cannot be decrypted with this instance key.",
             )
         };
         let opened = self.key.open(&aad(hash, slot), sealed).map_err(|_| refused())?;

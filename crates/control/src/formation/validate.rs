@@ -18,7 +18,7 @@ const VALIDATING: [&str; 4] = [
 ];
 
 const NOT_ASKED: &str =
-    "Handlers of custom types were not asked: that takes `formations:ValidateFormation` in a project.";
+    "Handlers of custom types were not called: that requires `formations:ValidateFormation` in a project.";
 
 /// What to validate.
 #[derive(Clone, Debug)]

@@ -141,7 +141,7 @@ impl Control {
         let observed = self.deployer.observe(p, project, &rows, &all).await?;
         // Our own changes are no drift. What was only observed meanwhile raises no revision.
         if !self.idle_rows(id).await?.iter().map(revision).eq(revisions) {
-            let message = format!("'{name}' was changed while it was looked at. Look again.");
+            let message = format!("'{name}' was changed during the drift check. Try again.");
             return Err(ControlError::new(WireCode::OperationInProgress, message));
         }
         if is_forma_stack(id) {

@@ -120,7 +120,7 @@ impl Control {
             check_name(name)?;
             if self.default_project.get() == Some(id) && name != DEFAULT {
                 return Err(ControlError::validation(
-                    "The default project keeps its name: requests that name no project are for it.",
+                    "The default project cannot be renamed: it serves requests that name no project.",
                 ));
             }
         }
@@ -159,7 +159,7 @@ impl Control {
         if self.default_project.get() == Some(id) {
             return Err(ControlError::new(
                 WireCode::Forbidden,
-                "The default project can't be deleted: requests that name no project are for it.",
+                "The default project cannot be deleted: it serves requests that name no project.",
             ));
         }
         let project = id.clone();

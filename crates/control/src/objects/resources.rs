@@ -441,8 +441,9 @@ impl Attempts {
         if error.code != WireCode::VersionConflict {
             return error;
         }
-        let message =
-            format!("Nothing was changed: others kept changing '{id}' at the same time. Try again later.");
+        let message = format!(
+            "Nothing was changed: other requests kept changing '{id}' at the same time. Try again later."
+        );
         ControlError::new(WireCode::RequestTimeout, message)
     }
 }

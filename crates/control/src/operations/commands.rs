@@ -300,7 +300,7 @@ impl Control {
         }
         if running.is_empty() {
             let message = match asked.query {
-                Some(_) => "No command that the query finds is in progress.",
+                Some(_) => "No command that matches the query is in progress.",
                 None => "No command of yours is in progress.",
             };
             return Err(ControlError::new(WireCode::ResourceNotFound, message));

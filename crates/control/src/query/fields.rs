@@ -58,7 +58,7 @@ pub(crate) const DESTROYABLE: Vocabulary = Vocabulary {
         text("label"),
         text("target"),
         text("native_id"),
-        of("managed", Values::Fixed("only what is managed is ever destroyed")),
+        of("managed", Values::Fixed("only managed resources can be destroyed")),
     ],
 };
 

@@ -36,7 +36,7 @@ impl SyntaxError {
 
     /// The error, its place being in this text.
     pub(super) fn of(self, text: &str) -> ControlError {
-        let message = "The query can't be understood.";
+        let message = "The query is invalid.";
         let (line, column) = position(text, self.at.start);
         let (end_line, end_column) = position(text, self.at.end);
         let place = Place { file: FILE.into(), line, column, end_line, end_column };
@@ -57,7 +57,7 @@ fn position(text: &str, at: usize) -> (u32, u32) {
 
 pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query, SyntaxError> {
     if text.len() > LONGEST {
-        let message = format!("A query has at most {LONGEST} bytes; this one has {}", text.len());
+        let message = format!("A query can have at most {LONGEST} bytes; this one has {}", text.len());
         return Err(SyntaxError::new(0..0, message));
     }
     let mut parser = Parser { text, at: 0, vocabulary };
@@ -71,7 +71,7 @@ pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query
         if terms.len() == MOST_TERMS {
             return Err(SyntaxError::new(
                 start..text.len(),
-                format!("A query has at most {MOST_TERMS} terms"),
+                format!("A query can have at most {MOST_TERMS} terms"),
             ));
         }
         terms.push(parser.term()?);
@@ -129,7 +129,7 @@ impl Parser<'_> {
     fn no_field(&self, word: &str, at: Range<usize>) -> SyntaxError {
         let mistake = SyntaxError::new(at, format!("`{word}` names no field: a term is `field:value`"));
         let mistake = match word {
-            "AND" | "and" => mistake.hint("all fields must pass anyway: leave it out"),
+            "AND" | "and" => mistake.hint("all fields must match anyway: leave it out"),
             "OR" | "or" => mistake.hint("terms of the same field are alternatives: `stack:a stack:b`"),
             "NOT" | "not" => mistake.hint("a `-` before a term excludes: `-stack:a`"),
             _ => mistake,
@@ -141,7 +141,7 @@ impl Parser<'_> {
         if let Some(field) = self.vocabulary.fields.iter().find(|field| field.name == name) {
             return match field.values {
                 Values::Fixed(why) => {
-                    Err(SyntaxError::new(at, format!("`{name}` can't be asked for here: {why}")))
+                    Err(SyntaxError::new(at, format!("`{name}` cannot be used in this query: {why}")))
                 }
                 _ => Ok(field),
             };
@@ -175,7 +175,7 @@ impl Parser<'_> {
         }
         match self.peek() {
             Some(letter) if !letter.is_whitespace() => {
-                let message = format!("`{letter}` stands right behind a quoted value");
+                let message = format!("unexpected `{letter}` after a quoted value");
                 let at = self.at..self.at + letter.len_utf8();
                 Err(SyntaxError::new(at, message).hint(r#"a quote within quotes is `\"`"#))
             }
@@ -201,14 +201,14 @@ impl Parser<'_> {
                 }
                 '\\' => self.next().ok_or_else(|| {
                     SyntaxError::new(here..self.text.len(), r"nothing follows this `\`")
-                        .hint(r"itself it is `\\`")
+                        .hint(r"for a literal backslash, write `\\`")
                 })?,
                 '?' => {
-                    return Err(SyntaxError::new(here..self.at, "`?` stands for no letter here")
-                        .hint(r"`*` stands for any text; a question mark itself is `\?`"));
+                    return Err(SyntaxError::new(here..self.at, "`?` is not a wildcard in queries")
+                        .hint(r"`*` matches any text; for a literal question mark, write `\?`"));
                 }
                 '"' => {
-                    return Err(SyntaxError::new(here..self.at, "a quote within a value")
+                    return Err(SyntaxError::new(here..self.at, "unexpected quote inside a value")
                         .hint(r#"quote all of the value, or write `\"`"#));
                 }
                 letter => letter,
@@ -221,13 +221,13 @@ impl Parser<'_> {
         let at = start..self.at;
         if at.is_empty() {
             return Err(SyntaxError::new(at, format!("`{field}:` has no value"))
-                .hint(format!("an empty one is `{field}:\"\"`")));
+                .hint(format!("for an empty value, write `{field}:\"\"`")));
         }
         if pattern.is_anything() {
-            return Err(SyntaxError::new(at, "a `*` alone passes everything").hint("leave the term out"));
+            return Err(SyntaxError::new(at, "a `*` alone matches everything").hint("leave the term out"));
         }
         if pattern.open() > MOST_OPEN {
-            return Err(SyntaxError::new(at, format!("a value has at most {MOST_OPEN} `*`")));
+            return Err(SyntaxError::new(at, format!("a value can have at most {MOST_OPEN} `*`")));
         }
         Ok(pattern)
     }
@@ -241,8 +241,8 @@ fn check(field: &Field, pattern: &Pattern, at: Range<usize>) -> Result<(), Synta
     }
     let name = field.name;
     let mistake = match pattern.exactly() {
-        Some(value) => SyntaxError::new(at, format!("`{name}` is never `{value}`")),
-        None => SyntaxError::new(at, format!("`{name}` is never like that")),
+        Some(value) => SyntaxError::new(at, format!("`{name}` cannot be `{value}`")),
+        None => SyntaxError::new(at, format!("no value of `{name}` matches this pattern")),
     };
     let hint = pattern.exactly().and_then(|value| Suggest::default().hint(value, values.iter().copied()));
     Err(SyntaxError { hint, note: Some(format!("values: {}", values.join(", "))), ..mistake })

@@ -130,17 +130,17 @@ fn mistakes_have_their_place_and_say_what_helps() {
         ("stack:a :b", "there is no field `` of resources", ""),
         ("stack:a stak:b", "there is no field `stak` of resources", "stak"),
         ("stack: label:b", "`stack:` has no value", ""),
-        ("stack:*", "a `*` alone passes everything", "*"),
-        ("stack:**", "a `*` alone passes everything", "**"),
-        ("stack:a?", "`?` stands for no letter here", "?"),
-        ("stack:a\"b\"", "a quote within a value", "\""),
+        ("stack:*", "a `*` alone matches everything", "*"),
+        ("stack:**", "a `*` alone matches everything", "**"),
+        ("stack:a?", "`?` is not a wildcard in queries", "?"),
+        ("stack:a\"b\"", "unexpected quote inside a value", "\""),
         ("é:ü stack:a", "there is no field `é` of resources", "é"),
         ("stack:a\n  label:\"b", "this quote is not closed", "\"b"),
         ("label:\"b\\", "this quote is not closed", "\"b\\"),
-        ("label:\"b\"c", "`c` stands right behind a quoted value", "c"),
+        ("label:\"b\"c", "unexpected `c` after a quoted value", "c"),
         ("label:b\\", r"nothing follows this `\`", "\\"),
-        ("managed:ture", "`managed` is never `ture`", "ture"),
-        ("managed:x*", "`managed` is never like that", "x*"),
+        ("managed:ture", "`managed` cannot be `ture`", "ture"),
+        ("managed:x*", "no value of `managed` matches this pattern", "x*"),
     ] {
         let (found, shown, ..) = mistake(text, &RESOURCES);
         assert_eq!((&*found, &*shown), (message, at), "{text}");
@@ -148,7 +148,7 @@ fn mistakes_have_their_place_and_say_what_helps() {
     assert_eq!(mistake("managed:ture", &RESOURCES).2, "did you mean `true`?");
     assert_eq!(
         mistake("managed:true", &DESTROYABLE).0,
-        "`managed` can't be asked for here: only what is managed is ever destroyed"
+        "`managed` cannot be used in this query: only managed resources can be destroyed"
     );
 }
 

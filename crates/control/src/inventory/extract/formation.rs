@@ -41,7 +41,8 @@ impl Control {
                 format!("the template of the formation `{}` can no longer be read", view.name)
             }
             [one, other, ..] => format!(
-                "a template is of one formation, but the query finds `{}` and `{}`: choose with `stack:NAME`",
+                "a template describes one formation, but the query matches `{}` and `{}`: choose with \
+                 `stack:NAME`",
                 one.doc.name, other.doc.name
             ),
         };
@@ -106,7 +107,7 @@ fn standalone(masked: &Json, declared: &Json, given: Option<&Json>) -> Option<(J
                 stack: None,
                 path: path.to_string(),
                 loss: Loss::Secret { flag: None },
-                message: format!("it is a secret: the parameter `{name}` keeps the one that it has"),
+                message: format!("it is a secret: the parameter `{name}` keeps its current value"),
             });
             json!({ "param": name })
         });

@@ -182,7 +182,7 @@ impl Writer<'_> {
             }
         };
         let Some(gave) = gave else { return Some(Value::Leaf(self.parameter(of.resource, at))) };
-        let why = "the template can't say what it refers to, so its value is there";
+        let why = "the template cannot express its reference, so the value is written instead";
         self.reports.push(of.resource.report(at.to_string(), Loss::Untyped, why));
         Some(Value::Plain(gave.clone()))
     }
