@@ -67,8 +67,9 @@ impl ResourceReader for TfvarsReader {
         let is_inside = |part| matches!(part, Component::Normal(_) | Component::CurDir);
         if !path.components().all(is_inside) {
             return Err(ReadError::InvalidUri(
-                "A path of variables is seen from the project's directory, and must not lead out of it."
-                    .to_owned(),
+                "The path of a variables file is relative to the project's directory, and must stay inside \
+                 it."
+                .to_owned(),
             ));
         }
         let text = match self.text(&path) {
@@ -89,7 +90,7 @@ fn refused(path: &Path, reason: &str) -> ReadError {
 /// The variables that a text sets.
 fn variables(text: &str) -> Result<Map<String, Value>, String> {
     if is_too_deep(text) {
-        return Err(format!("values are nested more than {DEEPEST} deep"));
+        return Err(format!("values are nested more than {DEEPEST} levels deep"));
     }
     let body = hcl::parse(text).map_err(|error| error.to_string().trim_end().to_owned())?;
     let mut variables = Map::new();
@@ -148,7 +149,7 @@ fn literal(expression: &Expression) -> Result<Value, &'static str> {
                     hcl::ObjectKey::Expression(key) => match literal(key)? {
                         Value::String(key) => key,
                         other @ (Value::Number(_) | Value::Bool(_)) => other.to_string(),
-                        _ => return Err("a key that is no text"),
+                        _ => return Err("a key that is not a string"),
                     },
                     _ => return Err("a key of another kind"),
                 };
@@ -175,7 +176,7 @@ fn literal(expression: &Expression) -> Result<Value, &'static str> {
 fn numeral(number: &Number) -> Result<Value, &'static str> {
     let whole = number.as_i64().map(Value::from).or_else(|| number.as_u64().map(Value::from));
     let float = || number.as_f64().and_then(serde_json::Number::from_f64).map(Value::Number);
-    whole.or_else(float).ok_or("a number that is none")
+    whole.or_else(float).ok_or("an invalid number")
 }
 
 /// A text in which nothing is filled in.
@@ -230,7 +231,7 @@ mod tests {
         assert!(variables("a = ").is_err() && variables("= 1").is_err());
         assert!(variables("a = 1\na = 2").is_err());
         let deep = format!("a = {}{}", "[".repeat(100_000), "]".repeat(100_000));
-        assert_eq!(variables(&deep).unwrap_err(), "values are nested more than 100 deep");
+        assert_eq!(variables(&deep).unwrap_err(), "values are nested more than 100 levels deep");
     }
 
     #[test]

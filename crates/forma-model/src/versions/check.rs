@@ -87,9 +87,9 @@ impl Known<'_> {
             if !with.is_empty() {
                 let (what, when) =
                     (field.as_deref().unwrap_or(type_name), in_words(&with, &api.manifest.versions));
-                let message = format!("`{what}` {when}; target `{}` speaks {}", resource.target, api.version);
+                let message = format!("`{what}` {when}; target `{}` uses {}", resource.target, api.version);
                 let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message);
-                found.push(lacking.hint("let the target speak such a version, or leave it out"));
+                found.push(lacking.hint("set the target to a version that has it, or leave it out"));
             }
         }
         Ok(found)
@@ -115,12 +115,14 @@ impl Known<'_> {
 
 /// The versions that have something, in words.
 fn in_words(with: &[String], all: &[String]) -> String {
-    let (Some(first), Some(last)) = (with.first(), with.last()) else { return "is in no version".to_owned() };
+    let (Some(first), Some(last)) = (with.first(), with.last()) else {
+        return "is not in any version".to_owned();
+    };
     let position = |version: &String| all.iter().position(|it| it == version).unwrap_or_default();
     let (from, to) = (position(first), position(last));
     match (with.len() == to - from + 1, from, to + 1 == all.len()) {
         (true, _, true) => format!("needs {first} or later"),
-        (true, 0, false) => format!("is there up to {last} only"),
+        (true, 0, false) => format!("is only available up to {last}"),
         _ => format!("is in {} only", with.join(", ")),
     }
 }
@@ -158,7 +160,7 @@ mod tests {
     fn versions_are_told_in_few_words() {
         let all = ["v1.9", "v1.10", "v1.11"].map(str::to_owned);
         assert_eq!(in_words(&all[1..], &all), "needs v1.10 or later");
-        assert_eq!(in_words(&all[..2], &all), "is there up to v1.10 only");
+        assert_eq!(in_words(&all[..2], &all), "is only available up to v1.10");
         assert_eq!(in_words(&[all[0].clone(), all[2].clone()], &all), "is in v1.9, v1.11 only");
         assert_eq!(in_words(&all[1..2], &all), "is in v1.10 only");
     }

@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 pub enum Pitfall {
     /// A module of the root has the name of one in a version's tree, so that whoever imports both gets longer names.
     #[error(
-        "`{root}` and `{versioned}` have the same name, so a forma that imports both must name them apart: call the one in the root `target.pkl`"
+        "`{root}` and `{versioned}` have the same name, so a forma that imports both must alias one: \
+         rename the one in the root to `target.pkl`"
     )]
     RootCollision {
         /// The module of the root.

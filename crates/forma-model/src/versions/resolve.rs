@@ -23,7 +23,8 @@ pub type Versions = BTreeMap<String, String>;
 pub enum VersionError {
     /// One package can be narrowed to one version only.
     #[error(
-        "the targets `{first}` and `{second}` of the namespace {namespace} speak different versions: `{first}` {first_version}, `{second}` {second_version}"
+        "the targets `{first}` and `{second}` of the namespace {namespace} use different versions: \
+         `{first}` {first_version}, `{second}` {second_version}"
     )]
     Conflict {
         /// The namespace.
@@ -38,7 +39,7 @@ pub enum VersionError {
         second_version: String,
     },
     /// The package has no modules for the version.
-    #[error("the target `{target}` speaks {version} of {namespace}, for which its package has no schema")]
+    #[error("the target `{target}` uses {version} of {namespace}, for which its package has no schema")]
     Unknown {
         /// The namespace.
         namespace: String,

@@ -34,7 +34,7 @@ struct File {
 
 /// The error for a malformed encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the places of the forma are not well formed")]
+#[error("the forma's source locations are malformed")]
 pub struct Malformed;
 
 /// The start and end of a name that there is not: those of no range.

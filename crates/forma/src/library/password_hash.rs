@@ -13,7 +13,7 @@ pub(super) fn hash(call: &Call) -> Result<Value, CallError> {
     let password = call.text("password")?;
     // bcrypt would leave out the rest without a word.
     if password.len() > 71 {
-        return Err(CallError::Failed("bcrypt takes passwords of at most 71 bytes".to_owned()));
+        return Err(CallError::Failed("bcrypt accepts passwords of at most 71 bytes".to_owned()));
     }
     let hash = bcrypt::hash(password, COST).map_err(|error| CallError::Failed(error.to_string()))?;
     Ok(json!({ "hash": hash }))

@@ -34,7 +34,8 @@ impl Walk<'_, '_, '_> {
                     (Some((one, _)), None) => one.clone(),
                     _ => {
                         return Err(format!(
-                            "There are several resources `{label}` of type `{type_name}` in the forma: say in which `stack` the reference's is"
+                            "There are several resources `{label}` of type `{type_name}` in the forma: set \
+                             `stack` on the reference"
                         ));
                     }
                 }
@@ -51,7 +52,8 @@ impl Walk<'_, '_, '_> {
                 let hint = Suggest::default().hint(label, sorted(candidates));
                 let hint = hint.map(|hint| format!(" ({hint})")).unwrap_or_default();
                 Err(format!(
-                    "There is no resource `{label}` of type `{type_name}` in the forma{hint}: say in which `stack` it is, if it is elsewhere"
+                    "There is no resource `{label}` of type `{type_name}` in the forma{hint}: if it is in \
+                     another stack, set `stack` on the reference"
                 ))
             }
         }
@@ -99,9 +101,9 @@ impl Walk<'_, '_, '_> {
             drawn_anew(&resource.properties, &mut Path::root(), drawn, &mut found);
             let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
-                let message = "A value by chance, which is another one each time the forma is applied";
+                let message = "This random value changes on every apply";
                 let warning = Diagnostic::warning(DiagnosticCode::UnstableValue, base.join(&path), message);
-                self.push_at(warning.hint("`.setOnce` keeps the first"));
+                self.push_at(warning.hint("add `.setOnce` to keep the first value"));
             }
         }
     }
@@ -244,9 +246,9 @@ impl Walk<'_, '_, '_> {
             let through = needs.get(target.label.as_str()).into_iter().flatten();
             for through in through.copied() {
                 let problem = if through == target.label.as_str() {
-                    "which is at this very target".to_owned()
+                    "on this same target".to_owned()
                 } else if needs.get(through).is_some_and(|needs| !needs.is_empty()) {
-                    format!("at the target `{through}`, whose own configuration comes from one")
+                    format!("on the target `{through}`, whose own configuration also comes from a resource")
                 } else {
                     continue;
                 };

@@ -239,6 +239,6 @@ fn flag(session: &mut Session<'_, '_>, hint: Handle, name: &str) -> Result<bool,
 pub(super) fn text(session: &mut Session<'_, '_>, value: Handle) -> Result<Arc<str>, Stop> {
     match session.view(value)? {
         View::String(text) => Ok(text),
-        _ => Err(Stop::unexpected("a text")),
+        _ => Err(Stop::unexpected("a string")),
     }
 }

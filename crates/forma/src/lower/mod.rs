@@ -55,10 +55,10 @@ pub enum FormaError {
     #[error("the module neither amends nor extends `@formae/forma.pkl`, so it declares nothing")]
     NotAForma,
     /// What it declares is wrong.
-    #[error("the forma has {} mistakes", .0.found.error_count())]
+    #[error("the forma has {} error(s)", .0.found.error_count())]
     Invalid(Box<Invalid>),
     /// The module's version of the vocabulary isn't one that this program knows.
-    #[error("`{what}` of the `formae` package that the module uses isn't what this program knows")]
+    #[error("`{what}` in the module's `formae` package is not compatible with this Formwork")]
     Vocabulary {
         /// The part of the vocabulary.
         what: &'static str,

@@ -36,7 +36,7 @@ impl Walk<'_, '_, '_> {
         // A value that is not of its type is wrong where it is given, and one that is missing where it is to be
         // given; where the vocabulary refuses something, its own lines say nothing.
         let words = match error.code {
-            ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated => Some("demanded here"),
+            ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated => Some("required here"),
             ErrorCode::UndefinedValue => Some("declared here"),
             _ => None,
         };
@@ -81,9 +81,9 @@ pub(super) fn told(error: &Error) -> Diagnostic {
     let mut lines = error.message.trim_end().lines().chain(hint);
     let message = lines.next().unwrap_or_default();
     if let Some(name) = unread_property(message) {
-        let message = format!("The property `{name}` must be given, and has no value");
+        let message = format!("The property `{name}` is required, but has no value");
         return Diagnostic::error(DiagnosticCode::EvaluationFailed, Path::root(), message)
-            .hint(format!("give it with `-p {name}=VALUE`"));
+            .hint(format!("pass it with `-p {name}=VALUE`"));
     }
     let (code, lacking) = match error.code {
         ErrorCode::Syntax => (DiagnosticCode::SyntaxError, None),
@@ -92,7 +92,7 @@ pub(super) fn told(error: &Error) -> Diagnostic {
     };
     let mut diagnostic = Diagnostic::error(code, Path::root(), lacking.unwrap_or_else(|| message.to_owned()));
     if error.code == ErrorCode::TypeMismatch && wants_reference(message) {
-        diagnostic = diagnostic.hint("refer to it: put `.res` behind its name");
+        diagnostic = diagnostic.hint("to refer to it, add `.res` after its name");
     }
     for line in lines.map(str::trim).filter(|line| !line.is_empty()).take(MOST_NOTES) {
         diagnostic = diagnostic.note(line);
@@ -109,7 +109,7 @@ fn unread_property(message: &str) -> Option<&str> {
 fn lacking(message: &str) -> Option<String> {
     let rest = message.strip_prefix("Tried to read property `")?;
     let (name, rest) = rest.split_once('`')?;
-    (rest == " but its value is undefined.").then(|| format!("`{name}` must be given, and has no value"))
+    (rest == " but its value is undefined.").then(|| format!("`{name}` is required, but has no value"))
 }
 
 /// Whether a stack, a target or the like stands where a reference to one is wanted.

@@ -62,7 +62,7 @@ impl Walk<'_, '_, '_> {
     /// A value as it is sent. What of it can't be evaluated is reported, and null in its place.
     pub(super) fn value(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
         if at.depth > DEEPEST {
-            let message = format!("A value is nested more than {DEEPEST} deep");
+            let message = format!("A value is nested more than {DEEPEST} levels deep");
             self.report(at.span, DiagnosticCode::InputTooLarge, message);
             return Ok(Lowered::null(at.span));
         }
@@ -81,7 +81,7 @@ impl Walk<'_, '_, '_> {
             }
             View::Other => {
                 let class = self.session.class_of(value)?;
-                let message = format!("A `{}` can't be sent: make it a number or a text", class.name);
+                let message = format!("A `{}` can't be sent: convert it to a number or a string", class.name);
                 self.report(at.span, DiagnosticCode::WrongType, message);
                 Lowered::null(at.span)
             }
@@ -99,7 +99,8 @@ impl Walk<'_, '_, '_> {
     /// Lowers a string. A reference inside it is an error unless it was embedded.
     fn text(&mut self, text: &str, at: At) -> Lowered {
         if references::has_frame(text) {
-            let message = "A reference stands within a text: use `formae.embed(…)`, for which the property must accept a `formae.Embedded`";
+            let message = "A reference is inside a string: use `formae.embed(…)`, for which the property must accept \
+                 a `formae.Embedded`";
             self.report(at.span, DiagnosticCode::MisplacedExpression, message);
             return Lowered::null(at.span);
         }
@@ -128,7 +129,7 @@ impl Walk<'_, '_, '_> {
             return Ok(Some(text));
         }
         let shown = self.session.text_of(key)?;
-        self.report(at.span, DiagnosticCode::WrongType, format!("The key `{shown}` must be a text"));
+        self.report(at.span, DiagnosticCode::WrongType, format!("The key `{shown}` must be a string"));
         Ok(None)
     }
 

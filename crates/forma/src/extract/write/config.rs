@@ -36,7 +36,7 @@ impl Values<'_, '_> {
             if let Some(code) = self.reaping(reaping) {
                 members.push(Member::property("reap", code));
             } else {
-                let message = "how its resources are given up is not known".to_owned();
+                let message = "its `reap` setting is not recognised".to_owned();
                 self.lost(&["Reaping".to_owned()], Loss::PropertyLeftOut, message);
             }
         }
@@ -54,13 +54,11 @@ impl Values<'_, '_> {
         let open = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
         let Written { code, mut notes } =
             self.within("Config", |values| values.entries(config, &open, false, At::default()))?;
-        notes.push(
-            "This is the configuration as it is sent: no class of it is known that says the same.".to_owned(),
-        );
+        notes.push("This is the raw configuration: no known class produces the same values.".to_owned());
         self.lost(
             &["Config".to_owned()],
             Loss::Untyped,
-            "its configuration can't be told by its class".to_owned(),
+            "its configuration cannot be expressed with its class".to_owned(),
         );
         members.push(Member { notes, what: What::Property("config".into(), code) });
         Ok(members)

@@ -242,7 +242,7 @@ impl Writing<'_, '_> {
             });
             reports.extend(of_place(label, &found));
             let is_new = places.new.as_ref() == Some(label);
-            let note = "Nobody was in charge of the resources in this stack: give it a name.".to_owned();
+            let note = "The resources in this stack were unmanaged: give the stack a name.".to_owned();
             let notes = if is_new { vec![note] } else { Vec::new() };
             declared.push(Declaration { symbol: self.known.stacks[label], kind: Kind::Stack, notes, code });
         }
@@ -260,7 +260,7 @@ impl Writing<'_, '_> {
             let mut notes = Vec::new();
             let code = code.unwrap_or_else(|lack| {
                 notes.push(format!(
-                    "It is named as existing already, since it can't be told: {}.",
+                    "It is referenced as existing, because it cannot be declared: {}.",
                     lack.message
                 ));
                 reports.push(of(label, lack));

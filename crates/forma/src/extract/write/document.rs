@@ -110,7 +110,7 @@ fn report_secrets(resource: &FoundResource, reports: &mut Vec<Report>) {
             leaf => *leaf == ObservedLeaf::Secret,
         };
         if is_secret {
-            let message = "it is a secret: the resource keeps the one that it has";
+            let message = "it is a secret: the resource keeps its current value";
             reports.push(resource.report(path.to_string(), Loss::Secret { flag: None }, message));
         }
     });

@@ -61,7 +61,7 @@ pub(super) fn laid_out(
             stack: None,
             path: String::new(),
             loss: Loss::Untyped,
-            message: "the file is not laid out, since the formatter does not take it".to_owned(),
+            message: "the file is not formatted, because the formatter rejected it".to_owned(),
         });
         ExtractedFile { path, text }
     };

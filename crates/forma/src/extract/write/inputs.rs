@@ -54,7 +54,7 @@ impl Values<'_, '_> {
             };
             let written = self.within(&key, |values| {
                 let input = without(value, prefix, suffix)
-                    .ok_or_else(|| Lack::new("its class can't give this value"))?;
+                    .ok_or_else(|| Lack::new("its class cannot produce this value"))?;
                 values.write(&untold(&input, takes), takes, within)
             })?;
             body.push(Member {

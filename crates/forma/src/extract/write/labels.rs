@@ -61,7 +61,7 @@ fn tell_apart(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
         resource.label = numbered(base, numbers.entry(base).or_insert(1), |it| !taken.contains(it));
         taken.insert(resource.label.clone());
         let mut message =
-            format!("it is called `{}`, since labels must be unique and not empty", resource.label);
+            format!("it is labelled `{}`, since labels must be unique and not empty", resource.label);
         // Discovery does not know it by its new label: without its id as the alias it would be created again.
         if let Some(id) = found.native_id.as_ref().filter(|_| found.managed_stack().is_none()) {
             if taken.insert(id.to_string()) {

@@ -53,7 +53,7 @@ impl Values<'_, '_> {
                 values.entries(&members, open, infers, at)
             }
         });
-        written.unwrap_or_else(|| Err(Lack::new("its type does not take an object with these keys")))
+        written.unwrap_or_else(|| Err(Lack::new("its type does not accept an object with these keys")))
     }
 
     fn of_class(&mut self, members: &Members, class: Class<'_>, infers: bool, at: At) -> Writing {
@@ -288,7 +288,7 @@ fn measured(value: &Observed) -> Result<Code, Lack> {
 fn parsed(value: &Observed) -> Result<Observed, Lack> {
     let text = value.as_plain().and_then(Json::as_str);
     let parsed = text.and_then(|text| serde_json::from_str(text).ok());
-    parsed.map(Observed::Plain).ok_or_else(|| Lack::new("it is no text in JSON, as its type sends it"))
+    parsed.map(Observed::Plain).ok_or_else(|| Lack::new("it is not a JSON string, which its type sends"))
 }
 
 /// An object of texts in base64 as what they say.
@@ -303,7 +303,7 @@ fn decoded(value: &Observed) -> Result<Observed, Lack> {
     });
     decoded
         .map(|members| Observed::Plain(Json::Object(members)))
-        .ok_or_else(|| Lack::new("its texts are not in base64, as its type sends them"))
+        .ok_or_else(|| Lack::new("its strings are not in base64, which its type sends"))
 }
 
 /// A text as the number that it was made of, where no text can be.
@@ -327,5 +327,5 @@ fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Lack> {
     object
         .filter(|object| Some(object.len()) == count)
         .map(Observed::object)
-        .ok_or_else(|| Lack::new("it is no list of keys and values, as its type sends it"))
+        .ok_or_else(|| Lack::new("it is not a list of keys and values, which its type sends"))
 }

@@ -62,12 +62,12 @@ impl Values<'_, '_> {
         let takes_references = takes(shape, &[Kind::Reference]);
         let why = match self.referred(to) {
             Ok(written) if takes_references => return Ok(written),
-            Ok(_) => format!("It was a reference to `{to}`, which its type does not take."),
+            Ok(_) => format!("It was a reference to `{to}`, which its type does not accept."),
             Err(lack) => lack,
         };
         let Some(gave) = gave.filter(|_| to.visibility == Visibility::Clear) else {
             return Err(Lack::new(format!(
-                "it refers to `{to}`, which can't be said, and its value is not known"
+                "it refers to `{to}`, which cannot be expressed, and its value is not known"
             )));
         };
         let at = At::default();
@@ -87,7 +87,9 @@ impl Values<'_, '_> {
         match (self.template(parts, shape), gave) {
             (Err(_), Some(gave)) => {
                 let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
-                written.notes.push("It was a text with references, which can't be said here.".to_owned());
+                written
+                    .notes
+                    .push("It was a string with references, which cannot be expressed here.".to_owned());
                 Ok(written)
             }
             (written, _) => written,
@@ -96,7 +98,7 @@ impl Values<'_, '_> {
 
     fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> Writing {
         if !takes(shape, &[Kind::Embedded]) {
-            return Err(Lack::new("it is a text with references in it, which its type does not take"));
+            return Err(Lack::new("it is a string with references, which its type does not accept"));
         }
         let mut pieces = Vec::with_capacity(parts.len());
         let mut notes = Vec::new();
@@ -144,7 +146,7 @@ impl Values<'_, '_> {
             RefPath::NativeId if type_name.is_some_and(|it| platform::has(it.as_str())) => {
                 &Path::of([platform::ID])
             }
-            _ => return Err(format!("It was a reference to `{to}`, which a forma can't say.")),
+            _ => return Err(format!("It was a reference to `{to}`, which a forma cannot express.")),
         };
         let found = self.known.resource(stack, type_name.map(TypeName::as_str), label.as_str());
         if let Some(position) = found {

@@ -8,7 +8,7 @@ use crate::Safeguards;
 use formwork_model::{Json, ReplaceOrder};
 
 /// Why a resource is left out whose type says `extractable = false`.
-pub(super) const NOT_EXTRACTABLE: &str = "its type is not extracted, as its schema says";
+pub(super) const NOT_EXTRACTABLE: &str = "its schema marks its type as not extractable";
 
 /// What of a resource its class does not decide.
 pub(super) struct Head<'h> {
@@ -25,7 +25,7 @@ impl Values<'_, '_> {
     pub(super) fn resource_of(&mut self, resource: &FoundResource, head: &Head<'_>) -> Result<Code, Lack> {
         let properties = resource.properties.members();
         let Some(properties) = properties.or_else(|| is_nothing(&resource.properties).then(Vec::new)) else {
-            return Err(Lack::new("its properties are no object"));
+            return Err(Lack::new("its properties are not an object"));
         };
         let mut lack = None;
         for class in self.index.of_resource(resource) {

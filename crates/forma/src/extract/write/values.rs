@@ -139,7 +139,7 @@ impl Values<'_, '_> {
     /// A value as an expression that its place takes.
     pub(super) fn write(&mut self, value: &Observed, shape: &TypeShape, at: At) -> Writing {
         if at.depth > DEEPEST {
-            return Err(Lack::new(format!("it is nested more than {DEEPEST} deep")));
+            return Err(Lack::new(format!("it is nested more than {DEEPEST} levels deep")));
         }
         match value {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, false, at),
@@ -159,7 +159,7 @@ impl Values<'_, '_> {
             }
             Observed::Plain(Json::Number(number)) => number_of(number, shape).map(Into::into),
             Observed::Plain(Json::String(text)) => self.text(text, shape),
-            Observed::Plain(Json::Bool(_)) => Err(Lack::new("its type does not take a truth value")),
+            Observed::Plain(Json::Bool(_)) => Err(Lack::new("its type does not accept a boolean")),
         }
     }
 
@@ -251,7 +251,7 @@ impl Values<'_, '_> {
         if takes(shape, &[Kind::Embedded]) {
             return Ok(self.formae("embed", Code::text(text)).into());
         }
-        Err(Lack::new("its type does not take this text"))
+        Err(Lack::new("its type does not accept this string"))
     }
 
     /// What stands for a secret.
@@ -266,20 +266,20 @@ impl Values<'_, '_> {
         }
         let (code, flag, note) = if holds && keeps {
             let kept = self.formae("value", Code::text("")).member("opaque").member("hashed");
-            (kept, None, "A secret: the resource keeps the one that it has.".to_owned())
+            (kept, None, "A secret: the resource keeps its current value.".to_owned())
         } else {
             let flag = self.flag();
             let read = Code::Read(format!("prop:{flag}").into());
             let wraps = holds && (once || at.secret || !at.write_only || !is_text);
             let code = if wraps { self.formae("value", read).member("opaque") } else { read };
-            let note = format!("A secret, which is not in here: give it with `-p {flag}=…`.");
+            let note = format!("A secret, which is not included: pass it with `-p {flag}=…`.");
             (code, Some(flag), note)
         };
         let code = if once && holds { code.member("setOnce") } else { code };
         self.lost(
             &[],
             Loss::Secret { flag },
-            "it is a secret, so that a placeholder is in its place".to_owned(),
+            "it is a secret, so a placeholder is written instead".to_owned(),
         );
         Ok(Written { code, notes: vec![note] })
     }
@@ -333,7 +333,7 @@ impl Values<'_, '_> {
             }
             _ => values.items(&items, alternative, at),
         });
-        written.unwrap_or_else(|| Err(Lack::new("its type does not take this list")))
+        written.unwrap_or_else(|| Err(Lack::new("its type does not accept this list")))
     }
 
     fn items(&mut self, items: &[Observed], alternative: &Alternative, at: At) -> Writing {
@@ -430,7 +430,7 @@ pub(super) fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Resul
     match number.as_f64() {
         Some(_) if number.is_u64() && !number.is_i64() => Err(Lack::new("the number is too large")),
         Some(float) if takes(shape, &[Kind::Float, Kind::Number, Kind::Other]) => Ok(Code::Float(float)),
-        _ => Err(Lack::new("its type does not take this number")),
+        _ => Err(Lack::new("its type does not accept this number")),
     }
 }
 

@@ -151,9 +151,9 @@ fn one_resource_that_cannot_be_written_is_reported_and_the_rest_comes_out() {
     assert_eq!(
         told,
         [
-            ("unextractable", "its type is not extracted, as its schema says"),
+            ("unextractable", "its schema marks its type as not extractable"),
             ("strange", "no schema has its type `CLOUD::NONE::Such`"),
-            ("part", "its type does not take this text"),
+            ("part", "its type does not accept this string"),
         ]
     );
     assert!(about_resources.clone().all(|it| it.loss == Loss::LeftOut));
@@ -199,10 +199,12 @@ fn a_property_that_cannot_be_written_is_noted_and_reported() {
     let report = written.reports.iter().find(|it| it.label == "m").unwrap();
     assert_eq!((&report.loss, &*report.path), (&Loss::PropertyLeftOut, "binaryData"));
     assert!(
-        written.files[0].text.contains("// `binaryData` keeps its stored value: its texts are not in base64")
+        written.files[0]
+            .text
+            .contains("// `binaryData` keeps its stored value: its strings are not in base64")
     );
     world.resources[0].stack = None;
-    assert!(world.text().contains("// `binaryData` is left out: its texts are not in base64"));
+    assert!(world.text().contains("// `binaryData` is left out: its strings are not in base64"));
 }
 
 #[test]
@@ -241,7 +243,7 @@ fn things_that_nobody_is_in_charge_of_come_into_a_new_stack_with_labels_of_their
     let written = world.written(Split::None);
     let text = &written.files[0].text;
     assert!(text.contains("label = \"same\"") && text.contains("label = \"same_2\""), "{text}");
-    assert!(text.contains("// Nobody was in charge of the resources in this stack"), "{text}");
+    assert!(text.contains("// The resources in this stack were unmanaged"), "{text}");
     assert!(written.reports.iter().any(|it| it.loss == Loss::Renamed));
     assert_eq!(world.lowered(&written).resources.len(), 2);
 }
