@@ -238,7 +238,8 @@ impl HandlerPlugin {
             let within = LONGEST_LOOK.min(self.custom.handler.timeout);
             let found = self.look(context, &id, within).await;
             // Its words could repeat a secret that it was just sent, so they are not logged.
-            let log = || tracing::info!(resource_type = %self.custom.name, "what was made could not be read");
+            let log =
+                || tracing::info!(resource_type = %self.custom.name, "the created object could not be read");
             found.inspect_err(|_| log()).ok()
         } else {
             None

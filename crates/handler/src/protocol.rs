@@ -74,7 +74,7 @@ pub(crate) fn accepted(reply: &Reply) -> Result<Answer, Reason> {
         return Ok(Answer::new());
     }
     match serde_json::from_slice(&reply.body) {
-        Ok(value) if holds_nul(&value) => Err(unclear("response body held the character U+0000")),
+        Ok(value) if holds_nul(&value) => Err(unclear("response body contained the character U+0000")),
         Ok(Json::Object(answer)) => Ok(answer),
         Ok(_) => Err(unclear("response body was not a JSON object")),
         Err(_) => Err(unclear("response body was not JSON")),
@@ -141,7 +141,7 @@ pub(crate) fn made(mut answer: Answer) -> Result<Made, Reason> {
         return Err(unclear("response did not carry a `physical_resource_id`"));
     };
     if id.len() > LONGEST_ID || id.contains(char::is_control) {
-        return Err(unclear("response carried a `physical_resource_id` that is no usable id"));
+        return Err(unclear("response carried a `physical_resource_id` that is not a usable id"));
     }
     Ok(Made { id: NativeId::from(id), outputs: outputs(&mut answer) })
 }
@@ -301,7 +301,7 @@ mod tests {
         Unknown: response body was not a JSON object
         Unknown: response body was not a JSON object
         Unknown: response body was not JSON
-        Unknown: response body held the character U+0000
+        Unknown: response body contained the character U+0000
         ");
     }
 
@@ -327,9 +327,9 @@ mod tests {
             let reason = made_of(value).expect_err("no id");
             assert_eq!((reason.detail.as_str(), reason.effect), (none, Effect::Unknown));
         }
-        let unusable = "response carried a `physical_resource_id` that is no usable id";
+        let unusable = "response carried a `physical_resource_id` that is not a usable id";
         for id in ["x".repeat(LONGEST_ID + 1), "a\nb".to_owned()] {
-            let reason = made_of(json!({ "physical_resource_id": id })).expect_err("no usable id");
+            let reason = made_of(json!({ "physical_resource_id": id })).expect_err("not a usable id");
             assert_eq!(reason.detail, unusable);
         }
     }

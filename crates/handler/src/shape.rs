@@ -134,11 +134,11 @@ impl Shape {
             Verdict::Unfit(Faults::Untold) if !known.unknown().is_empty() => return Vec::new(),
             Verdict::Unfit(Faults::Untold) => {
                 return vec![Violation::of_all(
-                    "are not what its schema takes; they are too large to say where",
+                    "do not match the type's schema; they are too large to locate the error",
                 )];
             }
             Verdict::TooLarge => {
-                return vec![Violation::of_all("are too large to check them by their schema")];
+                return vec![Violation::of_all("are too large to validate against the type's schema")];
             }
         };
         let certain = found.into_iter().filter(|error| is_certain(error, known.unknown()));

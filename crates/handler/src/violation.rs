@@ -53,12 +53,13 @@ impl Violation {
                 one(at, DiagnosticCode::InvalidValue, message)
             }
             ValidationErrorKind::AnyOf { .. } | ValidationErrorKind::OneOfNotValid { .. } => {
-                let message = format!("{} has none of the forms that its schema allows", place(&at));
+                let message =
+                    format!("{} matches none of the alternatives that its schema allows", place(&at));
                 one(at, DiagnosticCode::InvalidValue, message)
             }
             ValidationErrorKind::OneOfMultipleValid { .. } => {
                 let message =
-                    format!("{} has several of the forms of which its schema allows one", place(&at));
+                    format!("{} matches several alternatives, but its schema allows only one", place(&at));
                 one(at, DiagnosticCode::InvalidValue, message)
             }
             _ => {
