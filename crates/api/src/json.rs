@@ -37,13 +37,13 @@ pub enum JsonProblem {
         limit: usize,
     },
     /// One key stands twice in one object.
-    #[error("the key `{key}` stands twice in one object")]
+    #[error("the key `{key}` appears twice in one object")]
     DuplicateKey {
         /// The key, shortened where it is long.
         key: String,
     },
     /// A text holds U+0000, which not every store can keep.
-    #[error("a text holds the character U+0000, which can't be kept")]
+    #[error("a string contains the character U+0000, which cannot be stored")]
     Nul,
     /// An integer that would lose digits.
     #[error("an integer does not fit into 64 bits; quote it to keep it as a string")]

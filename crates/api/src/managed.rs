@@ -29,9 +29,6 @@ impl ManagedBy {
 
     /// What to tell whoever deleted it there.
     pub fn deleted(&self) -> String {
-        format!(
-            "This resource was managed by formation {}: the next deploy makes it again.",
-            self.formation_id
-        )
+        format!("This resource was managed by formation {}: the next deploy recreates it.", self.formation_id)
     }
 }

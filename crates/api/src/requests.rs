@@ -44,7 +44,7 @@ fn template<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Json, D::Error
         Json::Number(_) => Unexpected::Other("number"),
         Json::Array(_) => Unexpected::Seq,
     };
-    Err(D::Error::invalid_type(unexpected, &"an object or a text"))
+    Err(D::Error::invalid_type(unexpected, &"an object or a string"))
 }
 
 /// Reads what [`optional_template_schema`] says.

@@ -36,7 +36,7 @@ impl<'de> Deserialize<'de> for Time {
         let text = String::deserialize(deserializer)?;
         let moment: jiff::Timestamp = text
             .parse()
-            .map_err(|_| de::Error::custom("expected a moment such as 2026-01-01T00:00:00.000Z"))?;
+            .map_err(|_| de::Error::custom("expected a timestamp such as 2026-01-01T00:00:00.000Z"))?;
         Ok(Self(Timestamp(moment.as_millisecond())))
     }
 }

@@ -40,7 +40,7 @@ pub enum EndpointError {
         url: String,
     },
     /// The URL holds a user or password, which would be sent and logged in the clear.
-    #[error("a server's URL must not hold a user name or password")]
+    #[error("a server's URL must not contain a user name or password")]
     Credentials,
     /// It is no such URL at all.
     #[error("`{url}` is not the URL of a server")]

@@ -36,7 +36,7 @@ pub enum TransportError {
         source: std::io::Error,
     },
     /// It is not known who would answer.
-    #[error("there is no server to ask")]
+    #[error("cannot locate a server")]
     Locate {
         /// Why.
         source: Box<dyn std::error::Error + Send + Sync>,
@@ -50,19 +50,19 @@ pub enum TransportError {
         source: Box<dyn std::error::Error + Send + Sync>,
     },
     /// The server did not answer in time. Whether the request had an effect is not known.
-    #[error("the server did not answer within {} s", after.as_secs())]
+    #[error("the server did not respond within {} s", after.as_secs())]
     Timeout {
         /// How long it was waited for.
         after: Duration,
     },
     /// The answer is larger than the client takes.
-    #[error("the answer is larger than {limit} bytes")]
+    #[error("the response is larger than {limit} bytes")]
     TooLarge {
         /// How large it may be.
         limit: usize,
     },
     /// The answer is not JSON.
-    #[error("the answer (HTTP {status}) is not JSON: is this a Formwork server?")]
+    #[error("the response (HTTP {status}) is not JSON: is this a Formwork server?")]
     NotJson {
         /// The HTTP status.
         status: u16,
@@ -70,7 +70,7 @@ pub enum TransportError {
         source: JsonError,
     },
     /// The answer is JSON, but not what this route answers.
-    #[error("the answer (HTTP {status}) does not have the expected shape")]
+    #[error("the response (HTTP {status}) does not have the expected shape")]
     Unexpected {
         /// The HTTP status.
         status: u16,

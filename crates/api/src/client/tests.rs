@@ -88,11 +88,11 @@ async fn answers_of_something_else_are_transport_errors() {
         shown.push(client.get_project("p").await.expect_err("not understood").to_string());
     }
     insta::assert_snapshot!(shown.join("\n"), @r"
-    the answer (HTTP 200) is not JSON: is this a Formwork server?
-    the answer (HTTP 502) is not JSON: is this a Formwork server?
-    the answer (HTTP 200) does not have the expected shape
-    the answer (HTTP 302) does not have the expected shape
-    the answer (HTTP 404) does not have the expected shape
+    the response (HTTP 200) is not JSON: is this a Formwork server?
+    the response (HTTP 502) is not JSON: is this a Formwork server?
+    the response (HTTP 200) does not have the expected shape
+    the response (HTTP 302) does not have the expected shape
+    the response (HTTP 404) does not have the expected shape
     ");
 }
 
