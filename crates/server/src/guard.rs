@@ -121,7 +121,7 @@ pub(crate) async fn admit(
 fn path_without_nul(uri: &Uri) -> Result<(), ApiFailure> {
     let Some(place) = uri.path().find("%00") else { return Ok(()) };
     let segment = uri.path()[..place].matches('/').count();
-    Err(ApiFailure::validation(format!("Segment {segment} of the path holds the character U+0000"))
+    Err(ApiFailure::validation(format!("Segment {segment} of the path contains the character U+0000"))
         .meta(serde_json::json!({ "segment": segment })))
 }
 
@@ -142,7 +142,7 @@ where
     };
     tokio::time::timeout(within, answered).await.unwrap_or_else(|_| {
         let message = if writes {
-            "The request took too long. It goes on, and may still take effect: read what it was to change \
+            "The request took too long. It is still running and may take effect: check the current state \
              before you send it again."
         } else {
             "The request took too long"

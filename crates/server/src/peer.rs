@@ -43,7 +43,7 @@ impl<S: Sync> FromRequestParts<S> for Peer {
 
     async fn from_request_parts(parts: &mut Parts, _state: &S) -> Result<Self, ApiFailure> {
         let peer = parts.extensions.get::<Self>().copied();
-        peer.ok_or_else(|| ApiFailure::internal("nobody said where the request comes from"))
+        peer.ok_or_else(|| ApiFailure::internal("the request has no peer address"))
     }
 }
 

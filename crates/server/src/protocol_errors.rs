@@ -128,9 +128,9 @@ fn worded(head: &[u8]) -> Option<Bytes> {
     let status = head.strip_prefix(b"HTTP/1.1 ")?.get(..3)?;
     let status = StatusCode::from_bytes(status).ok().filter(StatusCode::is_client_error)?;
     let message = match status {
-        StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE => "The head of the request is too large",
+        StatusCode::REQUEST_HEADER_FIELDS_TOO_LARGE => "The request's headers are too large",
         StatusCode::URI_TOO_LONG => "The path and query of the request are too long",
-        _ => "The request is not HTTP/1.1 as it should be",
+        _ => "The request is not valid HTTP/1.1",
     };
     let error = ErrorDetail {
         code: WireCode::RequestRejected.as_str().to_owned(),

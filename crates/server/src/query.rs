@@ -29,7 +29,7 @@ impl Query {
         for (name, value) in pairs.0 {
             if value.contains('\0') {
                 return Err(ApiFailure::validation(format!(
-                    "`{name}` in the query holds the character U+0000"
+                    "`{name}` in the query contains the character U+0000"
                 ))
                 .meta(serde_json::json!({ "parameter": name })));
             }

@@ -66,5 +66,5 @@ async fn no_such_route() -> ApiFailure {
 }
 
 async fn no_such_method() -> ApiFailure {
-    ApiFailure::rejected(StatusCode::METHOD_NOT_ALLOWED, "The route does not have this method.")
+    ApiFailure::rejected(StatusCode::METHOD_NOT_ALLOWED, "The route does not support this method.")
 }

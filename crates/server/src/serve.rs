@@ -73,7 +73,8 @@ impl ListenError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::NotLoopback { .. } => Some(
-                "make a user first (`create-user --role admin`), or listen on `127.0.0.1`; either way, put a proxy with TLS in front",
+                "create a user first (`create-user --role admin`), or listen on `127.0.0.1`; either way, \
+                 put a proxy with TLS in front",
             ),
             Self::InUse { .. } => Some("stop the other server, or listen elsewhere"),
             Self::NotASocket { .. } | Self::Io { .. } => None,
@@ -221,7 +222,7 @@ impl Serving {
                         connections.spawn(self.clone().connection(stream, peer, place));
                     }
                     (Err(error), _) => {
-                        tracing::warn!(error = &error as &dyn std::error::Error, "cannot accept");
+                        tracing::warn!(error = &error as &dyn std::error::Error, "cannot accept a connection");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
                     }
                     (_, Err(_)) => break,

@@ -101,7 +101,7 @@ async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Requ
             CancelSelector::Found(CommandQuery { project_id: body.project_id.map(ProjectId::from), query })
         }
         (Some(_), Some(_)) => {
-            return Err(ApiFailure::validation("To cancel takes one of `command_id` and `query`"));
+            return Err(ApiFailure::validation("Pass either `command_id` or `query`, not both"));
         }
     };
     let canceled = app.control.cancel_commands(&principal, &which, body.force).await?;

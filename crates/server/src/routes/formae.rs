@@ -139,7 +139,7 @@ pub(super) async fn run(app: App, principal: Principal, body: wire::FormaCommand
         wire::FormaCommandKind::Apply => match (body.forma.is_some(), body.plan.is_some(), &body.query) {
             (true, false, None) => apply(&app, principal, body, decisions, origin).await,
             (false, true, None) => apply_plan(&app, principal, body, decisions).await,
-            _ => Err(ApiFailure::validation("To apply takes one of `forma` and `plan`")),
+            _ => Err(ApiFailure::validation("Apply requires exactly one of `forma` and `plan`")),
         },
         wire::FormaCommandKind::Destroy => destroy(&app, principal, body, decisions, origin).await,
     }
@@ -186,9 +186,9 @@ async fn apply(
         origin,
     };
     match (body.simulate, body.plan_out) {
-        (true, true) if !decisions.is_empty() => {
-            Err(ApiFailure::validation("A plan file holds no `unknown_outcomes`: send them with `plan`"))
-        }
+        (true, true) if !decisions.is_empty() => Err(ApiFailure::validation(
+            "A plan file cannot include `unknown_outcomes`: send them with `plan`",
+        )),
         (true, true) => {
             let (planned, text) = app.control.seal_forma_plan(&principal, &apply).await?;
             answer(None, planned, Some(text))
@@ -198,7 +198,7 @@ async fn apply(
             control::check_decisions(&planned.plan, &decisions)?;
             answer(None, planned, None)
         }
-        (false, true) => Err(ApiFailure::validation("`plan_out` is for what is simulated")),
+        (false, true) => Err(ApiFailure::validation("`plan_out` requires `simulate`")),
         (false, false) => {
             let control = app.control.clone();
             applied(
@@ -248,7 +248,7 @@ fn chosen<T: Copy + Default>(
     let Some(given) = query.text(parameter.name) else { return Ok(T::default()) };
     choices.iter().find(|(word, _)| *word == given).map(|(_, choice)| *choice).ok_or_else(|| {
         let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
-        ApiFailure::validation(format!("`{}` is one of `{}`", parameter.name, words.join("`, `")))
+        ApiFailure::validation(format!("`{}` must be one of `{}`", parameter.name, words.join("`, `")))
     })
 }
 
@@ -328,7 +328,7 @@ async fn destroy(
     let what = match (body.forma, body.query, body.plan) {
         (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
         (None, Some(query), None) => control::DestroySelector::Found(query),
-        _ => return Err(ApiFailure::validation("To destroy takes one of `forma` and `query`")),
+        _ => return Err(ApiFailure::validation("Destroy requires exactly one of `forma` and `query`")),
     };
     let destroy = control::DestroyForma {
         project_id: named,

@@ -171,7 +171,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Id {
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, ApiFailure> {
         match Path::<String>::from_request_parts(parts, state).await {
             Ok(Path(id)) => Ok(Self(id)),
-            Err(_) => Err(ApiFailure::new(WireCode::ResourceNotFound, "There is no such thing.")),
+            Err(_) => Err(ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.")),
         }
     }
 }
@@ -188,7 +188,8 @@ async fn detached<T: Send + 'static>(
 
 fn json(status: StatusCode, body: &impl Serialize) -> Answer {
     // Serialised here, so that a fault is an error in the usual shape.
-    let bytes = serde_json::to_vec(body).map_err(|_| ApiFailure::internal("an answer cannot be written"))?;
+    let bytes =
+        serde_json::to_vec(body).map_err(|_| ApiFailure::internal("a response cannot be serialised"))?;
     Ok((status, [(header::CONTENT_TYPE, "application/json")], bytes).into_response())
 }
 

@@ -363,7 +363,7 @@ impl<S: Send + Sync> FromRequestParts<S> for Ids {
 
 impl Ids {
     fn get(&self, parameter: &str) -> Result<&str, ApiFailure> {
-        let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such thing.");
+        let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.");
         self.0.get(parameter).map(String::as_str).ok_or_else(missing)
     }
 

@@ -79,7 +79,7 @@ async fn commands_are_found_by_queries_and_in_their_project_alone() {
     let found = world.get(&format!("/commands/status?project_id={elsewhere}&query=id:{first}")).await;
     assert_eq!(found.body["Commands"], json!([]), "also by its id");
     for (path, message) in [
-        ("/commands/status?query=stat:x", "The query can't be understood."),
+        ("/commands/status?query=stat:x", "The query is invalid."),
         ("/commands/status?max_results=201", "`max_results` must be between 0 and 200"),
         ("/commands/status?limit=1", "Unknown field(s): limit"),
     ] {
@@ -104,21 +104,21 @@ async fn a_command_is_about_one_thing() {
     let world = World::new().await;
     let project = world.default_project().await;
     for (body, message) in [
-        (forma(&project, json!({ "forma": null })), "To apply takes one of `forma` and `plan`"),
-        (forma(&project, json!({ "plan": "{}" })), "To apply takes one of `forma` and `plan`"),
-        (forma(&project, json!({ "plan_out": true })), "`plan_out` is for what is simulated"),
+        (forma(&project, json!({ "forma": null })), "Apply requires exactly one of `forma` and `plan`"),
+        (forma(&project, json!({ "plan": "{}" })), "Apply requires exactly one of `forma` and `plan`"),
+        (forma(&project, json!({ "plan_out": true })), "`plan_out` requires `simulate`"),
         (
             forma(&project, json!({ "command": "destroy", "query": "stack:a" })),
-            "To destroy takes one of `forma` and `query`",
+            "Destroy requires exactly one of `forma` and `query`",
         ),
         (forma(&project, json!({ "mode": null })), "`mode` is needed: `reconcile` or `patch`"),
         (
             json!({ "command": "apply", "plan": "[]" }),
-            "The plan file can't be used: it is no plan of Formwork.",
+            "The plan file can't be used: it is not a Formwork plan.",
         ),
         (
             json!({ "command": "apply", "plan": "[".repeat(100_000) }),
-            "The plan file can't be used: it is no plan of Formwork.",
+            "The plan file can't be used: it is not a Formwork plan.",
         ),
     ] {
         let refused = world.post("/commands", body).await;

@@ -14,13 +14,13 @@ fn refused(reply: &Reply) -> &str {
 async fn u_0000_is_refused_with_its_place_wherever_it_stands() {
     let world = World::new().await;
     let reply = world.get("/memories/a%00b").await;
-    assert_eq!(refused(&reply), "Segment 4 of the path holds the character U+0000");
+    assert_eq!(refused(&reply), "Segment 4 of the path contains the character U+0000");
     let reply = world.send("PUT", "/memories/%00", Some(&json!({}))).await;
-    assert_eq!(refused(&reply), "Segment 4 of the path holds the character U+0000");
+    assert_eq!(refused(&reply), "Segment 4 of the path contains the character U+0000");
     let reply = world.get("/memories?project_id=a%00").await;
-    assert_eq!(refused(&reply), "`project_id` in the query holds the character U+0000");
+    assert_eq!(refused(&reply), "`project_id` in the query contains the character U+0000");
     let strange =
-        "The body is not acceptable JSON: a text holds the character U+0000, which can't be kept at ";
+        "The body is not acceptable JSON: a string contains the character U+0000, which cannot be stored at ";
     let bodies = [
         ("/memories", json!({ "name": "a\0" })),
         ("/memories", json!({ "a\0": 1 })),
@@ -165,9 +165,9 @@ async fn a_body_is_what_the_document_says() {
     assert_eq!(refused(&reply), "`project_id` must be a string");
     for template in [json!([]), json!(1), json!(true)] {
         let reply = world.post("/formations/validate", json!({ "template": template })).await;
-        assert_eq!(refused(&reply), "`template` must be an object or a text");
+        assert_eq!(refused(&reply), "`template` must be an object or a string");
         let reply = world.post("/formations/plan", json!({ "template": template })).await;
-        assert_eq!(refused(&reply), "`template` must be an object or a text");
+        assert_eq!(refused(&reply), "`template` must be an object or a string");
     }
     let dataset = world.made("/datasets", json!({ "name": "d" })).await;
     let item = world

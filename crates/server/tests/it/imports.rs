@@ -122,12 +122,14 @@ async fn what_is_not_there_or_another_formations_is_refused() {
     let world = World::new().await;
     let id = memory(&world).await;
     let missing = refused(&world, &importing("mem_0000000000000000", "n")).await;
-    assert_eq!(missing, "`Kb` cannot import `mem_0000000000000000`: it names no `memory` of this project");
+    assert_eq!(missing, "`Kb` cannot import `mem_0000000000000000`: it matches no `memory` in this project");
     let tool = world.made("/tools", json!({ "name": "t", "type": "client" })).await;
-    assert!(refused(&world, &importing(&tool, "n")).await.ends_with("names no `memory` of this project"));
+    assert!(refused(&world, &importing(&tool, "n")).await.ends_with("matches no `memory` in this project"));
     let (project, other) = world.scoped("elsewhere").await;
     let foreign = other.made("/memories", json!({ "name": "n", "project_id": project })).await;
-    assert!(refused(&world, &importing(&foreign, "n")).await.ends_with("names no `memory` of this project"));
+    assert!(
+        refused(&world, &importing(&foreign, "n")).await.ends_with("matches no `memory` in this project")
+    );
 
     let owner = world.deployed(&importing(&id, "n")).await;
     let taken = refused(&world, &importing(&id, "n")).await;
@@ -165,7 +167,7 @@ async fn an_import_takes_the_permission_to_see_and_to_change_the_object() {
     let template = importing(&id, "declared");
     let all = allow(&["*"], &["*"]);
     let ada = world.person("ada", &[all.clone(), deny(&["memories:GetMemory"])]).await;
-    assert!(refused(&ada.world, &template).await.ends_with("names no `memory` of this project"));
+    assert!(refused(&ada.world, &template).await.ends_with("matches no `memory` in this project"));
 
     ada.may(&[all.clone(), deny(&["memories:UpdateMemory"])]).await;
     let reply = create(&ada.world, "s", &template).await;

@@ -38,7 +38,7 @@ async fn malformed_json_is_400_with_its_place() {
     assert_eq!((&reply.meta()["line"], &reply.meta()["column"]), (&json!(2), &json!(11)));
     assert!(!reply.text.contains("canary"));
     let reply = world.answer(raw(&world, "/projects", "{\"name\": \"a\", \"name\": \"b\"}")).await;
-    assert!(reply.message().contains("the key `name` stands twice"), "{}", reply.text);
+    assert!(reply.message().contains("the key `name` appears twice"), "{}", reply.text);
     assert_eq!(world.answer(raw(&world, "/projects", "")).await.outcome(), (400, "REQUEST_REJECTED"));
     assert_eq!(world.answer(raw(&world, "/projects", &b"{\"name\": \"\xff\"}"[..])).await.status, 400);
 }

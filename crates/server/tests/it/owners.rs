@@ -80,10 +80,8 @@ async fn a_delete_past_the_formation_is_done_and_warned_of() {
     let owned = Owned::new().await;
     let deleted = owned.world.send("DELETE", &owned.path("memories", "Kb"), None).await;
     assert_eq!((deleted.status, deleted.text.as_str()), (204, ""));
-    let warning = format!(
-        "This resource was managed by formation {}: the next deploy makes it again.",
-        owned.formation
-    );
+    let warning =
+        format!("This resource was managed by formation {}: the next deploy recreates it.", owned.formation);
     assert_eq!(owned.headers(&deleted), (true, Some(warning.as_str())));
     let secret = owned.world.send("DELETE", &owned.path("secrets", "Key"), None).await;
     assert_eq!((secret.status, &secret.body["warning"]), (200, &json!(warning)), "{}", secret.text);

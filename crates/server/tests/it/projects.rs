@@ -82,8 +82,7 @@ async fn a_template_takes_its_model_from_the_project_and_is_warned_where_that_ha
     let validated = world.post("/formations/validate", json!({ "template": template })).await.body;
     let warning = &validated["warnings"][0];
     assert_eq!((&validated["valid"], &warning["path"]), (&json!(true), &json!("resources.Bot.properties")));
-    let message = "'Bot' names no ai_provider_id or model_route_id: it takes the default model route of its \
-                   project, which must have one";
+    let message = "'Bot' names no ai_provider_id or model_route_id: it inherits the default model route of its project, which must have one";
     assert_eq!(warning["message"], message);
     let plan = json!({ "template": template });
     let planned = world.post("/formations/plan", plan.clone()).await.body;

@@ -102,7 +102,7 @@ async fn a_template_and_a_revision_exclude_each_other() {
     let both = json!({ "template": named("two"), "revision": 1 });
     let refused = world.send("PUT", &path, Some(&both)).await;
     assert_eq!(refused.outcome(), (400, "VALIDATION_FAILED"));
-    assert_eq!(refused.message(), "`template` and `revision` exclude each other");
+    assert_eq!(refused.message(), "Pass either `template` or `revision`, not both");
     let unborn = world.post("/formations/plan", json!({ "revision": 1 })).await;
     assert_eq!(unborn.message(), "`revision` needs a `formation_id`");
     let missing = world.send("PUT", &path, Some(&json!({ "revision": 7 }))).await;
