@@ -27,7 +27,7 @@ const NAME: &str = "scenario";
 #[derive(Debug, thiserror::Error)]
 pub enum BenchError {
     /// The use cases can't be opened.
-    #[error("the plugin can't be tried out")]
+    #[error("the plugin cannot be tested")]
     Control(#[source] ControlError),
 }
 
@@ -224,7 +224,7 @@ impl Deployer for Bench {
         let found = found.map_err(|error| told(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
-                "`{}` can't be looked for: {}",
+                "`{}` cannot be discovered: {}",
                 left_out.type_name, left_out.failure.message
             ));
         }
@@ -256,7 +256,7 @@ impl Deployer for Bench {
         let plugin = self.served.plugin(&type_name)?;
         let target_config = target_config(template, label);
         let made = calls::create(calls::to(&*plugin, &type_name, &target_config), &properties).await;
-        let native_id = made.failed.map_err(|why| format!("a second `{label}` can't be made: {why}"))?;
+        let native_id = made.failed.map_err(|why| format!("a second `{label}` cannot be created: {why}"))?;
         Ok(Deployed { type_name, native_id, properties })
     }
 
@@ -274,7 +274,7 @@ impl Deployer for Bench {
         match read.error_code {
             None => Ok(true),
             Some(OperationErrorCode::NotFound) => Ok(false),
-            Some(code) => Err(format!("a read says `{code}`")),
+            Some(code) => Err(format!("a read returns `{code}`")),
         }
     }
 

@@ -34,7 +34,8 @@ pub(crate) async fn create(calls: Calls<'_>, properties: &Json) -> Made {
         Err(why) => return Made { left: None, failed: Err(why) },
     };
     let left = ended.result.native_id.clone();
-    let named = |native_id: Option<NativeId>| native_id.ok_or("its success lacks the native id".to_owned());
+    let named =
+        |native_id: Option<NativeId>| native_id.ok_or("its success response lacks the native id".to_owned());
     Made { left, failed: ended.succeeded().and_then(|result| named(result.native_id)) }
 }
 

@@ -163,7 +163,7 @@ impl Attempt {
         match case.and_then(|case| Ok((case, served.plugin(&type_name)?))) {
             Ok((case, plugin)) => run_one(&*plugin, &case, report).await,
             Err(why) => {
-                let instead = format!("`{}` of `{}` can't be tried: {why}", self.label, self.scenario);
+                let instead = format!("`{}` of `{}` cannot be tested: {why}", self.label, self.scenario);
                 report.note(type_name, Contract::CreateAnswers, Verdict::Broken { instead });
             }
         }
@@ -171,7 +171,7 @@ impl Attempt {
     }
 
     fn case(&self, type_name: &TypeName, tools: &Tools<'_>, world: &World<'_>) -> Result<Case, String> {
-        let rules = tools.catalog.get(type_name).ok_or_else(|| format!("nothing knows `{type_name}`"))?;
+        let rules = tools.catalog.get(type_name).ok_or_else(|| format!("unknown type `{type_name}`"))?;
         let create = world.filled(&self.create)?;
         let named = |is: &dyn Fn(&FieldHint) -> bool| -> Vec<String> {
             let properties = rules.schema().properties.iter();
@@ -270,7 +270,7 @@ impl World<'_> {
         let found: BTreeMap<&str, &NativeId> =
             self.made.iter().map(|(label, id)| (label.as_str(), id)).collect();
         let filled = fill_references(value, &mut |name| Some(Json::from(found.get(name)?.as_str())));
-        filled.map_err(|name| format!("`{name}` is not there"))
+        filled.map_err(|name| format!("`{name}` does not exist"))
     }
 
     fn target_config(&self, label: &str) -> Result<Json, String> {

@@ -29,7 +29,7 @@ pub enum ScenarioError {
     #[error("`{}` has no scenario: a template `NAME.yaml` or `NAME.json`", .0.display())]
     Empty(PathBuf),
     /// A variant stands alone.
-    #[error("`{variant}` is a variant of `{of}`, which is not there")]
+    #[error("`{variant}` is a variant of `{of}`, which does not exist")]
     Orphan {
         /// The variant.
         variant: String,
@@ -212,7 +212,7 @@ mod tests {
             scenarios(directory(files).path(), &BTreeMap::new()).expect_err("it is refused").to_string()
         };
         assert!(told(&[]).ends_with("has no scenario: a template `NAME.yaml` or `NAME.json`"));
-        assert_eq!(told(&[("a-update.yaml", PLAIN)]), "`a-update` is a variant of `a`, which is not there");
+        assert_eq!(told(&[("a-update.yaml", PLAIN)]), "`a-update` is a variant of `a`, which does not exist");
         assert!(told(&[("a.yaml", "resources: {\n")]).contains("a.yaml:"));
         let lacking = "parameters: { p: { type: string } }\nresources: { R: { param: p } }\n";
         assert_eq!(

@@ -15,6 +15,6 @@ impl Served {
     /// Nothing does, in words.
     pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, String> {
         let serves = self.0.iter().find(|(_, types)| types.contains(type_name));
-        serves.map(|(plugin, _)| plugin.clone()).ok_or_else(|| format!("nothing serves `{type_name}`"))
+        serves.map(|(plugin, _)| plugin.clone()).ok_or_else(|| format!("no plugin serves `{type_name}`"))
     }
 }
