@@ -153,7 +153,7 @@ impl Calls<'_> {
         let page = self.in_time(self.until(), self.plugin.list(&self.context(None), request)).await?;
         match page.error_code {
             None => Ok(page),
-            Some(code) => Err(format!("it says `{code}`: {}", page.status_message.unwrap_or_default())),
+            Some(code) => Err(format!("it returns `{code}`: {}", page.status_message.unwrap_or_default())),
         }
     }
 
@@ -165,7 +165,7 @@ impl Calls<'_> {
         match tokio::time::timeout_at(until, call).await {
             Ok(Ok(answer)) => Ok(answer),
             Ok(Err(error)) => Err(format!("it failed outside the protocol: {error}")),
-            Err(_) => Err(format!("it did not answer within {:?}", self.patience)),
+            Err(_) => Err(format!("it did not respond within {:?}", self.patience)),
         }
     }
 
@@ -180,12 +180,12 @@ impl Calls<'_> {
         let (mut result, mut progress) = (first, None);
         while matches!(result.operation_status, OperationStatus::InProgress | OperationStatus::Pending) {
             let Some(request_id) = result.request_id.clone().filter(|id| !id.is_empty()) else {
-                progress = Some(Err("it goes on without a request id".to_owned()));
+                progress = Some(Err("it is in progress without a request id".to_owned()));
                 break;
             };
             tokio::time::sleep_until(until.min(Instant::now() + self.poll_every)).await;
             if Instant::now() >= until {
-                progress = Some(Err(format!("it still goes on after {:?}", self.patience)));
+                progress = Some(Err(format!("it is still in progress after {:?}", self.patience)));
                 break;
             }
             let request = StatusRequest {
@@ -199,7 +199,7 @@ impl Calls<'_> {
             result = match self.in_time(until, self.plugin.status(&context, request)).await {
                 Ok(answer) => ProgressResult { native_id: answer.native_id.clone().or(known), ..answer },
                 Err(_) if Instant::now() >= until => {
-                    progress = Some(Err(format!("it still goes on after {:?}", self.patience)));
+                    progress = Some(Err(format!("it is still in progress after {:?}", self.patience)));
                     result.native_id = known;
                     break;
                 }

@@ -59,7 +59,7 @@ impl FakeCloudPlugin {
         };
         let line = self.exchange(&ask).await.map_err(|error| self.lost(error.to_string()))?;
         if line.is_empty() {
-            return Err(self.lost("the connection ended without an answer".to_owned()));
+            return Err(self.lost("the connection ended without a response".to_owned()));
         }
         serde_json::from_str(&line).map_err(|error| self.nonsense(error.to_string()))
     }
@@ -100,7 +100,7 @@ impl FakeCloudPlugin {
             Reply::Read(_) => "a read",
             Reply::List(_) => "a list",
         };
-        self.nonsense(format!("the answer is of the wrong kind: {kind}"))
+        self.nonsense(format!("the response is of the wrong kind: {kind}"))
     }
 }
 

@@ -75,7 +75,10 @@ impl<'a> Life<'a> {
         self.remember(&ended);
         let result = self.over(Contract::CreateAnswers, ended)?;
         let (Some(native_id), Some(shown)) = (result.native_id, result.resource_properties) else {
-            self.broken(Contract::CreateAnswers, "its success lacks the native id or the properties");
+            self.broken(
+                Contract::CreateAnswers,
+                "its success response lacks the native id or the properties",
+            );
             return None;
         };
         match self.difference(&self.case.create, &shown) {
@@ -92,9 +95,12 @@ impl<'a> Life<'a> {
         match result.native_id {
             Some(id) if id == *native_id => self.kept(Contract::TokenRepeats),
             Some(id) => {
-                self.broken(Contract::TokenRepeats, format!("it made `{id}` beside `{native_id}`"));
+                self.broken(
+                    Contract::TokenRepeats,
+                    format!("it created `{id}` in addition to `{native_id}`"),
+                );
             }
-            None => self.broken(Contract::TokenRepeats, "it names no object"),
+            None => self.broken(Contract::TokenRepeats, "it returns no native id"),
         }
     }
 
@@ -104,7 +110,7 @@ impl<'a> Life<'a> {
             Err(instead) => return self.broken(contract, instead),
         };
         match (found.error_code, found.resource_properties) {
-            (Some(code), _) => self.broken(contract, format!("it says `{code}`")),
+            (Some(code), _) => self.broken(contract, format!("it returns `{code}`")),
             (None, None) => self.broken(contract, "it has no properties"),
             (None, Some(shown)) => match self.difference(declared, &shown) {
                 None => self.kept(contract),
@@ -127,7 +133,7 @@ impl<'a> Life<'a> {
             return native_id;
         };
         match result.resource_properties {
-            None => self.broken(Contract::UpdateAnswers, "its success lacks the properties"),
+            None => self.broken(Contract::UpdateAnswers, "its success response lacks the properties"),
             Some(shown) => match self.difference(desired, &shown) {
                 None => self.kept(Contract::UpdateAnswers),
                 Some(difference) => self.broken(Contract::UpdateAnswers, difference),
@@ -172,7 +178,7 @@ impl<'a> Life<'a> {
             let page = self.caller.list(page_token, 1).await?;
             for id in page.native_ids {
                 if !listed.insert(id.clone()) {
-                    return Err(format!("it names `{id}` twice"));
+                    return Err(format!("it lists `{id}` twice"));
                 }
             }
             page_token = page.next_page_token;
@@ -180,7 +186,7 @@ impl<'a> Life<'a> {
                 return Ok(listed);
             }
         }
-        Err(format!("its pages do not end after {MOST_PAGES}"))
+        Err(format!("its pagination does not end after {MOST_PAGES} pages"))
     }
 
     async fn delete(&mut self, native_id: &NativeId) {
@@ -195,7 +201,7 @@ impl<'a> Life<'a> {
             Err(instead) => self.broken(Contract::NotFoundIsACode, instead),
             Ok(found) => match found.error_code {
                 Some(OperationErrorCode::NotFound) => self.kept(Contract::NotFoundIsACode),
-                Some(code) => self.broken(Contract::NotFoundIsACode, format!("it says `{code}`")),
+                Some(code) => self.broken(Contract::NotFoundIsACode, format!("it returns `{code}`")),
                 None => self.broken(Contract::NotFoundIsACode, "it still finds the object"),
             },
         }
@@ -216,7 +222,7 @@ impl<'a> Life<'a> {
             Ok(ended) => match (ended.result.operation_status, ended.result.error_code) {
                 (OperationStatus::Failure, Some(_)) => self.kept(contract),
                 (OperationStatus::Failure, None) => self.broken(contract, "it fails without a code"),
-                _ => self.broken(contract, "it says that it succeeded"),
+                _ => self.broken(contract, "it reports success"),
             },
         }
     }
@@ -260,7 +266,9 @@ impl<'a> Life<'a> {
 
     /// What of a declaration is not in what the plugin shows.
     pub(super) fn difference(&self, declared: &Json, shown: &Json) -> Option<String> {
-        let Some(declared) = declared.as_object() else { return Some("the case is no object".to_owned()) };
+        let Some(declared) = declared.as_object() else {
+            return Some("the case is not an object".to_owned());
+        };
         declared.iter().filter(|(name, _)| !self.case.is_hidden(name)).find_map(|(name, value)| {
             match shown.get(name) {
                 None => Some(format!("`{name}` is missing")),

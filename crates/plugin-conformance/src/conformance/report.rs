@@ -8,13 +8,13 @@ use std::fmt;
 pub(super) mod because {
     pub(crate) const NO_UPDATE: &str = "the case has no update";
     pub(crate) const NO_PROPERTY: &str = "the case has no such property";
-    pub(crate) const NO_TEXT: &str = "the case has no property for any text";
+    pub(crate) const NO_TEXT: &str = "the case has no free-text property";
     pub(crate) const NO_SIBLINGS: &str = "the case has no further objects";
-    pub(crate) const NO_TOKENS: &str = "the type knows no client tokens";
-    pub(crate) const NOTHING_GOES_ON: &str = "no call of it goes on";
-    pub(crate) const NO_NOTICE: &str = "the type takes no notice of its target";
+    pub(crate) const NO_TOKENS: &str = "the type does not support client tokens";
+    pub(crate) const NOTHING_GOES_ON: &str = "none of its calls is asynchronous";
+    pub(crate) const NO_NOTICE: &str = "the type ignores its target";
     pub(crate) const NO_SECRET: &str = "neither the case nor its target has a secret";
-    pub(crate) const NOBODY_LISTENS: &str = "nobody hears what the plugin writes";
+    pub(crate) const NOBODY_LISTENS: &str = "the plugin's output is not captured";
 
     /// Those that say what a type, its case or the run hasn't got. The others say that something went wrong before.
     pub(super) const OF_THE_TYPE: [&str; 9] = [
@@ -107,27 +107,27 @@ impl Contract {
     /// The contract in a sentence.
     pub fn sentence(self) -> &'static str {
         match self {
-            Self::CreateAnswers => "a create answers with a native id and properties",
-            Self::ProgressEnds => "a call that goes on names a request and ends in time",
+            Self::CreateAnswers => "a create returns a native id and properties",
+            Self::ProgressEnds => "an asynchronous call returns a request id and ends in time",
             Self::ReadAfterCreate => "a read finds what was created",
-            Self::UpdateAnswers => "an update answers with the new properties",
+            Self::UpdateAnswers => "an update returns the new properties",
             Self::ReadAfterUpdate => "a read finds what was updated",
-            Self::ListIsComplete => "a list names every object once",
+            Self::ListIsComplete => "a list returns every object once",
             Self::DeleteAnswers => "a delete succeeds",
-            Self::NotFoundIsACode => "a read of what is gone says `NOT_FOUND` as a code",
-            Self::DeleteIsIdempotent => "deleting what is gone succeeds",
-            Self::UpdateOfNothingFails => "an update of what is gone fails with a code",
-            Self::NativeIdIsStable => "the native id is the same in every answer",
-            Self::WriteOnlyStaysAway => "what is never read back is in no answer",
-            Self::RedactsWhenAsked => "a redacted read leaves out what is sensitive",
+            Self::NotFoundIsACode => "a read of a missing object returns the code `NOT_FOUND`",
+            Self::DeleteIsIdempotent => "deleting a missing object succeeds",
+            Self::UpdateOfNothingFails => "an update of a missing object fails with a code",
+            Self::NativeIdIsStable => "the native id is the same in every response",
+            Self::WriteOnlyStaysAway => "write-only properties are in no response",
+            Self::RedactsWhenAsked => "a redacted read leaves out sensitive properties",
             Self::UnknownTypeFails => "an unknown type is refused with a code",
             Self::WrongTargetFails => "a wrong target configuration is refused with a code",
-            Self::LargeIsKeptOrRefused => "a text of a megabyte is kept whole or refused",
-            Self::UnicodeIsKeptOrRefused => "text of any script is kept as it is or refused",
-            Self::ReadsSideBySide => "many reads at once answer as one does",
-            Self::GivenUpCallsLeaveItAble => "a call that is given up leaves the plugin able",
-            Self::SecretsAreNotWritten => "no secret is in what its process writes",
-            Self::TokenRepeats => "a create repeated under its token makes nothing new",
+            Self::LargeIsKeptOrRefused => "a one-megabyte string is stored whole or refused",
+            Self::UnicodeIsKeptOrRefused => "text in any script is stored unchanged or refused",
+            Self::ReadsSideBySide => "concurrent reads return the same as a single read",
+            Self::GivenUpCallsLeaveItAble => "the plugin still works after a call is canceled",
+            Self::SecretsAreNotWritten => "its process writes no secret to its output",
+            Self::TokenRepeats => "a create repeated with the same token creates nothing new",
         }
     }
 }

@@ -29,7 +29,7 @@ impl Life<'_> {
         if read.native_id == *native_id {
             self.kept(Contract::NativeIdIsStable);
         } else {
-            let instead = format!("a read of `{native_id}` answers for `{}`", read.native_id);
+            let instead = format!("a read of `{native_id}` returns `{}`", read.native_id);
             self.broken(Contract::NativeIdIsStable, instead);
         }
         if self.case.write_only.is_empty() && self.case.opaque.is_empty() {
@@ -55,7 +55,7 @@ impl Life<'_> {
         let read = match self.caller.read_redacted(native_id).await {
             Err(instead) => return self.broken(contract, instead),
             Ok(ReadResult { error_code: Some(code), .. }) => {
-                return self.broken(contract, format!("it says `{code}`"));
+                return self.broken(contract, format!("it returns `{code}`"));
             }
             Ok(read) => read.resource_properties.unwrap_or_default(),
         };
@@ -103,7 +103,7 @@ impl Life<'_> {
         match self.caller.read(native_id).await {
             Err(instead) => self.broken(contract, instead),
             Ok(ReadResult { error_code: Some(code), .. }) => {
-                self.broken(contract, format!("a read after it says `{code}`"));
+                self.broken(contract, format!("a later read returns `{code}`"));
             }
             Ok(_) => self.kept(contract),
         }
@@ -116,7 +116,9 @@ impl Life<'_> {
         let answers = self.caller.create_at(&unknown, &self.case.target_config).await;
         self.remember(&answers);
         match self.caller.read_as(&unknown, &"conformance".into()).await {
-            Ok(ReadResult { error_code: None, .. }) => self.broken(contract, "it reads an object of it"),
+            Ok(ReadResult { error_code: None, .. }) => {
+                self.broken(contract, "it reads an object of that type")
+            }
             Ok(_) => self.refused(contract, answers),
             Err(instead) => self.broken(contract, instead),
         }
@@ -142,13 +144,16 @@ impl Life<'_> {
                     self.kept(contract);
                 }
                 (OperationStatus::Failure, Some(code)) => {
-                    self.broken(contract, format!("it says `{code}`, as if it could help to ask again"));
+                    self.broken(
+                        contract,
+                        format!("it returns `{code}`, which implies that a retry could help"),
+                    );
                 }
                 (OperationStatus::Failure, None) => self.broken(contract, "it fails without a code"),
                 (OperationStatus::InProgress | OperationStatus::Pending, _) => {
                     self.not_tried(contract, "the call did not end");
                 }
-                (OperationStatus::Success, _) => self.broken(contract, "it says that it succeeded"),
+                (OperationStatus::Success, _) => self.broken(contract, "it reports success"),
             },
         }
     }
@@ -196,8 +201,8 @@ impl Life<'_> {
                 Err(format!("`{property}` reads differently"))
             }
             (OperationStatus::Failure, Some(OperationErrorCode::InvalidRequest), _) => Ok(()),
-            (_, Some(code), _) => Err(format!("it says `{code}`")),
-            _ => Err("it neither succeeds nor says why".to_owned()),
+            (_, Some(code), _) => Err(format!("it returns `{code}`")),
+            _ => Err("it neither succeeds nor gives a reason".to_owned()),
         }
     }
 }

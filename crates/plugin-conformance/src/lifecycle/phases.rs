@@ -106,7 +106,9 @@ impl<'a> Course<'a> {
         match drift.iter().next() {
             None => Ok(()),
             Some((label, Drift::Gone)) => Err(format!("`{label}` is gone")),
-            Some((label, Drift::Changed)) => Err(format!("`{label}` reads differently than it was answered")),
+            Some((label, Drift::Changed)) => {
+                Err(format!("`{label}` reads differently from what the write returned"))
+            }
             Some((label, Drift::Unreadable)) => Err(format!("`{label}` can't be read")),
         }
     }
@@ -127,7 +129,7 @@ impl<'a> Course<'a> {
             is_discovered(label) && !is_mentioned(template, label)
         };
         let Some(label) = labels.iter().rev().find(is_meant) else {
-            return Outcome::NotTried("no type of it is discovered of which nothing else needs one");
+            return Outcome::NotTried("it has no discoverable resource that no other resource depends on");
         };
         let found = self.found_beside(template, label).await;
         // Whatever was found, the next phase begins with all of it.
@@ -147,13 +149,15 @@ impl<'a> Course<'a> {
             one.type_name == *kind && one.native_id == *id
         };
         if let Some((label, one)) = managed.iter().find(|(_, one)| found.iter().any(|it| is_of(one, it))) {
-            return Err(format!("`{}` of `{label}` counts as nobody's", one.native_id));
+            return Err(format!("`{}` of `{label}` is reported as unmanaged", one.native_id));
         }
         // What is of another type may have come with it.
         let mut new = found.iter().filter(|one| one.0 == other.type_name && !before.contains(one));
         match (new.next(), new.next()) {
             (Some(one), None) if is_of(&other, one) => Ok(()),
-            (None, _) => Err(format!("`{}`, which was made outside, is not found", other.native_id)),
+            (None, _) => {
+                Err(format!("`{}`, which was created outside Formwork, is not found", other.native_id))
+            }
             (Some((_, id)), None) => Err(format!("`{id}` is found instead of `{}`", other.native_id)),
             (Some(_), Some((_, id))) => Err(format!("`{id}` is found besides `{}`", other.native_id)),
         }
@@ -187,7 +191,7 @@ impl<'a> Course<'a> {
         }
         self.deployer.deploy(template).await?;
         if !replaces && let Some(label) = changed(&before, &self.deployer.resources().await?) {
-            return Err(format!("`{label}` is another object now"));
+            return Err(format!("`{label}` is now a different object"));
         }
         self.stands(template).await
     }
@@ -214,8 +218,8 @@ impl<'a> Course<'a> {
         self.deployer.delete_outside(last, object).await?;
         match self.deployer.drift().await?.get(*last) {
             Some(Drift::Gone) => {}
-            Some(_) => return Err(format!("`{last}` counts as changed, not as gone")),
-            None => return Err(format!("nobody notices that `{last}` is gone")),
+            Some(_) => return Err(format!("`{last}` is reported as changed, not as deleted")),
+            None => return Err(format!("the deletion of `{last}` is not detected")),
         }
         self.deployer.deploy(template).await?;
         self.stands(template).await
@@ -226,7 +230,7 @@ impl<'a> Course<'a> {
         self.deployer.destroy().await?;
         for (label, one) in &deployed {
             if self.deployer.exists(label, one).await? {
-                return Err(format!("`{}` of `{label}` is still there", one.native_id));
+                return Err(format!("`{}` of `{label}` still exists", one.native_id));
             }
         }
         Ok(())

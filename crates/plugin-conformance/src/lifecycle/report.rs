@@ -47,13 +47,13 @@ impl Phase {
     pub fn sentence(self) -> &'static str {
         match self {
             Self::Create => "the template is deployed",
-            Self::Verify => "what there is has the declared properties",
+            Self::Verify => "the live objects have the declared properties",
             Self::ReApply => "deploying the same again changes nothing",
             Self::Sync => "nothing drifts by itself",
-            Self::Discover => "what others made is discovered, and nothing of ours",
+            Self::Discover => "unmanaged objects are discovered, and managed ones are not",
             Self::Update => "a change in place keeps the object",
-            Self::Replace => "a change that can't be made in place makes another object",
-            Self::OutOfBandDelete => "what is deleted outside is noticed and made again",
+            Self::Replace => "a change that cannot be made in place replaces the object",
+            Self::OutOfBandDelete => "an object deleted outside Formwork is detected and recreated",
             Self::Destroy => "nothing is left",
         }
     }

@@ -436,7 +436,7 @@ async fn that_no_secret_is_written_is_tried_where_there_is_one_and_somebody_list
     let public = Case { write_only: Vec::new(), ..Case::new("Fake::A", json!({"name": "a"})) };
     for (case, why) in [
         (public.overheard(&listener), "neither the case nor its target has a secret"),
-        (sensitive(), "nobody hears what the plugin writes"),
+        (sensitive(), "the plugin's output is not captured"),
     ] {
         let report = run(&plugin, &[case]).await;
         assert!(report.is_conformant(), "{report}");
