@@ -160,7 +160,7 @@ mod tests {
         let refused = |bag| parameters(&[], Some(bag), &variables).expect_err("refused").to_string();
         assert_eq!(
             refused(r#"{"A": "x", "A": "canary"}"#),
-            "`--parameters` is not a JSON object: the key `A` stands twice in one object at line 1, column 14"
+            "`--parameters` is not a JSON object: the key `A` appears twice in one object at line 1, column 14"
         );
         assert_eq!(
             refused(r#"{"A": canary}"#),

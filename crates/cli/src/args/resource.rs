@@ -414,7 +414,7 @@ mod tests {
     fn json_that_cannot_be_read_says_why_and_quotes_no_value() {
         let wrong = |kind, text| parsed(kind, text).expect_err("wrong");
         for (text, message) in [
-            (r#"{"a":"canary","a":2}"#, "a JSON object: the key `a` stands twice in one object"),
+            (r#"{"a":"canary","a":2}"#, "a JSON object: the key `a` appears twice in one object"),
             (r#"{"a":canary}"#, "a JSON object: syntax error at column"),
             ("[1]", "a JSON object"),
         ] {

@@ -74,7 +74,7 @@ fn the_official_evaluator_reads_variables_of_terraform() {
         .expect("it runs");
     assert_eq!(String::from_utf8_lossy(&ran.stdout), ours, "{}", String::from_utf8_lossy(&ran.stderr));
     home.write("a.pkl", "import \"ext/terraform.pkl\"\nall = terraform.readTFVars(\"../secret.tfvars\")\n");
-    assert!(eval(&home, &[]).exits(1).stderr.contains("must not lead out of it"));
+    assert!(eval(&home, &[]).exits(1).stderr.contains("must stay inside it"));
     home.write("env/prod.tfvars", "region = var.other\n");
     home.write("a.pkl", "import \"ext/terraform.pkl\"\nall = terraform.readTFVars(\"env/prod.tfvars\")\n");
     let told = eval(&home, &[]).exits(1).stderr;

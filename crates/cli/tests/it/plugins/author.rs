@@ -157,7 +157,9 @@ fn versions_of_a_schema_are_compared() {
     fs::write(place.join("schema/pkl/1.11/other.pkl"), "module fake.other\n").expect("written");
     let verified = home.run(&["plugin", "verify-schema", "fake"]).ok().stdout;
     assert!(
-        verified.contains("schema/pkl/1.11: warning: `1.11/` is not seen as a version: call it `v1.11`"),
+        verified.contains(
+            "schema/pkl/1.11: warning: `1.11/` is not recognised as a version: rename it to `v1.11`"
+        ),
         "{verified}"
     );
     assert!(

@@ -60,8 +60,8 @@ fn queries_take_colons_unescaped_and_refuse_what_they_do_not_know() {
     for (line, part) in [
         (&["inventory", "targets", "--query", "stack:site"][..], "fields: label, namespace, discoverable"),
         (&["inventory", "resources", "--query", "lable:x"], "did you mean `label`?"),
-        (&["command", "list", "--query", "managed:perhaps"], "`managed` is never `perhaps`"),
-        (&["destroy", "--query", "managed:true", "--yes"], "only what is managed"),
+        (&["command", "list", "--query", "managed:perhaps"], "`managed` cannot be `perhaps`"),
+        (&["destroy", "--query", "managed:true", "--yes"], "only managed resources"),
         (&["destroy", "--query", "  ", "--yes"], "everything would be destroyed"),
     ] {
         let ran = home.run(line).exits(1);
@@ -88,7 +88,7 @@ fn what_a_query_finds_is_destroyed_with_what_depends_on_it_if_that_was_said() {
         simulated.stderr
     );
     let refused = home.run(&["destroy", "--query", "label:one", "--yes"]).exits(1);
-    for part in ["does not find", "copy", "app", "--on-dependents cascade"] {
+    for part in ["outside the query", "copy", "app", "--on-dependents cascade"] {
         assert!(refused.stderr.contains(part), "{part}: {}", refused.stderr);
     }
     let nothing = home.run(&["destroy", "--query", "label:nobody", "--yes"]).ok();
@@ -499,7 +499,7 @@ fn what_a_plugin_refuses_for_certain_is_no_plan() {
         ("new fs.File { label = \"a\"; path = \"/a\"; content = \"\" }", "path"),
         (
             "new fs.File { label = \"a\"; path = \"x\"; content = \"\" }\nnew fs.File { label = \"b\"; path = \"x\"; content = \"\" }",
-            "`b` and `a` are one object",
+            "`b` and `a` are the same object",
         ),
     ] {
         home.write("p/main.pkl", forma(resources));

@@ -354,7 +354,7 @@ fn what_a_targets_version_has_not_is_refused_at_its_line() {
         &["apply", "main.pkl", "--mode", "reconcile", "--yes"],
     ] {
         let refused = home.run(arguments).exits(1);
-        for part in ["`size` needs v1.10 or later; target `here` speaks v1.9", "main.pkl:", "size = 1"] {
+        for part in ["`size` needs v1.10 or later; target `here` uses v1.9", "main.pkl:", "size = 1"] {
             assert!(refused.stderr.contains(part), "{part}\n{}", refused.stderr);
         }
     }

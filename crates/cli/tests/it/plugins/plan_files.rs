@@ -188,7 +188,7 @@ fn a_plan_of_another_instance_or_project_is_refused() {
     let elsewhere = home.json(&["create-project", "--name", "elsewhere"]);
     let id = text(&elsewhere, "id");
     let refused = home.run(&["apply", "--plan", "the.plan", "--yes", "--project-id", id]).exits(1);
-    assert!(refused.stderr.contains("The plan is of the project"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("The plan belongs to the project"), "{}", refused.stderr);
     assert_eq!(effects(&cloud), 0);
 }
 
