@@ -101,7 +101,7 @@ fn a_value_that_would_make_the_properties_too_deep_is_not_sent() {
     assert!(resolve(&wrapped(49), SecretKeeping::Provider).is_ok());
     let failed = resolve(&wrapped(50), SecretKeeping::Provider).expect_err("101 levels");
     assert_eq!(failed.failure().code, "VALIDATION_FAILED");
-    assert!(failed.to_string().ends_with("properties can have 100 levels at most"), "{failed}");
+    assert!(failed.to_string().ends_with("properties can have at most 100 levels"), "{failed}");
 }
 
 #[test]

@@ -123,7 +123,7 @@ mod tests {
             assert!(dns_name(bad).is_err(), "{bad}");
         }
         assert!(ip_address("127.0.0.1").is_ok() && ip_address("::1").is_ok());
-        assert!(ip_address("0:0:0:0:0:0:0:1").unwrap_err().contains("written `::1`"));
+        assert!(ip_address("0:0:0:0:0:0:0:1").unwrap_err().contains("written as `::1`"));
         assert!(ip_address("127.0.0.1/8").is_err());
         assert!(
             ascii("a@b", Some('@')).is_ok()

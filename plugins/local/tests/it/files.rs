@@ -46,7 +46,7 @@ async fn what_is_there_is_never_overwritten() {
         (DIRECTORY, json!({ "path": "a" })),
     ] {
         let message = refused(site.create(type_name, properties).await, Code::AlreadyExists);
-        assert!(message.contains("at `a` already"), "{message}");
+        assert!(message.contains("already exists at `a`"), "{message}");
     }
     assert_eq!(fs::read_to_string(site.path("a")).unwrap(), "theirs");
     assert_eq!(shown(site.read(FILE, "a").await)["content"], "theirs");

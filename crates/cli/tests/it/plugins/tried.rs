@@ -230,7 +230,7 @@ fn what_cannot_be_tried_is_told() {
     }
     fs::remove_file(&program).expect("removed");
     let ran = try_source(&home, &[]).exits(1);
-    assert!(ran.stderr.contains("the program `fake` of the plugin"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("the executable `fake` of the plugin"), "{}", ran.stderr);
     assert!(ran.stderr.contains("cargo build"), "{}", ran.stderr);
     write_program(&program, &script("fake"));
     fs::write(
