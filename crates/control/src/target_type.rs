@@ -97,8 +97,8 @@ impl TypeRules for TargetRules {
         properties.for_each_leaf(&mut |at, leaf| {
             if is_lost(leaf) {
                 context.report(at, |path| {
-                    let message = "A secret in a target's configuration must be a whole value: a string with a \
-                         secret embedded in it cannot be stored";
+                    let message = "A secret in a target's configuration must be a whole value: a string \
+                         with a secret embedded in it cannot be stored";
                     Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
                 });
             }

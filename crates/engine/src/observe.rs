@@ -276,7 +276,7 @@ impl Observer {
                 unanswered.failure(&OperationRedactor::new(&known))
             }
             Err(error) => {
-                tracing::warn!(%error, row = %row.id, "cannot determine which secrets to redact from a failure");
+                tracing::warn!(%error, row = %row.id, "cannot tell which secrets to redact in a failure");
                 Failure::new(WireCode::PluginUnavailable, "the object could not be read")
             }
         }

@@ -151,7 +151,7 @@ impl Keeping {
             }
             for slot in now.difference(&before) {
                 let Some(value) = slots.get(slot) else {
-                    tracing::error!(row = %row.id, slot = %slot, "a row refers to a secret slot that does not exist");
+                    tracing::error!(row = %row.id, slot = %slot, "a row refers to a missing secret slot");
                     continue;
                 };
                 let sealed = Some(seal(key, &of_row(&row.id, slot), value));

@@ -222,7 +222,7 @@ impl Serving {
                         connections.spawn(self.clone().connection(stream, peer, place));
                     }
                     (Err(error), _) => {
-                        tracing::warn!(error = &error as &dyn std::error::Error, "cannot accept a connection");
+                        tracing::warn!(error = &error as &dyn std::error::Error, "accept failed");
                         tokio::time::sleep(ACCEPT_PAUSE).await;
                     }
                     (_, Err(_)) => break,

@@ -46,8 +46,8 @@ impl Verifier {
             roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         }
         if roots.is_empty() {
-            let message = "no certificate authority is available to verify the server: set one in the target's \
-                 `CaCertificate`";
+            let message = "no certificate authority is available to verify the server: set one in \
+                 the target's `CaCertificate`";
             return Err(Failure::invalid(message));
         }
         let chain = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build();

@@ -86,8 +86,8 @@ impl DestroySelector {
             Self::Found(text) => {
                 let query = Query::parse(text, &DESTROYABLE)?;
                 if query.is_empty() {
-                    let message = "The query has no filter, so everything would be destroyed. Specify what to \
-                         destroy: `stack:NAME`.";
+                    let message = "The query has no filter, so everything would be destroyed. Specify \
+                         what to destroy: `stack:NAME`.";
                     return Err(ControlError::validation(message));
                 }
                 Ok(RowFilter::Found(query))

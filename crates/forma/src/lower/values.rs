@@ -99,8 +99,8 @@ impl Walk<'_, '_, '_> {
     /// Lowers a string. A reference inside it is an error unless it was embedded.
     fn text(&mut self, text: &str, at: At) -> Lowered {
         if references::has_frame(text) {
-            let message = "A reference is inside a string: use `formae.embed(…)`, for which the property must accept \
-                 a `formae.Embedded`";
+            let message = "A reference is inside a string: use `formae.embed(…)`, for which the property \
+                 must accept a `formae.Embedded`";
             self.report(at.span, DiagnosticCode::MisplacedExpression, message);
             return Lowered::null(at.span);
         }
