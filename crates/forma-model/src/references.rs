@@ -194,7 +194,8 @@ pub fn parts(
     template: &str,
     resolve: &mut dyn FnMut(Envelope) -> Result<Ref, String>,
 ) -> Result<Expr, String> {
-    let broken = || "A text to embed has part of a reference in it: put in references whole".to_owned();
+    let broken =
+        || "An embedded string contains part of a reference: interpolate whole references".to_owned();
     let mut sections = template.split(OPENING);
     let mut parts = Vec::new();
     let mut push = |text: &str| {

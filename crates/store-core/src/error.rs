@@ -55,7 +55,7 @@ pub enum StoreError {
         by: Vec<Referrer>,
     },
     /// An object that is being imported already belongs to another row.
-    #[error("another resource has the object `{native_id}`")]
+    #[error("another resource manages the object `{native_id}`")]
     Owned {
         /// The row that was to have it.
         row: RowId,

@@ -79,7 +79,7 @@ pub enum TransportError {
     },
     /// The request cannot be sent: a path or token with characters that HTTP does not have, or a
     /// path with the segment `.` or `..`.
-    #[error("the request cannot be written as HTTP")]
+    #[error("the request cannot be encoded as HTTP")]
     Unsendable {
         /// Why.
         source: hyper::http::Error,

@@ -18,7 +18,7 @@ pub enum Pitfall {
         versioned: String,
     },
     /// A directory looks like a version but is not recognised as one.
-    #[error("`{directory}/` is not seen as a version: call it `{should_be}`")]
+    #[error("`{directory}/` is not recognised as a version: rename it to `{should_be}`")]
     VersionName {
         /// The directory.
         directory: String,

@@ -22,7 +22,7 @@ use std::sync::Arc;
 #[derive(Debug, thiserror::Error)]
 pub enum WireError {
     /// The JSON has the wrong shape.
-    #[error("this is no forma in JSON")]
+    #[error("this is not a forma in JSON")]
     Shape(#[from] serde_json::Error),
     /// A resource's type has no schema.
     #[error("the resource `{label}` has no `Schema`, and `Schemas` has none of its type `{type_name}`")]

@@ -105,7 +105,7 @@ impl Values<'_, '_> {
         for part in parts {
             pieces.push(match part {
                 ObservedPart::Text(text) if formwork_forma_model::references::has_frame(text) => {
-                    return Err(Lack::new("it has a separator in it that stands for references"));
+                    return Err(Lack::new("it contains a separator that is reserved for references"));
                 }
                 ObservedPart::Text(text) => Piece::Text(Arc::clone(text)),
                 ObservedPart::Reference(to) => {

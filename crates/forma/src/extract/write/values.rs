@@ -239,7 +239,7 @@ impl Values<'_, '_> {
 
     fn text(&mut self, text: &str, shape: &TypeShape) -> Writing {
         if formwork_forma_model::references::has_frame(text) {
-            return Err(Lack::new("it has a separator in it that stands for references"));
+            return Err(Lack::new("it contains a separator that is reserved for references"));
         }
         let is_literal = shape.alternatives.iter().any(|it| it.literal.as_deref() == Some(text));
         if is_literal || takes(shape, &[Kind::Text, Kind::Other]) {
