@@ -73,7 +73,7 @@ impl Sweep {
         if !Command::new("cp").arg("-R").args(parts).arg(&plugin).status()?.success() {
             return Err(io::Error::other("cannot install the plugin"));
         }
-        let formae = r#"["formae"] { uri = "package://formwork.dev/pkl/formae@0.89.0" }"#;
+        let formae = r#"["formae"] { uri = "package://formwork.invalid/pkl/formae@0.89.0" }"#;
         let postgres = format!(r#"["postgres"] = import("{PLUGIN}/schema/pkl/PklProject")"#);
         let project = format!("amends \"pkl:Project\"\ndependencies {{\n{formae}\n{postgres}\n}}\n");
         fs::write(sweep.home.path().join("PklProject"), project)?;

@@ -12,7 +12,7 @@ use formwork_plugin_fake_cloud::{Event, GRAND_CHILD, Outcome, Pause, RESOURCE, R
 use std::time::{Duration, Instant};
 
 const PROJECT: &str = r#"amends "pkl:Project"
-dependencies { ["formae"] { uri = "package://formwork.dev/pkl/formae@0.89.0" } }
+dependencies { ["formae"] { uri = "package://formwork.invalid/pkl/formae@0.89.0" } }
 "#;
 
 /// `user` refers to the id of `g`, which only the provider's answer or a read can give.

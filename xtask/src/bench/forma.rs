@@ -114,7 +114,7 @@ impl World {
             let local = schema.join("PklProject");
             let dependencies = format!(
                 "amends \"pkl:Project\"\n\ndependencies {{\n  [\"formae\"] {{ uri = \
-                 \"package://formwork.dev/pkl/formae@0.89.0\" }}\n  [\"local\"] = import(\"{}\")\n}}\n",
+                 \"package://formwork.invalid/pkl/formae@0.89.0\" }}\n  [\"local\"] = import(\"{}\")\n}}\n",
                 local.display()
             );
             fs::write(project.join("PklProject"), dependencies)?;

@@ -57,7 +57,7 @@ fn the_mirror_is_told_of_and_can_be_turned_off() {
     let told = home.run(&[&line[..], &["-v"]].concat()).ok().stderr;
     assert_eq!(
         told,
-        "pkl: package `package://formwork.dev/pkl/formae@0.89.0` is answered by a mirror, unchecked\n"
+        "pkl: package `package://formwork.invalid/pkl/formae@0.89.0` is answered by a mirror, unchecked\n"
     );
     let ran = home.run(&[&line[..], &["--no-mirror"]].concat()).exits(1);
     assert!(ran.stderr.contains("formae@0.89.0"), "it isn't resolved: {}", ran.stderr);
@@ -82,7 +82,7 @@ fn vendored(home: &Home) {
         [("forma/PklProject", "../vendored"), ("forma/schema/PklProject", "../../vendored")]
     {
         let text = fs::read_to_string(home.path().join(project)).expect("read");
-        let remote = "[\"formae\"] { uri = \"package://formwork.dev/pkl/formae@0.89.0\" }";
+        let remote = "[\"formae\"] { uri = \"package://formwork.invalid/pkl/formae@0.89.0\" }";
         assert!(text.contains(remote), "{text}");
         home.write(project, text.replace(remote, &format!("[\"formae\"] = import(\"{path}/PklProject\")")));
     }
@@ -132,7 +132,7 @@ fn functions_of_the_host_can_be_called() {
 /// Makes the project pin another `@formae` than its schema does.
 fn pin_another_formae(home: &Home) {
     let text = fs::read_to_string(home.path().join("forma/PklProject")).expect("read");
-    let pinned = text.replace("formwork.dev/pkl/formae@0.89.0", "hub.example/plugins/formae@0.80.0");
+    let pinned = text.replace("formwork.invalid/pkl/formae@0.89.0", "hub.example/plugins/formae@0.80.0");
     assert_ne!(pinned, text);
     home.write("forma/PklProject", pinned);
 }
