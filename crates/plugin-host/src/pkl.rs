@@ -4,6 +4,7 @@ use crate::packages::{self, PackageSource};
 use formwork_forma::extract::{self, ClassShape, ExtractError, PackageDescriptor, SchemaPackage};
 use formwork_forma::versions::Narrowing;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use pkl_core::reader::file_path;
 use pkl_core::{ModuleSource, from_tree};
 use serde::de::DeserializeOwned;
 use std::path::Path;
@@ -80,7 +81,8 @@ fn in_words(error: &ExtractError) -> String {
 fn said(error: &pkl_core::Error) -> String {
     let message = error.message.trim();
     let place = error.trace.iter().map(|frame| &frame.place).find(|place| place.uri.starts_with("file:"));
-    let place = place.map(|place| format!(" ({}:{})", place.uri.trim_start_matches("file://"), place.line));
+    let place =
+        place.and_then(|place| Some(format!(" ({}:{})", file_path(&place.uri)?.display(), place.line)));
     let text = message.lines().collect::<Vec<_>>().join(" ");
     crate::escape::shown(&format!("{text}{}", place.unwrap_or_default()), 1000)
 }

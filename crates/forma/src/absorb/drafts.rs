@@ -1,11 +1,11 @@
 //! Edited modules that are not written yet.
 
 use pkl_core::host::{Listed, ModuleReader, ReadError};
-use pkl_core::reader::FileReader;
+use pkl_core::reader::{FileReader, percent_decode};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Texts that an evaluator reads in place of files, by URI. Clones share them.
+/// Texts that an evaluator reads in place of files, by decoded URI, since an import may spell a path either way. Clones share them.
 #[derive(Clone, Default)]
 pub struct Drafts(Arc<Mutex<HashMap<String, Arc<str>>>>);
 
@@ -16,6 +16,7 @@ impl Drafts {
     }
 
     pub(super) fn set(&self, texts: impl Iterator<Item = (String, Arc<str>)>) {
+        let texts = texts.map(|(uri, text)| (percent_decode(&uri), text));
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = texts.collect();
     }
 }
@@ -41,7 +42,8 @@ impl ModuleReader for Reader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
-        let draft = self.drafts.0.lock().unwrap_or_else(PoisonError::into_inner).get(uri).cloned();
+        let draft =
+            self.drafts.0.lock().unwrap_or_else(PoisonError::into_inner).get(&percent_decode(uri)).cloned();
         draft.map_or_else(|| self.files.read(uri), |text| Ok(text.to_string()))
     }
 

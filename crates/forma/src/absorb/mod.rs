@@ -15,6 +15,7 @@ use formwork_absorb::{Absorbed, Change, Drifted, Edit, Obstacle, Source, has_mas
 use formwork_forma_model::conceal::{blank, concealed};
 use formwork_model::{ExprLeaf, Json, Path, Place, Segment, SourceFile, SourceNode, Span, mask};
 use pkl_core::Evaluator;
+use pkl_core::reader::file_uri;
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use syntax::{Site, Syntax};
@@ -62,8 +63,8 @@ impl FormaRequest<'_> {
     /// The URI of the file that places call so; `None` for a module that is no file.
     pub fn file_uri(&self, name: &str) -> Option<String> {
         match self.base {
-            _ if name.starts_with('/') => Some(format!("file://{name}")),
-            Some(base) if !name.contains(":/") => Some(format!("file://{}/{name}", base.display())),
+            _ if name.starts_with('/') => file_uri(name.as_ref()).ok(),
+            Some(base) if !name.contains(":/") => file_uri(&base.join(name)).ok(),
             _ => None,
         }
     }

@@ -1,9 +1,10 @@
 //! The files that a forma's values come from.
 
 use formwork_model::{Place, SourceFile, Span};
+use pkl_core::reader::file_path;
 use pkl_core::{CodeSpan, Session, SourceId, SourcePlace};
 use std::collections::HashMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// Sources that nobody who writes a forma can change: the program's own, and those of packages.
@@ -13,14 +14,13 @@ const FOREIGN: [&str; 6] = ["pkl:", "formae:", "package:", "projectpackage:", "m
 pub(super) struct Sources {
     files: Vec<SourceFile>,
     known: HashMap<SourceId, Option<u16>>,
-    base: Option<String>,
+    base: Option<PathBuf>,
 }
 
 impl Sources {
     /// Files below `base` are shown relative to it.
     pub(super) fn new(base: Option<&Path>) -> Self {
-        let base = base.map(|base| format!("file://{}/", base.display()));
-        Self { files: Vec::new(), known: HashMap::new(), base }
+        Self { files: Vec::new(), known: HashMap::new(), base: base.map(Path::to_owned) }
     }
 
     /// The files, once no more are added.
@@ -90,10 +90,10 @@ impl Sources {
     }
 }
 
-/// A URI as a person sees it, below `base` or not.
-pub(super) fn shown_uri(base: Option<&str>, uri: &str) -> String {
-    let relative = base.and_then(|base| uri.strip_prefix(base));
-    relative.or_else(|| uri.strip_prefix("file://")).unwrap_or(uri).to_owned()
+/// A file's path as it is on disk, relative to `base` if it is below it. Other URIs are unchanged.
+pub(super) fn shown_uri(base: Option<&Path>, uri: &str) -> String {
+    let Some(path) = file_path(uri) else { return uri.to_owned() };
+    base.and_then(|base| path.strip_prefix(base).ok()).unwrap_or(&path).display().to_string()
 }
 
 pub(super) fn shown_place(file: Arc<str>, place: &SourcePlace) -> Place {

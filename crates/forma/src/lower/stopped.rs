@@ -18,8 +18,7 @@ impl Invalid {
         text: impl FnOnce(&str) -> Option<String>,
     ) -> Option<Self> {
         let place = error.trace.iter().map(|frame| &frame.place).find(|place| !is_foreign(&place.uri))?;
-        let base = base.map(|base| format!("file://{}/", base.display()));
-        let file: Arc<str> = shown_uri(base.as_deref(), &place.uri).into();
+        let file: Arc<str> = shown_uri(base, &place.uri).into();
         let mut source_map = SourceMap::default();
         source_map.files.extend(text(&place.uri).map(|text| SourceFile::new(Arc::clone(&file), text)));
         let mut found = Diagnostics::default();

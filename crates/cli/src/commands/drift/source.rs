@@ -107,7 +107,7 @@ impl Source {
     /// The file that places call so.
     pub(super) fn path(&self, name: &str) -> PathBuf {
         match self.language {
-            Language::Forma(..) => pkl_core::reader::percent_decode(name).into(),
+            Language::Forma(..) => name.into(),
             Language::Template(..) => self.file.clone(),
         }
     }
