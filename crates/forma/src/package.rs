@@ -19,6 +19,7 @@ static FILES: &[(&str, &str)] = files! {
     "ext/URI.pkl"
     "ext/bcrypt.pkl"
     "ext/crypto.pkl"
+    "ext/paths.pkl"
     "ext/random.pkl"
     "ext/terraform.pkl"
     "extractor.pkl"

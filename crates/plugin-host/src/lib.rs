@@ -47,7 +47,7 @@ pub use manifest::{Manifest, PluginKind};
 pub use options::{Hearing, HostLimits, HostOptions, Overhear, PluginOptions};
 pub use packages::PackageSource;
 pub use plugins::{Plugin, Plugins};
-pub use schemas::{SchemaDiffError, SchemaPackages, schema_diff};
+pub use schemas::{InstalledSchema, SchemaDiffError, SchemaPackages, schema_diff};
 pub use staged::{StageError, Staged};
 pub use types::PluginTypeRules;
 pub use verify::{Mistake, Verified, VerifyError, verify};

@@ -12,6 +12,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
+/// The schema of an installed plugin, as files.
+#[derive(Clone, Debug)]
+pub struct InstalledSchema {
+    /// The plugin's name.
+    pub name: String,
+    /// The plugin's version.
+    pub version: String,
+    /// The directory with the schema's `PklProject`.
+    pub directory: PathBuf,
+}
+
+impl InstalledSchema {
+    /// Every schema that a project can depend on. No process is started and nothing is evaluated.
+    pub fn all(options: &HostOptions) -> Vec<Self> {
+        let found = installed::find(&options.directories).into_iter().flatten();
+        let schemas = found.map(|it| Self { directory: it.schema(), name: it.name, version: it.version });
+        schemas.filter(|schema| schema.directory.join(pkl_project::PROJECT_FILE).is_file()).collect()
+    }
+}
+
 /// The schema packages of plugins that are installed.
 #[derive(Debug)]
 pub struct SchemaPackages(Vec<Package>);

@@ -39,6 +39,7 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "formation-schema",
     "get-formation-revision",
     "graph",
+    "init",
     "inventory",
     "list-formation-revisions",
     "output",

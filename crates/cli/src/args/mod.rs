@@ -47,7 +47,7 @@ pub(crate) use plugin::{
     Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginTest,
     PluginUninstall, PluginVerify, Schema, SchemaDiff,
 };
-pub(crate) use project::{Project, ProjectInit};
+pub(crate) use project::{Init, Project};
 pub(crate) use properties::Parameter;
 pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use spelling::kebab;
@@ -140,6 +140,8 @@ pub(crate) enum Command {
 /// The commands that have types of their own.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Static {
+    /// Create a project, or restore its schemas
+    Init(Init),
     /// Make reality what a forma declares
     Apply(FormaApply),
     /// Destroy what a forma declares

@@ -1,21 +1,34 @@
-//! Arguments of the commands on projects of Pkl modules.
+//! Arguments of `init` and `project init`.
 
 use clap::{Args, Subcommand};
 use std::path::PathBuf;
 
-/// What can be done with a project of formae.
+#[derive(Debug, Args)]
+pub(crate) struct Init {
+    /// The project's directory; it is created if needed
+    #[arg(value_name = "DIR", default_value = ".")]
+    pub(crate) directory: PathBuf,
+    /// Also use this installed plugin (repeatable)
+    #[arg(long, value_name = "PLUGIN", value_parser = installed_plugin)]
+    pub(crate) include: Vec<String>,
+    /// Accept the installed versions of the plugins, and record them in `formwork.lock`
+    #[arg(long)]
+    pub(crate) upgrade: bool,
+}
+
+/// The subcommands of `project`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Project {
-    /// Begin a project: its dependencies and a forma that compiles
+    /// Create a project without resources; `formwork init` also adds an example
     Init(ProjectInit),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ProjectInit {
-    /// The directory; it is made if it is not there
+    /// The project's directory; it is created if needed
     #[arg(value_name = "DIR", default_value = ".")]
     pub(crate) directory: PathBuf,
-    /// An installed plugin to depend on, as `NAME` or `NAME@local` (repeatable); all by default
+    /// An installed plugin to use, as `NAME` or `NAME@local` (repeatable); all by default
     #[arg(long, value_name = "PLUGIN", value_parser = installed_plugin)]
     pub(crate) include: Vec<String>,
     /// Accepted for scripts; this command never asks

@@ -22,6 +22,7 @@ const SUBJECTS: [Subject; 12] = [
     Subject {
         heading: "Formae",
         commands: &[
+            "init",
             "apply",
             "destroy",
             "eval",

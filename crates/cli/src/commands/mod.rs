@@ -65,6 +65,7 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
             Command::Static(Static::Plugin(command)) => plugin::run(command).await,
             Command::Static(Static::Schema(command)) => plugin::schema(command).await,
             Command::Static(Static::Project(command)) => project::run(command).await,
+            Command::Static(Static::Init(arguments)) => project::init(&arguments).await,
             command => {
                 let session = Session::connect(&global, need(&command)).await?;
                 let outcome = dispatch(&session, command).await;
@@ -214,6 +215,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::Plugin(_)
         | Static::Schema(_)
         | Static::Project(_)
+        | Static::Init(_)
         | Static::Configure(_)
         | Static::Explain(_)
         | Static::Completions(_)

@@ -5,7 +5,9 @@ use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
 use formwork_control::{InstalledPlugin, PluginTypes};
 use formwork_forma::extract::PklWriter;
 use formwork_model::TypeRules as _;
-use formwork_plugin_host::{HostOptions, Overhear, Plugin, PluginOptions, Plugins, SchemaPackages};
+use formwork_plugin_host::{
+    HostOptions, InstalledSchema, Overhear, Plugin, PluginOptions, Plugins, SchemaPackages,
+};
 use formwork_secret::Secret;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -112,6 +114,14 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
         namespace: plugin.namespace.clone(),
         types: usable.map(|rules| rules.schema().type_name.clone()).collect(),
     }
+}
+
+/// The installed schemas that a project can depend on, without starting a plugin.
+///
+/// # Errors
+/// As of [`load`].
+pub(crate) fn installed_schemas(data_dir: &DataDir) -> Result<Vec<InstalledSchema>, SessionError> {
+    Ok(InstalledSchema::all(&host_options(settings(data_dir)?, None)))
 }
 
 /// The installed schema packages that have versions, without starting a plugin.

@@ -115,17 +115,17 @@ impl<'a> Target<'a> {
 
     /// Makes a project of a directory that is none, and answers the command that it still needs.
     async fn make_project(&self, written: &ExtractedForma) -> Result<Option<String>, CommandError> {
-        let resolve = format!("formwork pkl project resolve {}", word(self.directory));
         if project::is_project(self.directory) {
             let has = pkl::dependencies(self.directory)?;
             let lacks: Vec<&str> =
                 written.packages.iter().filter(|it| !has.contains(it)).map(String::as_str).collect();
-            let add = format!("# first add `{}` to the dependencies of its PklProject", lacks.join("`, `"));
-            return Ok((!lacks.is_empty()).then(|| format!("{resolve}   {add}")));
+            let add =
+                format!("formwork init {} --include {}", word(self.directory), lacks.join(" --include "));
+            return Ok((!lacks.is_empty()).then_some(add));
         }
         if !written.published.is_empty() {
             project::make_remote(self.directory, &written.published)?;
-            return Ok(Some(resolve));
+            return Ok(Some(format!("formwork pkl project resolve {}", word(self.directory))));
         }
         let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
         let made = project::make(self.directory, plugins.all(), &written.packages);

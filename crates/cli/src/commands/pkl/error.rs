@@ -12,6 +12,9 @@ pub(crate) enum PklError {
     /// A project can't be loaded.
     #[error("{0}")]
     Project(pkl_project::LoadError),
+    /// The schemas of a project cannot be restored.
+    #[error(transparent)]
+    Schemas(#[from] crate::commands::project::SchemaError),
     /// There is no project where one was expected.
     #[error("{0}")]
     NoProject(String),
@@ -104,6 +107,7 @@ impl PklError {
     pub(crate) fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Unsupported { hint, .. } => *hint,
+            Self::Schemas(error) => error.hint(),
             Self::IsDirectory { .. } => {
                 Some("`--multiple-file-output-path` writes the files of `output.files` into a directory")
             }

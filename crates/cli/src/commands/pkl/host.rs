@@ -6,6 +6,7 @@ use super::trees::Kept;
 use super::user_settings::Person;
 use super::{PklError, allowed, environment, packages, readers};
 use crate::args::{PklHost, PklProject};
+use crate::commands::project::{addresses, schemas};
 use formwork_forma::Drafts;
 use formwork_forma::library::{self, Drawn};
 use formwork_forma::package::PackageReader;
@@ -13,7 +14,7 @@ use formwork_forma::tfvars::TfvarsReader;
 use pkl_core::host::Dependencies as _;
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, Limits, ModuleSource};
-use pkl_project::{ModulePath, PROJECT_FILE, Packages, Project, ProjectDependencies};
+use pkl_project::{Declared, ModulePath, PROJECT_FILE, Packages, Project, ProjectDependencies};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
@@ -63,14 +64,28 @@ impl Host {
             return Self::without_project(host, format);
         };
         let outer = Self::bare(host, None, None)?;
-        let project_file = ModuleSource::file(root.join(PROJECT_FILE));
-        let read = |source| PklError::Read { name: root.display().to_string(), source };
-        let loaded = pkl_project::load(&outer.evaluator, &project_file.map_err(read)?);
-        let loaded = loaded.map_err(|error| outer.linked(error))?;
+        let mut loaded = outer.load_project(&root)?;
+        for declared in loaded.dependencies.values_mut() {
+            if let Some(schema) = addresses::installed_for(declared)? {
+                *declared = Declared::Local(Box::new(outer.load_project(&schema)?));
+            }
+        }
+        let resolves = resolves || addresses::imports_own_plugin(&loaded);
         let counts = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
         let settings = Effective { resolves, ..Effective::new(host, &directory, counts, &outer.person) };
         let trees = kept(host, &root);
         Self::with(host, directory, &settings, outer.person, Some(loaded), format, trees)
+    }
+
+    /// Loads the project in a directory, after restoring the schemas that it imports.
+    ///
+    /// # Errors
+    /// They cannot be restored, or the project cannot be evaluated.
+    pub(super) fn load_project(&self, root: &Path) -> Result<Project, PklError> {
+        schemas::restore(root)?;
+        let read = |source| PklError::Read { name: root.display().to_string(), source };
+        let module = ModuleSource::file(root.join(PROJECT_FILE)).map_err(read)?;
+        pkl_project::load(&self.evaluator, &module).map_err(|error| self.linked(error))
     }
 
     /// What the flags describe by themselves.
@@ -104,10 +119,14 @@ impl Host {
         if settings.resolves {
             dependencies = dependencies.resolving();
         }
-        let dependencies = Arc::new(dependencies.warnings(Arc::new(|name: &str| {
-            let name = crate::ui::text::lines(name);
-            crate::ui::say(format_args!("pkl: a mirror answers for the local dependency `{name}`"));
-        })));
+        // A restored copy equals the built-in package, so using that instead needs no warning.
+        if !project.as_ref().and_then(Project::directory).is_some_and(|root| schemas::has_copies(&root)) {
+            dependencies = dependencies.warnings(Arc::new(|name: &str| {
+                let name = crate::ui::text::lines(name);
+                crate::ui::say(format_args!("pkl: a mirror answers for the local dependency `{name}`"));
+            }));
+        }
+        let dependencies = Arc::new(dependencies);
         let files = settings.root.as_ref().map_or_else(FileReader::new, FileReader::below);
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));

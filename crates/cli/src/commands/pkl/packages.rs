@@ -4,6 +4,7 @@ use super::settings::Effective;
 use super::user_settings::Person;
 use super::{PklError, environment};
 use crate::args::PklHost;
+use crate::commands::project::addresses::NeverOwnHost;
 use crate::session::proxies;
 use crate::ui::{say, text};
 use formwork_config::Environment;
@@ -55,7 +56,7 @@ fn client(settings: &Effective) -> Result<Arc<dyn Client>, PklError> {
         None => proxies(&Environment::from_process()).except(settings.no_proxy.iter().map(String::as_str)),
     };
     let options = Options { authorities: settings.authorities.clone(), proxies, timeout: None };
-    let client = Arc::new(HttpClient::new(options));
+    let client = Arc::new(NeverOwnHost(Arc::new(HttpClient::new(options))));
     Ok(Arc::new(Rewriting::new(client, settings.rewrites.clone())))
 }
 

@@ -4,8 +4,8 @@ use super::PklError;
 use super::host::{Host, nearest_project, normal, working_directory};
 use super::output::{write_file, write_stdout};
 use crate::args::{PklHost, PklResolve};
-use pkl_core::ModuleSource;
-use pkl_project::{LOCKFILE, PROJECT_FILE, Project};
+use crate::commands::project::addresses;
+use pkl_project::{LOCKFILE, Lockfile, PROJECT_FILE, Project};
 use std::path::{Path, PathBuf};
 
 const NONE_VISIBLE: &str = "No project visible to the working directory. Ensure there is a PklProject file in the workspace, or provide an explicit project directory as an argument.";
@@ -14,8 +14,7 @@ const NONE_VISIBLE: &str = "No project visible to the working directory. Ensure 
 pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
     let host = Host::without_project(&arguments.host, None)?;
     for (root, project) in projects(&host, &arguments.host, &arguments.directories)? {
-        let lockfile = pkl_project::resolve_with(&host.packages, &project)
-            .map_err(|error| PklError::Resolve(Box::new(error)))?;
+        let lockfile = resolved(&host, project)?;
         let path = root.join(LOCKFILE);
         write_file(&path, lockfile.to_json().as_bytes())?;
         write_stdout("", format!("{}\n", path.display()).as_bytes())?;
@@ -30,10 +29,14 @@ pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
 pub(crate) fn lock(directory: &Path) -> Result<(), PklError> {
     let host = Host::without_project(&PklHost::default(), None)?;
     let root = normal(&working_directory(Some(directory))?);
-    let project = project(&host, &root)?;
-    let lockfile = pkl_project::resolve_with(&host.packages, &project);
-    let lockfile = lockfile.map_err(|error| PklError::Resolve(Box::new(error)))?;
+    let lockfile = resolved(&host, project(&host, &root)?)?;
     write_file(&root.join(LOCKFILE), lockfile.to_json().as_bytes())
+}
+
+/// A project's lockfile. It omits the URIs that installed schemas stand in for, whose paths differ between machines.
+fn resolved(host: &Host, mut project: Project) -> Result<Lockfile, PklError> {
+    project.dependencies.retain(|_, declared| !addresses::is_unpublished(declared));
+    pkl_project::resolve_with(&host.packages, &project).map_err(|error| PklError::Resolve(Box::new(error)))
 }
 
 /// The names of what the project in a directory depends on.
@@ -63,12 +66,9 @@ pub(super) fn projects(
 }
 
 fn project(host: &Host, root: &Path) -> Result<Project, PklError> {
-    let path = root.join(PROJECT_FILE);
-    if !path.is_file() {
+    if !root.join(PROJECT_FILE).is_file() {
         let message = format!("Directory {} does not contain a PklProject file.", root.display());
         return Err(PklError::NoProject(message));
     }
-    let module = ModuleSource::file(&path);
-    let module = module.map_err(|source| PklError::Read { name: path.display().to_string(), source })?;
-    pkl_project::load(&host.evaluator, &module).map_err(|error| host.linked(error))
+    host.load_project(root)
 }

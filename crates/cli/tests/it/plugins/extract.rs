@@ -221,7 +221,9 @@ fn a_project_that_is_there_is_told_what_it_lacks() {
     world.write("net.pkl", "net", &world.target("a", "t"), &resource("one", ""));
     world.apply("net.pkl", &[]).ok();
     let beside = world.home.run(&["extract", "all.pkl"]).ok();
-    assert!(beside.stdout.contains("first add `fake-cloud` to the dependencies"), "{}", beside.stdout);
+    assert!(beside.stdout.contains("formwork init . --include fake-cloud"), "{}", beside.stdout);
+    world.home.run(&["init", ".", "--include", "fake-cloud"]).ok();
+    world.home.run(&["eval", "all.pkl", "-p", "secret-here-config-token=t"]).ok();
 }
 
 #[test]

@@ -13,6 +13,7 @@ mod extract;
 mod formae;
 mod formae_scripts;
 mod go;
+mod init;
 mod install;
 mod library;
 mod masks;

@@ -90,7 +90,7 @@ fn checklist_1_and_7_the_forma_of_each_version_applies_and_is_extracted_in_that_
         assert!(forma.contains(&format!("brokerVersion = \"{release}\"")), "{forma}");
         assert_unchanged(&home, &file, &[]);
     }
-    assert!(read(&home, "out/PklProject").contains("plugins/queues/v0.1.0/schema/pkl/PklProject\")"));
+    assert!(read(&home, "out/PklProject").contains(".formwork-schemas/queues/PklProject\")"));
 }
 
 #[test]

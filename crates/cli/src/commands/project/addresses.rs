@@ -1,0 +1,94 @@
+//! The package URIs of Formwork's own schemas. They are names only: nothing is ever downloaded from them.
+
+use super::SchemaError;
+use super::schemas::{self, FORMAE};
+use pkl_project::{Client, Declared, FetchError, PackageId, Project};
+use std::path::PathBuf;
+use std::sync::Arc;
+
+/// The host of Formwork's packages. RFC 2606 reserves `.invalid`, so it cannot be registered.
+pub(super) const HOST: &str = "formwork.invalid";
+/// The host that the first release wrote. Anyone could register it.
+const FORMER_HOST: &str = "formwork.dev";
+
+/// The text with the former host replaced in every URI.
+pub(super) fn modernized(text: &str) -> String {
+    text.replace(&format!("://{FORMER_HOST}/"), &format!("://{HOST}/"))
+}
+
+fn is_own_host(host: &str) -> bool {
+    [HOST, FORMER_HOST].iter().any(|own| own.eq_ignore_ascii_case(host))
+}
+
+/// Whether a package is the schema of one of Formwork's plugins. A mirror provides `@formae`.
+fn is_own_plugin(id: &PackageId) -> bool {
+    is_own_host(id.authority()) && id.name() != FORMAE
+}
+
+/// Whether a dependency names the schema of one of Formwork's plugins by its URI.
+pub(crate) fn is_unpublished(declared: &Declared) -> bool {
+    matches!(declared, Declared::Remote(uri) if is_own_plugin(&uri.id))
+}
+
+/// The directory of the installed schema that stands in for such a dependency; `None` for any other.
+///
+/// # Errors
+/// The plugin is not installed.
+pub(crate) fn installed_for(declared: &Declared) -> Result<Option<PathBuf>, SchemaError> {
+    let name = match declared {
+        Declared::Remote(uri) if is_own_plugin(&uri.id) => uri.id.name(),
+        _ => return Ok(None),
+    };
+    let schema = schemas::installed()?.into_iter().find(|schema| schema.name == name);
+    let missing = || SchemaError::NotInstalled { name: name.to_owned(), locked: None };
+    Ok(Some(schema.ok_or_else(missing)?.directory))
+}
+
+/// Whether a project imports the schema of one of Formwork's plugins. Its lockfile may then have the other host.
+pub(crate) fn imports_own_plugin(project: &Project) -> bool {
+    project.dependencies.values().any(|declared| match declared {
+        Declared::Remote(_) => false,
+        Declared::Local(local) => {
+            let id = local.package.as_ref().and_then(|package| package.id().ok());
+            id.is_some_and(|id| is_own_plugin(&id)) || imports_own_plugin(local)
+        }
+    })
+}
+
+/// A client that sends no request to either host.
+pub(crate) struct NeverOwnHost(pub(crate) Arc<dyn Client>);
+
+impl Client for NeverOwnHost {
+    fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
+        let host = url.split_once("://").and_then(|(_, rest)| rest.split(['/', ':', '?', '#']).next());
+        if host.is_some_and(is_own_host) {
+            let reason = "Formwork publishes no packages, so nothing is downloaded from this host. \
+                          Run `formwork init --include PLUGIN` to copy a schema into the project.";
+            return Err(FetchError::Failed { url: url.to_owned(), reason: reason.to_owned() });
+        }
+        self.0.get(url, limit)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Answers every request from memory.
+    struct Echo;
+
+    impl Client for Echo {
+        fn get(&self, url: &str, _limit: u64) -> Result<Vec<u8>, FetchError> {
+            Ok(url.into())
+        }
+    }
+
+    #[test]
+    fn nothing_is_downloaded_from_either_host() {
+        let client = NeverOwnHost(Arc::new(Echo));
+        for host in [HOST, FORMER_HOST, "Formwork.dev:443"] {
+            assert!(client.get(&format!("https://{host}/pkl/local@0.1.0"), 100).is_err(), "{host}");
+        }
+        assert!(client.get("https://example.com/formwork.dev/a@1.0.0", 100).is_ok());
+    }
+}

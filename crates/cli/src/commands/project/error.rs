@@ -1,0 +1,70 @@
+//! Why a project's schemas cannot be restored.
+
+use crate::commands::CommandError;
+use crate::commands::pkl::PklError;
+use crate::session::SessionError;
+use std::io;
+use std::path::{Path, PathBuf};
+
+/// Why a project's schemas cannot be restored.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SchemaError {
+    /// The installed version of a plugin is not the locked one.
+    #[error("`{}` requires version {locked} of the plugin `{name}`, but {installed} is installed", lock.display())]
+    VersionMismatch { lock: PathBuf, name: String, locked: String, installed: String },
+    /// The project uses a plugin that this machine does not have.
+    #[error(
+        "the project uses {}the plugin `{name}`, which is not installed",
+        locked.as_ref().map(|version| format!("version {version} of ")).unwrap_or_default()
+    )]
+    NotInstalled { name: String, locked: Option<String> },
+    /// `formwork.lock` cannot be parsed.
+    #[error("`{}` is not a valid lock file", path.display())]
+    InvalidLock { path: PathBuf, source: serde_json::Error },
+    /// `.formwork-schemas` is a file or a link. Following a link could delete files that are not copies.
+    #[error("cannot restore the schemas: `{}` is a link or a file, not a directory", path.display())]
+    NotADirectory { path: PathBuf },
+    /// The plugins of this machine cannot be listed.
+    #[error(transparent)]
+    Lookup(Box<SessionError>),
+    /// A file cannot be read.
+    #[error("cannot read `{}`", path.display())]
+    Read { path: PathBuf, source: io::Error },
+    /// A file cannot be written or removed.
+    #[error("cannot write `{}`", path.display())]
+    Write { path: PathBuf, source: io::Error },
+}
+
+impl SchemaError {
+    pub(super) fn reading(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self::Read { path: path.to_owned(), source }
+    }
+
+    pub(super) fn writing(path: &Path) -> impl Fn(io::Error) -> Self {
+        move |source| Self::Write { path: path.to_owned(), source }
+    }
+
+    /// The next step for the user.
+    pub(crate) fn hint(&self) -> Option<&'static str> {
+        match self {
+            Self::VersionMismatch { .. } => Some(
+                "run `formwork init --upgrade` in the project to accept the installed version, or install the \
+                 required one with `formwork plugin install`",
+            ),
+            Self::NotInstalled { .. } => {
+                Some("install it with `formwork plugin install`, or remove its line from `PklProject`")
+            }
+            Self::InvalidLock { .. } => {
+                Some("correct it, or run `formwork init --upgrade` to write a new one")
+            }
+            Self::NotADirectory { .. } => Some("remove it, and run `formwork init`"),
+            Self::Lookup(_) | Self::Read { .. } | Self::Write { .. } => None,
+        }
+    }
+}
+
+impl From<SchemaError> for CommandError {
+    fn from(error: SchemaError) -> Self {
+        Self::Pkl(PklError::Schemas(error))
+    }
+}

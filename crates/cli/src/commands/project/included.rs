@@ -1,0 +1,77 @@
+//! The plugins that `--include` selects.
+
+use crate::commands::CommandError;
+use crate::commands::plugin::PluginError;
+use formwork_forma::extract::ConfigDescriptor;
+use formwork_model::Suggest;
+use formwork_plugin_host::Plugin;
+use pkl_project::PROJECT_FILE;
+use std::fs;
+
+/// The path of a plugin's schema in its directory.
+const SCHEMA: &str = "schema/pkl";
+
+/// A plugin that a project is to use.
+pub(super) struct Included {
+    pub(super) name: String,
+    pub(super) namespace: String,
+    /// The names of its modules, without `.pkl`.
+    pub(super) modules: Vec<String>,
+    /// The configuration of its targets.
+    pub(super) config: Option<ConfigDescriptor>,
+}
+
+/// Every plugin whose schema a project can depend on.
+pub(super) fn all(installed: &[Plugin]) -> Vec<Included> {
+    installed.iter().filter_map(|plugin| schema_of(plugin).ok()).collect()
+}
+
+/// The plugins with these names or namespaces, each once.
+///
+/// # Errors
+/// One is not installed, or its schema has no `PklProject`.
+pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Included>, CommandError> {
+    let mut included: Vec<Included> = Vec::new();
+    for name in names {
+        // formae names a plugin by its namespace here.
+        let by_namespace = || installed.iter().find(|plugin| plugin.namespace.eq_ignore_ascii_case(name));
+        let plugin = installed.iter().find(|plugin| plugin.name == *name).or_else(by_namespace);
+        let plugin = plugin.ok_or_else(|| {
+            let known = installed.iter().map(|plugin| plugin.name.as_str());
+            let near = Suggest::default().nearest(name, known).map(str::to_owned);
+            PluginError::Unknown { name: name.clone(), near }
+        })?;
+        if !included.iter().any(|known| known.name == plugin.name) {
+            included.push(schema_of(plugin)?);
+        }
+    }
+    Ok(included)
+}
+
+fn schema_of(plugin: &Plugin) -> Result<Included, CommandError> {
+    let none = || PluginError::NoPackage { name: plugin.name.clone() };
+    let directory = plugin.directory.as_ref().ok_or_else(none)?.join(SCHEMA);
+    if !directory.join(PROJECT_FILE).is_file() {
+        return Err(none().into());
+    }
+    let unread = |source| CommandError::Read { path: directory.clone(), source };
+    let mut modules = Vec::new();
+    for entry in fs::read_dir(&directory).map_err(unread)? {
+        let name = entry.map_err(unread)?.file_name();
+        let module = name.to_str().and_then(|name| name.strip_suffix(".pkl")).filter(|name| is_word(name));
+        modules.extend(module.map(str::to_owned));
+    }
+    modules.sort();
+    let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
+    let has_module = |config: &&ConfigDescriptor| {
+        config.module.strip_suffix(".pkl").is_some_and(|module| modules.iter().any(|known| known == module))
+    };
+    let config = plugin.configs.iter().find(has_module).cloned();
+    Ok(Included { name, namespace, modules, config })
+}
+
+fn is_word(name: &str) -> bool {
+    let mut letters = name.chars();
+    letters.next().is_some_and(|first| first.is_ascii_alphabetic())
+        && letters.all(|letter| letter.is_ascii_alphanumeric() || letter == '_')
+}

@@ -1,0 +1,255 @@
+//! `init` and `project init`: create a project that can be shared, or restore its schemas.
+
+pub(super) mod addresses;
+mod definition;
+mod error;
+mod included;
+mod lock;
+pub(super) mod schemas;
+mod starter;
+
+pub(crate) use error::SchemaError;
+
+use super::{CommandError, pkl, project_id, shell_word};
+use crate::args::{Init, Project};
+use crate::exit::Exit;
+use crate::session::plugins;
+use crate::ui::{json, text};
+use formwork_config::{DataDir, Environment};
+use formwork_forma::package;
+use formwork_plugin_host::Plugin;
+use included::Included;
+use lock::Lock;
+use pkl_project::{LOCKFILE, PROJECT_FILE};
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::fs;
+use std::io::{self, Write as _};
+use std::path::Path;
+
+const MAIN: &str = "main.pkl";
+
+/// `project init`: a project without resources, in a directory that has none of its files.
+pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
+    let Project::Init(arguments) = command;
+    let (directory, names) = (&arguments.directory, &arguments.include);
+    let included = with_plugins(|installed| {
+        if names.is_empty() { Ok(included::all(installed)) } else { included::named(installed, names) }
+    })
+    .await?;
+    let files = [PROJECT_FILE, project_id::FILE, MAIN, LOCKFILE, lock::FILE].map(|name| directory.join(name));
+    if let Some(path) = files.into_iter().find(|path| exists(path)) {
+        return Err(CommandError::Begun { path });
+    }
+    let name = create_directory(directory)?;
+    put(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
+    put(&directory.join(MAIN), &starter::empty(&name, &included.iter().collect::<Vec<_>>()))?;
+    define(directory, &included)?;
+    let main = shell_word(&directory.join(MAIN).display().to_string());
+    print(&format!("{}\n\n  formwork plan {main}\n  formwork apply {main}\n", created(directory, &included)))
+}
+
+/// `init`: a project that creates a file, or the schemas of an existing project.
+pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
+    let Init { directory, include, upgrade } = arguments;
+    if is_project(directory) {
+        let included = if include.is_empty() {
+            Vec::new()
+        } else {
+            with_plugins(|installed| included::named(installed, include)).await?
+        };
+        return print(&update(directory, &included, *upgrade)?);
+    }
+    let included = with_plugins(|installed| {
+        let local = included::all(installed).into_iter().map(|it| it.name).find(|it| it == starter::LOCAL);
+        included::named(installed, &local.into_iter().chain(include.iter().cloned()).collect::<Vec<_>>())
+    })
+    .await?;
+    print(&create(directory, &included)?)
+}
+
+/// Creates a project without a forma in an existing directory, with the schemas of these plugins.
+///
+/// # Errors
+/// A plugin has no schema that a project can depend on, or a file cannot be written.
+pub(super) fn make(directory: &Path, installed: &[Plugin], names: &[String]) -> Result<(), CommandError> {
+    define(directory, &included::named(installed, names)?)
+}
+
+/// The same with published packages, by name. It is not resolved, since that requires the network.
+///
+/// # Errors
+/// The file cannot be written.
+pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> Result<(), CommandError> {
+    put(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
+}
+
+/// Whether a directory is the root of a project.
+pub(super) fn is_project(directory: &Path) -> bool {
+    exists(&directory.join(PROJECT_FILE))
+}
+
+async fn with_plugins<T>(
+    select: impl FnOnce(&[Plugin]) -> Result<T, CommandError>,
+) -> Result<T, CommandError> {
+    let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
+    let selected = select(plugins.all());
+    plugins.stop().await;
+    selected
+}
+
+/// Writes the files of a new project that do not exist yet, and returns the message for the user.
+fn create(directory: &Path, included: &[Included]) -> Result<String, CommandError> {
+    let name = create_directory(directory)?;
+    let (local, others): (Vec<_>, Vec<_>) = included.iter().partition(|it| it.name == starter::LOCAL);
+    let mut message = created(directory, included) + "\n";
+    let main = directory.join(MAIN);
+    if exists(&main) {
+        let _ = writeln!(message, "Kept the existing {MAIN}.");
+    } else if local.is_empty() {
+        put(&main, &starter::empty(&name, &others))?;
+        let _ = writeln!(message, "The plugin `local` is not available, so {MAIN} has no resources yet.");
+    } else {
+        let files = directory.join(starter::FILES);
+        create_directory(&files)?;
+        put_if_missing(&files.join(".gitignore"), starter::FILES_GITIGNORE)?;
+        put(&main, &starter::with_file(&name, &others))?;
+        let _ = writeln!(message, "Its {MAIN} declares one file, {}/hello.txt.", starter::FILES);
+    }
+    put_if_missing(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
+    define(directory, included)?;
+    message.push('\n');
+    if directory != Path::new(".") {
+        let _ = writeln!(message, "  cd {}", shell_word(&directory.display().to_string()));
+    }
+    Ok(message + "  formwork plan\n  formwork apply\n")
+}
+
+fn created(directory: &Path, included: &[Included]) -> String {
+    let names: Vec<&str> = included.iter().map(|plugin| plugin.name.as_str()).collect();
+    let types =
+        if names.is_empty() { String::new() } else { format!(" with the types of {}", names.join(", ")) };
+    format!("Created a project in {}{types}", shown(directory))
+}
+
+fn shown(directory: &Path) -> String {
+    if directory == Path::new(".") { "this directory".to_owned() } else { directory.display().to_string() }
+}
+
+/// Writes a new `PklProject`, its lock files and its schemas.
+fn define(directory: &Path, included: &[Included]) -> Result<(), CommandError> {
+    let text = definition::with_copies(included.iter().map(|plugin| plugin.name.as_str()));
+    put(&directory.join(PROJECT_FILE), &text)?;
+    update(directory, &[], true).map(drop)
+}
+
+/// Adds plugins to a project, restores its schemas and updates its lock files. Returns the message for the user.
+fn update(directory: &Path, included: &[Included], upgrade: bool) -> Result<String, CommandError> {
+    let path = directory.join(PROJECT_FILE);
+    let before = fs::read_to_string(&path).map_err(SchemaError::reading(&path))?;
+    let (text, advice) = add_plugins(directory, &before, included)?;
+    let names = definition::imported_copies(&text);
+    if names.is_empty() {
+        return Ok(format!(
+            "The project in {} imports no schema from {}/, so there is nothing to restore.\n\
+             To share it, write each plugin and `formae` in its {PROJECT_FILE} like this, and run `formwork init` \
+             again:\n\n  {}\n{advice}",
+            shown(directory),
+            schemas::DIRECTORY,
+            definition::dependency(schemas::FORMAE),
+        ));
+    }
+    let old = match Lock::read(directory) {
+        Err(SchemaError::InvalidLock { .. }) if upgrade => None,
+        read => read?,
+    };
+    let (installed, unlocked) = (schemas::installed()?, Lock::default());
+    let required = old.as_ref().filter(|_| !upgrade).unwrap_or(&unlocked);
+    let selected = schemas::select(directory, &names, required, &installed)?;
+    schemas::copy(directory, &selected)?;
+    if text != before {
+        pkl::replace(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
+    }
+    let new = Lock::of(selected.iter().map(|schema| (schema.name.as_str(), schema.version.as_str())));
+    let has_changed = old.as_ref() != Some(&new);
+    if has_changed {
+        new.write(directory)?;
+    }
+    let mut message = format!("The schemas in {} are up to date:\n", shown(directory));
+    let mut versions = vec![(schemas::FORMAE, package::VERSION)];
+    versions.extend(selected.iter().map(|schema| (schema.name.as_str(), schema.version.as_str())));
+    for (name, version) in versions {
+        let previous = old.as_ref().and_then(|old| old.version(name)).filter(|old| *old != version);
+        let previous = previous.map(|old| format!(" (was {old})")).unwrap_or_default();
+        let _ = writeln!(message, "  {name} {version}{previous}");
+    }
+    // Resolving may download other dependencies and replaces their checksums, so it happens only when needed.
+    let resolved = fs::read_to_string(directory.join(LOCKFILE)).unwrap_or_default();
+    let has_copy = |name: &String| resolved.contains(&format!("\"{}/{name}\"", schemas::DIRECTORY));
+    let has_formae = resolved.contains(&format!("/{}@{}\"", schemas::FORMAE, package::VERSION));
+    if has_changed || !has_formae || !names.iter().all(has_copy) {
+        pkl::lock(directory)?;
+    }
+    Ok(message + &advice)
+}
+
+/// The text of a `PklProject` with these plugins, and the edits that are left to the user.
+fn add_plugins(
+    directory: &Path,
+    text: &str,
+    included: &[Included],
+) -> Result<(String, String), CommandError> {
+    let (mut text, mut advice) = (text.to_owned(), String::new());
+    let (project, copies) = (project_id::name_of(directory)?, definition::imported_copies(&text));
+    for plugin in included.iter().filter(|plugin| !copies.contains(&plugin.name)) {
+        let (name, entry) = (&plugin.name, definition::dependency(&plugin.name));
+        if definition::declares(&text, name) {
+            let _ = writeln!(
+                advice,
+                "\n{PROJECT_FILE} already has a dependency `{name}`. To use a copy, replace it with:\n\n  {entry}"
+            );
+            continue;
+        }
+        text = definition::with_dependency(&text, name).ok_or_else(|| {
+            CommandError::Argument(format!(
+                "cannot add `{name}` to `{PROJECT_FILE}`: add `{entry}` to its dependencies, and run `formwork init`"
+            ))
+        })?;
+        let (imports, target) = (starter::imports(plugin), starter::target(&project, plugin));
+        let _ = write!(
+            advice,
+            "\nAdded `{name}` to {PROJECT_FILE}. Add its imports and its target to your forma:\n\n{imports}{target}"
+        );
+    }
+    Ok((text, advice))
+}
+
+/// Creates a directory if needed, and returns the name of a project in it.
+fn create_directory(directory: &Path) -> Result<String, CommandError> {
+    let failed = |source| CommandError::Write { path: directory.to_owned(), source };
+    fs::create_dir_all(directory).map_err(failed)?;
+    project_id::name_of(directory)
+}
+
+/// Whether a path is taken, even by a broken link.
+fn exists(path: &Path) -> bool {
+    path.symlink_metadata().is_ok()
+}
+
+/// Writes a file that must not exist yet.
+fn put(path: &Path, text: &str) -> Result<(), CommandError> {
+    let written = fs::OpenOptions::new().write(true).create_new(true).open(path);
+    written.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|source| match source.kind() {
+        io::ErrorKind::AlreadyExists => CommandError::Begun { path: path.to_owned() },
+        _ => CommandError::Write { path: path.to_owned(), source },
+    })
+}
+
+fn put_if_missing(path: &Path, text: &str) -> Result<(), CommandError> {
+    if exists(path) { Ok(()) } else { put(path, text) }
+}
+
+fn print(message: &str) -> Result<Exit, CommandError> {
+    json::print_text(&text::lines(message))?;
+    Ok(Exit::Done)
+}

@@ -1,0 +1,272 @@
+//! `.formwork-schemas/`: copies of `@formae` and of plugins' schemas, so that a project names no path outside itself.
+//!
+//! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
+
+use super::lock::{self, Lock};
+use super::{SchemaError, addresses, definition};
+use crate::session::{SessionError, plugins};
+use formwork_config::{DataDir, Environment};
+use formwork_forma::package;
+use formwork_plugin_host::InstalledSchema;
+use pkl_project::{LOCKFILE, PROJECT_FILE};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{self, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+
+/// The name of the directory, beside `PklProject`.
+pub(super) const DIRECTORY: &str = ".formwork-schemas";
+/// The name of the built-in package.
+pub(super) const FORMAE: &str = "formae";
+
+/// The directory ignores itself, so the user's own `.gitignore` is never edited.
+const GITIGNORE: &str = "# Formwork restores this directory and discards changes to it.\n*\n";
+/// The name of a plugin's own `PklProject` in the copy.
+const ORIGINAL_PROJECT: &str = "PklProject.original";
+/// The `PklProject` of a copy. Whichever `@formae` the plugin names, other Pkl tools then need no download.
+const COPY_PROJECT: &str = "amends \"PklProject.original\"\n\ndependencies {\n  [\"formae\"] = import(\"../formae/PklProject\")\n}\n";
+/// The file from which many schemas read their version. A plugin's build writes it, so it may be missing.
+const VERSION_FILE: &str = "VERSION";
+/// The prefix of files that are being written, perhaps by another command.
+const TEMPORARY: &str = ".tmp";
+
+/// File contents by their paths in the directory.
+type Files = BTreeMap<PathBuf, Vec<u8>>;
+
+/// Restores missing or changed copies of the project in `root`. Projects that import no copy are left alone.
+///
+/// # Errors
+/// A plugin is not installed in the locked version, or a file cannot be read or written.
+pub(crate) fn restore(root: &Path) -> Result<(), SchemaError> {
+    // Loading the project reports a `PklProject` that cannot be read.
+    let Ok(text) = fs::read_to_string(root.join(PROJECT_FILE)) else { return Ok(()) };
+    let names = definition::imported_copies(&text);
+    if names.is_empty() {
+        return Ok(());
+    }
+    let lock = Lock::read(root)?.unwrap_or_default();
+    copy(root, &select(root, &names, &lock, &installed()?)?)
+}
+
+/// Whether the project in `root` has a copy of `@formae` that Formwork maintains.
+pub(crate) fn has_copies(root: &Path) -> bool {
+    root.join(DIRECTORY).join(FORMAE).is_dir()
+}
+
+/// The schemas of this machine's plugins.
+///
+/// # Errors
+/// The data directory cannot be located, or its `plugins.json` is invalid.
+pub(super) fn installed() -> Result<Vec<InstalledSchema>, SchemaError> {
+    let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config);
+    let found = data_dir.and_then(|data_dir| plugins::installed_schemas(&data_dir));
+    found.map_err(|error| SchemaError::Lookup(Box::new(error)))
+}
+
+/// The installed schemas of these names, apart from `@formae`.
+///
+/// # Errors
+/// One is not installed, or `lock` has another version of it.
+pub(super) fn select<'a>(
+    root: &Path,
+    names: &BTreeSet<String>,
+    lock: &Lock,
+    installed: &'a [InstalledSchema],
+) -> Result<Vec<&'a InstalledSchema>, SchemaError> {
+    let schema = |name: &String| {
+        let (name, locked) = (name.clone(), lock.version(name).map(str::to_owned));
+        match (installed.iter().find(|schema| schema.name == name), locked) {
+            (None, locked) => Err(SchemaError::NotInstalled { name, locked }),
+            (Some(schema), Some(locked)) if locked != schema.version => {
+                let (lock, installed) = (root.join(lock::FILE), schema.version.clone());
+                Err(SchemaError::VersionMismatch { lock, name, locked, installed })
+            }
+            (Some(schema), _) => Ok(schema),
+        }
+    };
+    names.iter().filter(|name| *name != FORMAE).map(schema).collect()
+}
+
+/// Makes the directory hold exactly `@formae` and these schemas. Files that are up to date are not written.
+///
+/// # Errors
+/// A file cannot be read or written.
+pub(super) fn copy(root: &Path, schemas: &[&InstalledSchema]) -> Result<(), SchemaError> {
+    let mut files = Files::from([(PathBuf::from(".gitignore"), GITIGNORE.into())]);
+    files.extend(package::files().map(|(path, text)| (Path::new(FORMAE).join(path), text.into())));
+    for schema in schemas {
+        files.extend(files_of(schema)?);
+    }
+    let directory = root.join(DIRECTORY);
+    if directory.symlink_metadata().is_ok_and(|found| !found.is_dir()) {
+        return Err(SchemaError::NotADirectory { path: directory });
+    }
+    fs::create_dir_all(&directory).map_err(SchemaError::writing(&directory))?;
+    prune(&directory, Path::new(""), &files)?;
+    for (path, contents) in &files {
+        let path = directory.join(path);
+        if !fs::read(&path).is_ok_and(|found| found == *contents) {
+            write(&directory, &path, contents).map_err(SchemaError::writing(&path))?;
+        }
+    }
+    Ok(())
+}
+
+/// The files of the copy of a plugin's schema.
+fn files_of(schema: &InstalledSchema) -> Result<Files, SchemaError> {
+    let name = Path::new(&schema.name);
+    let mut files = Files::new();
+    read_tree(&schema.directory, name, &mut files)?;
+    files.remove(&name.join(LOCKFILE));
+    if let Some(original) = files.insert(name.join(PROJECT_FILE), COPY_PROJECT.into()) {
+        let original = addresses::modernized(&String::from_utf8_lossy(&original));
+        if original.contains(VERSION_FILE) {
+            files.entry(name.join(VERSION_FILE)).or_insert_with(|| schema.version.clone().into());
+        }
+        files.insert(name.join(ORIGINAL_PROJECT), original.into());
+    }
+    Ok(files)
+}
+
+fn read_tree(from: &Path, to: &Path, files: &mut Files) -> Result<(), SchemaError> {
+    for entry in fs::read_dir(from).map_err(SchemaError::reading(from))? {
+        let entry = entry.map_err(SchemaError::reading(from))?;
+        let (from, to) = (entry.path(), to.join(entry.file_name()));
+        if entry.file_type().map_err(SchemaError::reading(&from))?.is_dir() {
+            read_tree(&from, &to, files)?;
+        } else if from.is_file() {
+            files.insert(to, fs::read(&from).map_err(SchemaError::reading(&from))?);
+        }
+    }
+    Ok(())
+}
+
+/// Removes links, and everything else below `within` that is not one of `files`.
+fn prune(directory: &Path, within: &Path, files: &Files) -> Result<(), SchemaError> {
+    let listed = directory.join(within);
+    for entry in fs::read_dir(&listed).map_err(SchemaError::reading(&listed))? {
+        let entry = entry.map_err(SchemaError::reading(&listed))?;
+        let (name, path) = (entry.file_name(), entry.path());
+        if name.as_encoded_bytes().starts_with(TEMPORARY.as_bytes()) && within.as_os_str().is_empty() {
+            continue;
+        }
+        let inner = within.join(&name);
+        let kind = entry.file_type().map_err(SchemaError::reading(&path))?;
+        let next = files.range(inner.clone()..).next().map(|(next, _)| next);
+        let removed = if kind.is_dir() {
+            if next.is_some_and(|next| *next != inner && next.starts_with(&inner)) {
+                prune(directory, &inner, files)?;
+                continue;
+            }
+            fs::remove_dir_all(&path)
+        } else if kind.is_file() && (next == Some(&inner) || name == LOCKFILE) {
+            // Editors resolve every project that they find, which writes a lockfile into each copy.
+            continue;
+        } else {
+            fs::remove_file(&path)
+        };
+        match removed {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+            removed => removed.map_err(SchemaError::writing(&path))?,
+        }
+    }
+    Ok(())
+}
+
+/// Writes a file atomically, since another command may be reading it.
+fn write(directory: &Path, path: &Path, contents: &[u8]) -> io::Result<()> {
+    fs::create_dir_all(path.parent().unwrap_or(directory))?;
+    let mut file = tempfile::Builder::new()
+        .prefix(TEMPORARY)
+        .permissions(Permissions::from_mode(0o666))
+        .tempfile_in(directory)?;
+    file.write_all(contents)?;
+    file.persist(path)?;
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::{MetadataExt as _, symlink};
+
+    fn put(path: &Path, text: &str) {
+        fs::create_dir_all(path.parent().expect("a parent")).expect("created");
+        fs::write(path, text).expect("written");
+    }
+
+    /// A project directory, and the schema of a plugin beside it.
+    fn setup() -> (tempfile::TempDir, InstalledSchema) {
+        let root = tempfile::tempdir().expect("a directory");
+        let directory = root.path().join("installed");
+        put(&directory.join(PROJECT_FILE), "uri = \"package://formwork.dev/pkl/a\"; v = read(\"VERSION\")");
+        put(&directory.join(LOCKFILE), "{}");
+        put(&directory.join("v1/a.pkl"), "a = 1");
+        put(&directory.join("v1.pkl"), "b = 2");
+        (root, InstalledSchema { name: "a".to_owned(), version: "1.2.0".to_owned(), directory })
+    }
+
+    fn copies(root: &Path) -> Files {
+        let mut files = Files::new();
+        read_tree(&root.join(DIRECTORY), Path::new(""), &mut files).expect("read");
+        files
+    }
+
+    #[test]
+    fn a_copy_has_its_version_and_no_old_address() {
+        let (root, schema) = setup();
+        copy(root.path(), &[&schema]).expect("copied");
+        let files = copies(root.path());
+        assert_eq!(files[Path::new("a/VERSION")], b"1.2.0");
+        assert!(files.contains_key(Path::new("formae/ext/random.pkl")));
+        assert!(!files.contains_key(&Path::new("a").join(LOCKFILE)));
+        assert!(files.values().all(|bytes| !String::from_utf8_lossy(bytes).contains("formwork.dev")));
+    }
+
+    #[test]
+    fn changed_missing_and_extra_files_are_corrected_and_no_other_is_written() {
+        let (root, schema) = setup();
+        copy(root.path(), &[&schema]).expect("copied");
+        let (expected, directory) = (copies(root.path()), root.path().join(DIRECTORY));
+        let inode = || directory.join("a/v1/a.pkl").metadata().expect("it exists").ino();
+        let before = inode();
+        for path in ["a/v1.pkl", "a/v1/extra.pkl", "a/v2/a.pkl", "removed/PklProject"] {
+            put(&directory.join(path), "edited");
+        }
+        fs::remove_dir_all(directory.join("formae/ext")).expect("removed");
+        copy(root.path(), &[&schema]).expect("copied");
+        assert_eq!(copies(root.path()), expected);
+        assert_eq!(inode(), before);
+    }
+
+    #[test]
+    fn links_are_never_followed() {
+        let (root, schema) = setup();
+        let (data, directory) = (root.path().join(".formwork"), root.path().join(DIRECTORY));
+        put(&data.join("key"), "cannot be restored");
+        symlink(&data, &directory).expect("linked");
+        assert!(matches!(copy(root.path(), &[&schema]), Err(SchemaError::NotADirectory { .. })));
+        fs::remove_file(&directory).expect("removed");
+        fs::create_dir(&directory).expect("created");
+        symlink(&data, directory.join("a")).expect("linked");
+        symlink(data.join("key"), directory.join(".gitignore")).expect("linked");
+        copy(root.path(), &[&schema]).expect("copied");
+        assert_eq!(fs::read_dir(&data).expect("listed").count(), 1);
+        assert_eq!(fs::read_to_string(data.join("key")).expect("read"), "cannot be restored");
+    }
+
+    #[test]
+    fn a_plugin_must_be_installed_in_the_locked_version() {
+        let (root, schema) = setup();
+        let installed = [schema];
+        let selected = |name: &str, version: &str| {
+            let names = BTreeSet::from([FORMAE.to_owned(), name.to_owned()]);
+            select(root.path(), &names, &Lock::of([(name, version)].into_iter()), &installed)
+        };
+        assert_eq!(selected("a", "1.2.0").expect("it matches").len(), 1);
+        assert!(matches!(selected("a", "1.1.0"), Err(SchemaError::VersionMismatch { .. })));
+        let missing = selected("b", "2.0.0").expect_err("it is missing").to_string();
+        assert_eq!(missing, "the project uses version 2.0.0 of the plugin `b`, which is not installed");
+    }
+}
