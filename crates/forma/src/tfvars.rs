@@ -87,8 +87,11 @@ fn refused(path: &Path, reason: &str) -> ReadError {
     ReadError::Told { code: ErrorCode::Parse, message, hint: None }
 }
 
-/// The variables that a text sets.
-fn variables(text: &str) -> Result<Map<String, Value>, String> {
+/// The variables that the text of a `.tfvars` file sets.
+///
+/// # Errors
+/// The text is not well formed, or a value is not a literal. A syntax error quotes its line.
+pub fn variables(text: &str) -> Result<Map<String, Value>, String> {
     if is_too_deep(text) {
         return Err(format!("values are nested more than {DEEPEST} levels deep"));
     }

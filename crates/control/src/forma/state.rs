@@ -63,7 +63,7 @@ pub(super) fn address((stack, row): &Listed) -> Address<'_> {
 }
 
 /// The row that an address means.
-fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
+pub(crate) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
     Ok(&rows[find(name, &rows.iter().map(address).collect::<Vec<_>>(), "in the state")?])
 }
 
@@ -72,7 +72,7 @@ fn is_within(address: &str, stack: &str) -> bool {
     address.strip_prefix(stack).is_some_and(|rest| rest.starts_with('/'))
 }
 
-fn entry(listed @ (stack, row): &Listed) -> StateEntry {
+pub(crate) fn entry(listed @ (stack, row): &Listed) -> StateEntry {
     let object = row.current.as_ref();
     StateEntry {
         address: address(listed).full(),

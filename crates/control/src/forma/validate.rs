@@ -1,17 +1,46 @@
 //! Checks a forma before anything is changed: against plugins' target schemas, against the id rules of types,
 //! and by asking the plugins.
 
-use crate::{Control, ControlError, Principal};
+use super::plan::stack_labels;
+use crate::access::stacks::{PLAN, stack_request};
+use crate::{Control, ControlError, Principal, access};
 use formwork_forma_model::versions::VERSION_KEYS;
-use formwork_forma_model::{Forma, Target};
+use formwork_forma_model::{DesireRequest, Forma, Target, desired};
 use formwork_model::{
     Action, Catalog, CheckContext, ConfigKey, ConfigShape, Desired, Diagnostic, DiagnosticCode, Diagnostics,
-    Expr, Json, Kind, LookupRule, Path, Plan, ResourceDesired, Row, Step, Suggest, is_target_stack,
+    Expr, Json, Kind, LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step,
+    Suggest, is_target_stack, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 impl Control {
+    /// Checks a forma against the schemas and rules of its types, without planning it or calling any provider.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`, `VALIDATION_FAILED`.
+    pub async fn check_forma(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        forma: &Arc<Forma>,
+    ) -> Result<(), ControlError> {
+        let project = access::project_of(p, project)?;
+        for label in stack_labels(forma) {
+            access::demand(p, &stack_request(PLAN, &project, &label))?;
+        }
+        demand_no_repetition(forma)?;
+        let targets = self.reader.rows(&target_stack(&project)).await?;
+        self.demand_versions(forma, &targets).await?;
+        let request = DesireRequest {
+            project: &project,
+            mode: Mode::Reconcile,
+            on_failure: OnFailure::Continue,
+            catalog: &*self.catalog,
+        };
+        self.demand_sound(forma, &desired(forma, &request), &targets)
+    }
+
     /// Whether a forma's targets are configured as their plugins' schemas say, and its resources keep the rules of
     /// their types and stand for an object each. `targets` are the rows of the project's.
     ///

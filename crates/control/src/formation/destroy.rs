@@ -1,13 +1,14 @@
 //! Teardown: everything the ledger stands for goes; the template is not needed.
 
 use super::deploy::Deploy;
+use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use crate::deploy::{Decisions, PreparedPlan, StartOperation};
 use crate::operations::name_failures;
-use crate::{Control, ControlError, Principal, ids};
+use crate::{Control, ControlError, Principal, access, ids};
 use formwork_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
-    Ownership, Path, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
+    Ownership, Path, PlanHash, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
 use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
@@ -28,31 +29,50 @@ impl Control {
         id: &StackId,
         decisions: &Decisions,
     ) -> Result<Deploy, ControlError> {
+        self.delete_formation_as_planned(p, id, decisions, None).await
+    }
+
+    /// Plans the deletion of a formation. Nothing is changed.
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
+    pub async fn plan_formation_deletion(
+        &self,
+        p: &Principal,
+        id: &StackId,
+    ) -> Result<PlannedFormation, ControlError> {
+        let existing = self.formation_record(p, id).await?;
+        access::demand(p, &Self::planning(&existing.project, Some(id)))?;
+        let prepared = self.prepare_deletion(&existing).await?;
+        let changes = self.deployer.reviewed_changes(p, &prepared).await?;
+        let decisions = Decisions::new();
+        let unauthorized =
+            self.deployer.plan_permissions(p, &existing.project, &prepared, &decisions).await?.denied;
+        let PreparedPlan { plan, hash, warnings, .. } = prepared;
+        Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
+    }
+
+    /// Like [`delete_formation`](Self::delete_formation), but only if the plan is the approved one.
+    ///
+    /// # Errors
+    /// As there, and `PLAN_OUTDATED`.
+    pub async fn delete_formation_as_planned(
+        &self,
+        p: &Principal,
+        id: &StackId,
+        decisions: &Decisions,
+        approved: Option<PlanHash>,
+    ) -> Result<Deploy, ControlError> {
         let existing = self.formation_record(p, id).await?;
         let permit = self.permit(p, &existing.question("formations:DeleteFormation"), id.as_str()).await?;
         self.deployer.demand_idle(&existing.id).await?;
-        let rows = self.reader.rows(id).await?;
-        let desired = nothing_desired(&existing);
-        let planning = plan(&PlanRequest {
-            kind: OperationKind::Delete,
-            desired: &desired,
-            rows: &rows,
-            known: &BTreeMap::new(),
-            going: &BTreeSet::new(),
-            moves: &formwork_planner::MoveFacts::default(),
-            observations: &BTreeMap::new(),
-            imports: &BTreeMap::new(),
-            catalog: &*self.catalog,
-            key: &self.key,
-            incomplete: false,
-        });
-        let output = planning.map_err(|found| refused(&existing, &rows, &found))?;
-        let prepared = PreparedPlan::new(output, rows, BTreeMap::new());
+        let prepared = self.prepare_deletion(&existing).await?;
         // What may not be done at all comes before what can't be done just now.
         let permitted = self
             .deployer
             .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
             .await?;
+        self.deployer.demand_hash(&prepared, approved).await?;
         self.preflight(p, &existing, &prepared.rows).await?;
         let operation = OperationId::from(ids::mint("form_op"));
         let doc = FormationDoc {
@@ -76,6 +96,26 @@ impl Control {
             decisions,
         };
         self.start_formation(prepared, start).await
+    }
+
+    async fn prepare_deletion(&self, existing: &FormationRecord) -> Result<PreparedPlan, ControlError> {
+        let rows = self.reader.rows(&existing.id).await?;
+        let desired = nothing_desired(existing);
+        let planning = plan(&PlanRequest {
+            kind: OperationKind::Delete,
+            desired: &desired,
+            rows: &rows,
+            known: &BTreeMap::new(),
+            going: &BTreeSet::new(),
+            moves: &formwork_planner::MoveFacts::default(),
+            observations: &BTreeMap::new(),
+            imports: &BTreeMap::new(),
+            catalog: &*self.catalog,
+            key: &self.key,
+            incomplete: false,
+        });
+        let output = planning.map_err(|found| refused(existing, &rows, &found))?;
+        Ok(PreparedPlan::new(output, rows, BTreeMap::new()))
     }
 
     async fn preflight(

@@ -68,11 +68,15 @@ pub struct PlannedFormation {
     pub unauthorized: Vec<DeniedAction>,
 }
 
-/// Whether to save the plan.
+/// The purpose of a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Save {
-    No,
-    Yes,
+enum Purpose {
+    /// It is only shown, so required parameters may be missing.
+    Preview,
+    /// Its hash will approve a deploy.
+    Approve,
+    /// It is saved.
+    Save,
 }
 
 /// Inputs for planning a formation.
@@ -97,7 +101,19 @@ impl Control {
         p: &Principal,
         request: PlanFormation,
     ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Save::No).await
+        self.plan_and(p, request, Purpose::Preview).await
+    }
+
+    /// Plans a deploy, and rejects missing parameters as the deploy would.
+    ///
+    /// # Errors
+    /// As [`plan_formation`](Self::plan_formation), and `FORMATION_MISSING_PARAMETERS`.
+    pub async fn plan_formation_strictly(
+        &self,
+        p: &Principal,
+        request: PlanFormation,
+    ) -> Result<PlannedFormation, ControlError> {
+        self.plan_and(p, request, Purpose::Approve).await
     }
 
     /// Plans a deploy and keeps the plan, so that it can be shown and carried out by its hash.
@@ -109,14 +125,14 @@ impl Control {
         p: &Principal,
         request: PlanFormation,
     ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Save::Yes).await
+        self.plan_and(p, request, Purpose::Save).await
     }
 
     async fn plan_and(
         &self,
         p: &Principal,
         request: PlanFormation,
-        keep: Save,
+        purpose: Purpose,
     ) -> Result<PlannedFormation, ControlError> {
         let existing = match &request.formation_id {
             Some(id) => Some(self.formation_record(p, id).await?),
@@ -142,7 +158,7 @@ impl Control {
             name: existing.as_ref().map_or(UNNAMED, |record| record.doc.name.as_str()),
             existing: existing.as_ref(),
             supplied: &supplied,
-            strict: keep == Save::Yes,
+            strict: purpose != Purpose::Preview,
             observe: request.observe,
             on_failure: request.on_failure,
         };
@@ -155,7 +171,7 @@ impl Control {
         warnings.extend(self.without_a_model(&project, &plan).await?);
         // A plan is made with parameters, or shows what would be asked for: that is validation's to say.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
-        if keep == Save::Yes {
+        if purpose == Purpose::Save {
             let kept = SavePlan {
                 hash,
                 secrets: &secrets,

@@ -38,6 +38,13 @@ pub struct Validation {
     pub found: Diagnostics,
 }
 
+/// Whether handlers and plugins check the declarations too.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Providers {
+    Asked,
+    NotAsked,
+}
+
 impl Control {
     /// Validates a template. It needs no project and changes nothing. Handlers of custom types are
     /// asked once everything else is right, if the principal may validate formations anywhere: they
@@ -50,6 +57,27 @@ impl Control {
         p: &Principal,
         request: &ValidateFormation,
     ) -> Result<Validation, ControlError> {
+        self.validate_with(p, request, Providers::Asked).await
+    }
+
+    /// Validates a template without calling any handler or plugin.
+    ///
+    /// # Errors
+    /// None for a template that is invalid: that is in the result.
+    pub async fn validate_offline(
+        &self,
+        p: &Principal,
+        request: &ValidateFormation,
+    ) -> Result<Validation, ControlError> {
+        self.validate_with(p, request, Providers::NotAsked).await
+    }
+
+    async fn validate_with(
+        &self,
+        p: &Principal,
+        request: &ValidateFormation,
+        providers: Providers,
+    ) -> Result<Validation, ControlError> {
         let (template, mut found) = self.check_sent(&request.template).await;
         let supplied = supplied(request.parameters.as_ref(), false);
         if let (false, Some(template), Some(_)) = (found.has_errors(), &template, &request.parameters) {
@@ -59,7 +87,7 @@ impl Control {
         }
         let is_template = template.is_some();
         if let (false, Some(template)) = (found.has_errors(), template) {
-            self.ask_about(p, template, &supplied, &mut found).await?;
+            self.ask_about(p, template, &supplied, providers, &mut found).await?;
         }
         Ok(Validation { valid: is_template && !found.has_errors(), found })
     }
@@ -71,6 +99,7 @@ impl Control {
         p: &Principal,
         template: Template,
         supplied: &Supplied,
+        providers: Providers,
         found: &mut Diagnostics,
     ) -> Result<(), ControlError> {
         let mut checked = CheckedTemplate { template, warnings: Vec::new() };
@@ -83,6 +112,9 @@ impl Control {
             }
         };
         found.extend(taken_from_the_project(&desired));
+        if providers == Providers::NotAsked {
+            return Ok(());
+        }
         let takes_handlers = desired.stacks.iter().flat_map(|stack| &stack.resources).any(|resource| {
             let rules = self.catalog.get(&resource.type_name);
             self.catalog.is_outside(&resource.type_name)

@@ -13,7 +13,7 @@ use formwork_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
 };
 use formwork_platform::page_where;
-use formwork_store_core::{ListQuery, Page, StoredObject};
+use formwork_store_core::{ListQuery, Page, StoredObject, UniqueKey};
 use std::sync::Arc;
 
 /// A formation, safe to show.
@@ -143,6 +143,33 @@ impl Control {
         let items =
             page.items.into_iter().map(|object| self.view(FormationRecord::from_object(object)?, None));
         Ok(Page { items: items.collect::<Result<_, _>>()?, total: page.total })
+    }
+
+    /// The formation with this name, without its resources, if the principal could list it. Without a project, it
+    /// is looked up in the principal's default one.
+    ///
+    /// # Errors
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` if there is no default project.
+    pub async fn find_formation(
+        &self,
+        p: &Principal,
+        project: Option<&ProjectId>,
+        name: &str,
+    ) -> Result<Option<FormationView>, ControlError> {
+        let project = access::project_of(p, project)?;
+        let projects = self.reach(p, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
+        self.audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
+        if projects.as_ref().is_some_and(Vec::is_empty) {
+            return Ok(None);
+        }
+        let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
+        let Some(object) = self.reader.find_object(Some(&project), TYPE, &key).await? else {
+            return Ok(None);
+        };
+        let record = FormationRecord::from_object(object)?;
+        let is_listed = record.doc.status != FormationStatus::Deleted
+            && access::may(p, &record.question("formations:GetFormation"));
+        is_listed.then(|| self.view(record, None)).transpose()
     }
 
     /// A page of a formation's operations, oldest first, with their events.

@@ -2,6 +2,7 @@
 
 mod drift;
 mod extract;
+mod formation_state;
 mod graph;
 mod lists;
 mod stats;

@@ -27,6 +27,12 @@ pub(super) const PROJECT: Parameter = Parameter {
     doc: "Those of this project; of the default one if not given.",
 };
 
+const VALIDATE: Parameter = Parameter {
+    name: "validate",
+    kind: "boolean",
+    doc: "Also check the forma against the schemas and rules of its types. No provider is called.",
+};
+
 pub(super) const QUERY: Parameter = Parameter {
     name: "query",
     kind: "string",
@@ -116,6 +122,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         Endpoint::new(Method::POST, "/commands/graph", "graphForma", "Get the graph of a forma", post(graph))
             .tag("formae")
             .permission("stacks:PlanStack")
+            .query([VALIDATE])
             .body(reference("GraphForma"))
             .answers(200, reference("Graph"))
             .refuses(&[400, 401, 403, 413])
@@ -345,12 +352,16 @@ async fn destroy(
     )
 }
 
-async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+    let validate = query.flag(VALIDATE.name, false)?;
     let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body);
     let body: wire::GraphForma = reading.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
     let project = app.control.project_named(&principal, named.as_ref())?;
     let forma = forma(body.forma, body.places, &project)?;
+    if validate {
+        app.control.check_forma(&principal, named.as_ref(), &forma).await?;
+    }
     let found = app.control.forma_graph(&principal, named.as_ref(), &forma).await?;
     json(StatusCode::OK, &views::forma_graph(&found))
 }

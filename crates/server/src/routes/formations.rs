@@ -37,6 +37,29 @@ const DISCARD: Parameter = Parameter {
     doc: "Creates whose outcome is not known and which made nothing: logical ids, separated by commas.",
 };
 
+const NAME: Parameter = Parameter {
+    name: "name",
+    kind: "string",
+    doc: "Only the formation with this name. Without `project_id`, it is looked up in the default project.",
+};
+const OFFLINE: Parameter = Parameter {
+    name: "offline",
+    kind: "boolean",
+    doc: "Do not ask handlers or plugins to check the resources.",
+};
+const STRICT: Parameter =
+    Parameter { name: "strict", kind: "boolean", doc: "Reject missing parameters, as a deploy does." };
+const DESTROY: Parameter = Parameter {
+    name: "destroy",
+    kind: "boolean",
+    doc: "Plan the deletion of the formation. The body must have `formation_id` and nothing else.",
+};
+const PLAN_HASH: Parameter = Parameter {
+    name: "plan_hash",
+    kind: "string",
+    doc: "Delete the formation only if its plan has this hash.",
+};
+
 const ITEM: &str = "/formations/{formation_id}";
 
 fn route(
@@ -63,6 +86,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             "Validate a template",
             post(validate),
         )
+        .query([OFFLINE])
         .body(reference("ValidateFormation"))
         .answers(200, reference("Validation"))
         .refuses(&[400, 413, 502])
@@ -84,9 +108,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::POST, "/formations/plan", "PlanFormation", "Plan a deploy", post(plan)),
             "PlanFormation",
         )
+        .query([STRICT, DESTROY])
         .body(reference("PlanFormation"))
         .answers(200, reference("PlanResult"))
-        .refuses(&[400, 404, 413, 502])
+        .refuses(&[400, 404, 409, 413, 502])
         .patient(),
         permitted(
             route(Method::POST, "/formations", "CreateFormation", "Create a formation", post(create)),
@@ -102,7 +127,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::GET, "/formations", "ListFormations", "List formations", get(list)),
             "ListFormations",
         )
-        .query([PROJECT])
+        .query([PROJECT, NAME])
         .query(PAGING)
         .answers(200, page_of("Formation"))
         .refuses(&[400]),
@@ -123,7 +148,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             route(Method::DELETE, ITEM, "DeleteFormation", "Tear a formation down", delete(destroy)),
             "DeleteFormation",
         )
-        .query([WAIT, ADOPT, DISCARD])
+        .query([WAIT, ADOPT, DISCARD, PLAN_HASH])
         .answers(200, reference("DeleteResult"))
         .answers(202, reference("OperationAccepted"))
         .refuses(&[404, 409])
@@ -144,10 +169,21 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-async fn validate(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn validate(
+    State(app): State<App>,
+    Caller(principal): Caller,
+    query: Query,
+    request: Request,
+) -> Answer {
+    let offline = query.flag(OFFLINE.name, false)?;
     let reading = Reading::open(app.options.formation_body);
     let body: ValidateFormation = reading.read(&app, &principal, request).await?;
-    let validation = app.control.validate(&principal, &views::validate(body)).await?;
+    let request = views::validate(body);
+    let validation = if offline {
+        app.control.validate_offline(&principal, &request).await?
+    } else {
+        app.control.validate(&principal, &request).await?
+    };
     json(StatusCode::OK, &views::validation(&validation))
 }
 
@@ -161,18 +197,35 @@ async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
     json(StatusCode::OK, &app.control.template_schema())
 }
 
-async fn plan(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
+async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
+    let (strict, destroy) = (query.flag(STRICT.name, false)?, query.flag(DESTROY.name, false)?);
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
+    if destroy {
+        let planned = app.control.plan_formation_deletion(&principal, &formation_to_delete(body)?).await?;
+        return json(StatusCode::OK, &crate::plan_views::formation(planned));
+    }
     let save = body.save.unwrap_or(false);
     let plan = views::plan(body);
     let planned = if save {
         let control = app.control.clone();
         detached(async move { control.save_formation_plan(&principal, plan).await }).await?
+    } else if strict {
+        app.control.plan_formation_strictly(&principal, plan).await?
     } else {
         app.control.plan_formation(&principal, plan).await?
     };
     json(StatusCode::OK, &crate::plan_views::formation(planned))
+}
+
+/// The formation in a request to plan a deletion.
+fn formation_to_delete(mut body: PlanFormation) -> Result<StackId, ApiFailure> {
+    match body.formation_id.take() {
+        Some(id) if body == PlanFormation::default() => Ok(id.into()),
+        _ => {
+            Err(ApiFailure::validation("With `destroy`, the body must have `formation_id` and nothing else"))
+        }
+    }
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
@@ -226,9 +279,12 @@ fn accepted(deploy: &Deploy) -> Answer {
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let wait = query.flag(WAIT.name, true)?;
     let decisions = decisions(&query)?;
+    let approved = views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?;
     let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy =
-        detached(async move { control.delete_formation(&asking, &id.into(), &decisions).await }).await?;
+    let deploy = detached(async move {
+        control.delete_formation_as_planned(&asking, &id.into(), &decisions, approved).await
+    })
+    .await?;
     if !wait {
         return accepted(&deploy);
     }
@@ -262,6 +318,11 @@ fn decisions(query: &Query) -> Result<Decisions, ApiFailure> {
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
+    if let Some(name) = query.text(NAME.name) {
+        let found = app.control.find_formation(&principal, project.as_ref(), name).await?;
+        let total = usize::from(found.is_some());
+        return page(found.into_iter().skip(slice.offset), total, slice, views::formation);
+    }
     let found = app.control.list_formations(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::formation)
 }

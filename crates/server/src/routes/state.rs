@@ -26,14 +26,20 @@ const ADDRESS: Parameter = Parameter {
     doc: "Only this resource, with its properties: `LABEL`, `STACK/LABEL` or `STACK/TYPE/LABEL`.",
 };
 
+const FORMATION: Parameter = Parameter {
+    name: "formation_id",
+    kind: "string",
+    doc: "List the resources of this formation instead. This needs `formations:GetFormation`.",
+};
+
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         Endpoint::new(Method::GET, "/state", "listState", "List the resources in the state", get(list))
             .tag("formae")
             .permission("stacks:ListStacks")
-            .query([PROJECT, ADDRESS])
+            .query([PROJECT, ADDRESS, FORMATION])
             .answers(200, list_of("StateEntry"))
-            .refuses(&[400, 401, 403]),
+            .refuses(&[400, 401, 403, 404]),
         Endpoint::new(
             Method::POST,
             "/state/remove",
@@ -81,7 +87,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.state_entries(&principal, project.as_ref(), query.text(ADDRESS.name)).await?;
+    let address = query.text(ADDRESS.name);
+    let found = match query.text(FORMATION.name) {
+        Some(id) => app.control.formation_state(&principal, &id.into(), address).await?,
+        None => app.control.state_entries(&principal, project.as_ref(), address).await?,
+    };
     let view = |entry: control::StateEntry| {
         let mut view = wire::StateEntry::default();
         (view.address, view.stack, view.label, view.target) =
