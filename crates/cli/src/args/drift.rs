@@ -1,7 +1,7 @@
 //! Arguments of `drift`.
 
 use super::pkl::assignment;
-use super::{Assignment, ParameterArgs};
+use super::{Assignment, ParameterArgs, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
@@ -11,12 +11,15 @@ const FORMATION: &str = "form_";
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct Drift {
-    /// A stack's name or a formation's id (`form_…`); all of the project if none is given
+    /// A stack's name, or a formation's name or id [default: the whole project]
     #[arg(value_name = "STACK")]
     name: Option<String>,
-    /// The formation's id (`form_…`)
+    /// The formation's name or id (`form_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with_all = ["name", "project_id"])]
     formation_id: Option<String>,
+    /// The formation's name
+    #[arg(long = "name", value_name = "NAME", conflicts_with_all = ["name", "formation_id", "stack"])]
+    pub(crate) formation_name: Option<String>,
     /// The stack's name, whatever it looks like
     #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
     stack: Option<String>,
@@ -39,6 +42,8 @@ pub(crate) struct Drift {
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
+    pub(crate) var_files: VarFiles,
+    #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
     /// Exit with 10 if anything differs
     #[arg(long)]
@@ -46,6 +51,16 @@ pub(crate) struct Drift {
 }
 
 impl Drift {
+    /// The name that was given without a flag, which may be a stack's or a formation's.
+    pub(crate) fn positional(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    /// Makes it a command on the formation with this id.
+    pub(crate) fn set_formation(&mut self, id: String) {
+        (self.formation_id, self.name, self.project_id) = (Some(id), None, None);
+    }
+
     /// The formation, if one is named.
     pub(crate) fn formation(&self) -> Option<&str> {
         self.formation_id.as_deref().or(self.name.as_deref().filter(|name| name.starts_with(FORMATION)))

@@ -1,7 +1,7 @@
 //! Arguments of the commands on formae.
 
 use super::pkl::assignment;
-use super::{Assignment, Watch};
+use super::{Assignment, PlanFormat, TemplateFlags, VarFiles, Watch};
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_api::{FormaMode, OnDependents, OnFailure};
 use std::path::PathBuf;
@@ -16,18 +16,22 @@ pub(crate) struct FormaFile {
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
+    #[command(flatten)]
+    pub(crate) var_files: VarFiles,
 }
 
 /// The same, where something else may stand in its place.
 #[derive(Debug, Args)]
 pub(crate) struct MaybeForma {
-    /// The forma: a Pkl module, or an evaluated forma in a `.json` file
+    /// A forma (Pkl, or evaluated JSON) or a template (YAML or JSON) [default: main.pkl]
     #[arg(value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
-    /// A property of the forma (repeatable)
+    /// Set a forma's property or a template's parameter (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
+    #[command(flatten)]
+    pub(crate) var_files: VarFiles,
 }
 
 /// What became of creates whose outcome is unknown.
@@ -50,6 +54,9 @@ pub(crate) struct FormaOutput {
     /// What the document is written in
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     pub(crate) output_schema: Machine,
+    /// Set by `plan`, which prints the plan on stdout in this format.
+    #[arg(skip)]
+    pub(crate) plan_format: Option<PlanFormat>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -71,13 +78,14 @@ pub(crate) enum Machine {
 }
 
 #[derive(Debug, Args)]
-#[command(mut_arg("file", |arg| arg.required_unless_present("plan")))]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
 pub(crate) struct FormaApply {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
-    /// Whether the forma is all that its stacks have, or a part of it
-    #[arg(long, value_enum, value_name = "MODE", required_unless_present = "plan")]
+    #[command(flatten)]
+    pub(crate) template: TemplateFlags,
+    /// Whether the forma declares all resources of its stacks, or only some [default: reconcile]
+    #[arg(long, value_enum, value_name = "MODE")]
     mode: Option<Mode>,
     /// Show what would be done and do nothing
     #[arg(long)]
@@ -101,7 +109,7 @@ pub(crate) struct FormaApply {
     #[arg(
         long,
         value_name = "FILE",
-        conflicts_with_all = ["file", "property", "mode", "force", "on_failure", "plan_out"]
+        conflicts_with_all = ["file", "property", "mode", "force", "on_failure", "plan_out", "var_file", "name", "parameter", "parameters", "env_file"]
     )]
     pub(crate) plan: Option<PathBuf>,
     /// Overwrite what was changed out of band
@@ -110,9 +118,9 @@ pub(crate) struct FormaApply {
     /// Don't ask
     #[arg(long, short)]
     pub(crate) yes: bool,
-    /// What a failed step means for the rest
-    #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
-    on_failure: AfterFailure,
+    /// What to do after a step fails [default: continue for a forma, rollback for a template]
+    #[arg(long, value_enum, value_name = "WHAT")]
+    on_failure: Option<AfterFailure>,
     /// What becomes of resources of stacks that the forma does not name and that depend on what is replaced or goes
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     on_dependents: Dependents,
@@ -141,10 +149,9 @@ enum Mode {
     Patch,
 }
 
-#[derive(Clone, Copy, Debug, Default, ValueEnum)]
+#[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
     /// What doesn't depend on it goes on
-    #[default]
     Continue,
     /// What was made is undone
     Rollback,
@@ -169,20 +176,26 @@ impl FormaApply {
     }
 
     pub(crate) fn on_failure(&self) -> OnFailure {
-        match self.on_failure {
+        self.chosen_on_failure().unwrap_or(OnFailure::Keep)
+    }
+
+    /// The value of `--on-failure`, if it was given.
+    pub(crate) fn chosen_on_failure(&self) -> Option<OnFailure> {
+        self.on_failure.map(|chosen| match chosen {
             AfterFailure::Continue => OnFailure::Keep,
             AfterFailure::Rollback => OnFailure::Rollback,
-        }
+        })
     }
 }
 
 #[derive(Debug, Args)]
-#[command(mut_arg("file", |arg| arg.required_unless_present("query")))]
 pub(crate) struct FormaDestroy {
     #[command(flatten)]
     pub(crate) forma: MaybeForma,
+    #[command(flatten)]
+    pub(crate) template: TemplateFlags,
     /// Destroy the resources that this finds: `stack:site type:AWS::*`
-    #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property"], allow_hyphen_values = true)]
+    #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file", "name"], allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
     /// Show what would be destroyed and do nothing
     #[arg(long)]

@@ -77,15 +77,22 @@ impl OnFailureArgs {
 /// Names a formation.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FormationId {
-    /// The formation's id (`form_…`)
+    /// The formation's name or id (`form_…`)
     #[arg(value_name = "FORMATION_ID", required_unless_present = "formation_id")]
     id: Option<String>,
-    /// The formation's id (`form_…`)
+    /// The formation's name or id (`form_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     formation_id: Option<String>,
+    /// The project in which to look up the name
+    #[arg(long, value_name = "ID")]
+    pub(crate) project_id: Option<String>,
 }
 
 impl FormationId {
+    pub(crate) fn set(&mut self, id: String) {
+        self.id = Some(id);
+    }
+
     pub(crate) fn get(&self) -> &str {
         self.id.as_deref().or(self.formation_id.as_deref()).unwrap_or_default()
     }

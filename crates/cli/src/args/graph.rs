@@ -1,7 +1,7 @@
 //! Arguments of `graph`.
 
 use super::pkl::assignment;
-use super::{Assignment, TemplateArgs};
+use super::{Assignment, TemplateArgs, VarFiles};
 use clap::{Args, ValueEnum};
 use std::path::{Path, PathBuf};
 
@@ -13,6 +13,8 @@ pub(crate) struct Graph {
     /// A property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
+    #[command(flatten)]
+    pub(crate) var_files: VarFiles,
     /// The project that a forma refers to resources of
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,

@@ -19,6 +19,7 @@ mod state;
 mod subjects;
 mod suggestions;
 mod user;
+mod verbs;
 
 use family::{Family, NOT_SOAT, family};
 
@@ -53,6 +54,7 @@ pub(crate) use resource::{ResourceAction, ResourceCall};
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
+pub(crate) use verbs::{DEFAULT_FORMA, Fmt, PlanFormat, TemplateFlags, Validate, VarFiles};
 
 use clap::{Args, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
 use formwork_secret::Secret;
@@ -142,6 +144,16 @@ pub(crate) enum Command {
 pub(crate) enum Static {
     /// Create a project, or restore its schemas
     Init(Init),
+    /// Check a forma or template without contacting any provider
+    Validate(Validate),
+    /// Format Pkl files and templates
+    Fmt(Fmt),
+    /// Show the changes that apply would make
+    Plan(verbs::Plan),
+    /// List past and running operations
+    History(verbs::History),
+    /// Print the version
+    Version,
     /// Make reality what a forma declares
     Apply(FormaApply),
     /// Destroy what a forma declares
@@ -515,7 +527,7 @@ pub(crate) fn parse(
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));
     }
-    Ok(Invocation { global: cli.global, command: Command::Static(cli.command) })
+    Ok(Invocation { global: cli.global, command: Command::Static(verbs::complete(cli.command)?) })
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
-//! A forma's properties as flags of `apply`, `destroy` and `eval`.
+//! A forma's properties as flags of `validate`, `plan`, `apply`, `destroy` and `eval`.
 //!
 //! A property wins over every flag that is not [`RESERVED`], so adding a flag to these commands never changes what an
 //! existing command line means. The displaced flag stays available as `--formwork-NAME`.
 
-use super::{Assignment, Static, kebab};
+use super::{Assignment, DEFAULT_FORMA, Static, kebab};
 use clap::builder::Resettable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use std::collections::HashSet;
@@ -45,7 +45,10 @@ const RESERVED: [(&str, &[&str]); 3] = [
     ("eval", &[]),
 ];
 
-/// The flags that are reserved on all three commands.
+/// The commands that reserve the same flags as `apply`, so that a property is set in the same way for all of them.
+const LIKE_APPLY: [&str; 2] = ["plan", "validate"];
+
+/// The flags that are reserved on all these commands.
 const ALWAYS_RESERVED: [&str; 7] =
     ["help", "profile", "progress", "color", "property", "output-consumer", "output-schema"];
 
@@ -72,7 +75,7 @@ pub(super) fn prepare(
 ) -> (Command, Vec<Parameter>) {
     let found = FormaLine::find(line, &tree).filter(|found| found.may_name_properties(line));
     let Some(found) = found else { return (tree, Vec::new()) };
-    let file = found.file(line, &tree);
+    let file = found.file(line, &tree).or_else(|| found.default_file(line, &tree));
     let mut parameters = file.as_deref().map(parameters_of).unwrap_or_default();
     // Of two properties whose names differ only in spelling, the first gets the flag.
     let mut seen = HashSet::new();
@@ -88,7 +91,9 @@ impl FormaLine {
         while let Some(flag) = line.get(at)?.to_str().filter(|word| word.starts_with('-')) {
             at += if find_flag(tree, flag).is_some_and(takes_value) { 2 } else { 1 };
         }
-        let (name, reserved) = RESERVED.into_iter().find(|(name, _)| line[at] == *name)?;
+        let [(_, of_apply), ..] = RESERVED;
+        let mut commands = RESERVED.into_iter().chain(LIKE_APPLY.map(|name| (name, of_apply)));
+        let (name, reserved) = commands.find(|(name, _)| line[at] == *name)?;
         Some(Self { name, reserved, start: at + 1 })
     }
 
@@ -117,7 +122,7 @@ impl FormaLine {
         let mut perhaps = None;
         for pair in line[self.start - 1..].windows(2) {
             let [before, word] = pair else { continue };
-            if !is_module(Path::new(word)) {
+            if !is_module(Path::new(word)) || before == "--var-file" {
                 continue;
             }
             let Some(flag) = before.to_str().filter(|text| text.starts_with('-') && !text.contains('='))
@@ -133,6 +138,26 @@ impl FormaLine {
             }
         }
         perhaps
+    }
+
+    /// [`DEFAULT_FORMA`], if the line names no file and nothing that stands in for one.
+    fn default_file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
+        let instead: &[&str] = match self.name {
+            "eval" => return None,
+            // `destroy --name site` must never destroy `main.pkl` because that has a property `name`.
+            "destroy" => &["--query", "--name", "--formwork-name"],
+            _ => &["--plan"],
+        };
+        let words: Vec<_> = line[self.start - 1..].iter().map(|word| word.to_string_lossy()).collect();
+        let names_source = words.iter().zip(&words[1..]).any(|(before, word)| {
+            if word.starts_with('-') && word.len() > 1 {
+                return word.split('=').next().is_some_and(|flag| instead.contains(&flag));
+            }
+            let is_flag =
+                before.starts_with('-') && !before.contains('=') && !["--", FILE_FLAG].contains(&&**before);
+            !is_flag || self.flag(tree, before).is_some_and(|flag| !takes_value(flag))
+        });
+        Some(PathBuf::from(DEFAULT_FORMA)).filter(|file| !names_source && file.is_file())
     }
 
     /// The command with a flag for each property, and its own flags out of their way.
@@ -220,6 +245,8 @@ pub(super) fn take(command: &mut Static, matches: &ArgMatches, parameters: &[Par
         Static::Apply(arguments) => &mut arguments.forma.property,
         Static::Destroy(arguments) => &mut arguments.forma.property,
         Static::Eval(arguments) => &mut arguments.forma.property,
+        Static::Plan(arguments) => &mut arguments.apply.forma.property,
+        Static::Validate(arguments) => &mut arguments.forma.property,
         _ => return,
     };
     let Some((_, matches)) = matches.subcommand() else { return };
@@ -288,6 +315,12 @@ mod tests {
                 }
             }
         }
+    }
+
+    #[test]
+    fn a_property_wins_over_the_flags_of_plan() {
+        let line = "f plan --format x FILE --name y --formwork-format markdown";
+        assert_eq!(given(line, &[("format", "String"), ("name", "String")]), ["format=x", "name=y"]);
     }
 
     #[test]

@@ -34,6 +34,9 @@ pub(crate) enum State {
         /// Only the resources of this stack
         #[arg(long, value_name = "STACK")]
         stack: Option<String>,
+        /// List the resources of this formation
+        #[arg(long, value_name = "NAME", conflicts_with = "stack")]
+        name: Option<String>,
         #[command(flatten)]
         scope: StateScope,
     },
@@ -41,6 +44,9 @@ pub(crate) enum State {
     Show {
         /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
         resource: String,
+        /// The formation that has the resource
+        #[arg(long, value_name = "NAME")]
+        name: Option<String>,
         #[command(flatten)]
         scope: StateScope,
     },
@@ -91,7 +97,7 @@ pub(crate) struct ShowOutput {
     /// Print only this output's value: a string as it is, anything else as JSON
     pub(crate) name: Option<String>,
     /// The stack or formation; needed only if several have outputs
-    #[arg(long, value_name = "STACK")]
+    #[arg(long, visible_alias = "name", value_name = "STACK")]
     pub(crate) stack: Option<String>,
     #[command(flatten)]
     pub(crate) scope: StateScope,

@@ -19,3 +19,9 @@ pub(crate) fn list() -> Result<Exit, CommandError> {
     json::print_text(&format!("{}\n", names.join("\n")))?;
     Ok(Exit::Done)
 }
+
+/// Prints the same line as `--version`.
+pub(crate) fn version() -> Result<Exit, CommandError> {
+    crate::ui::json::print_text(&format!("{} {}\n", crate::args::program(), env!("CARGO_PKG_VERSION")))?;
+    Ok(Exit::Done)
+}

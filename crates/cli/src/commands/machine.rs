@@ -23,6 +23,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
     match command {
         Static::Apply(arguments) => Some(&arguments.output),
         Static::Destroy(arguments) => Some(&arguments.output),
+        Static::Validate(arguments) => Some(&arguments.output),
         Static::Eval(arguments) => Some(&arguments.output),
         Static::Command(Commands::Status(arguments)) => Some(&arguments.output),
         Static::Command(Commands::List(arguments)) => Some(&arguments.output),

@@ -11,9 +11,12 @@ mod drift;
 pub(crate) mod error;
 pub(crate) mod explain;
 mod files;
+mod fmt;
 pub(crate) mod forma;
 mod formation;
+mod formation_name;
 mod graph;
+mod language;
 mod machine;
 mod nearby;
 pub(crate) mod pkl;
@@ -24,6 +27,7 @@ mod request;
 mod resource;
 mod revisions;
 mod users;
+mod var_files;
 
 pub(crate) use deploy::shell_word;
 pub(crate) use error::CommandError;
@@ -56,6 +60,8 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
         Command::Static(Static::ListCommands) => return completions::list(),
         Command::Static(Static::Pkl(command)) => return pkl::run(&command),
         Command::Static(Static::Eval(arguments)) => return forma::eval(&arguments),
+        Command::Static(Static::Fmt(arguments)) => return fmt::run(&arguments),
+        Command::Static(Static::Version) => return completions::version(),
         command => command,
     };
     let runtime = runtime(&command)?;
@@ -108,6 +114,7 @@ fn need(command: &Command) -> Need {
         Command::Static(Static::Status(Status::Command(arguments))) if arguments.watch => Need::Follow,
         Command::Static(
             Static::Inventory(_)
+            | Static::Validate(_)
             | Static::Output(_)
             | Static::Extract(_)
             | Static::Command(_)
@@ -152,11 +159,13 @@ fn need(command: &Command) -> Need {
 }
 
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
-    let command = match command {
+    let mut command = match command {
         Command::Resource(call) => return resource::run(session, call).await,
         Command::Static(command) => command,
     };
+    formation_name::resolve(session, &mut command).await?;
     match command {
+        Static::Validate(arguments) => forma::validate(session, &arguments).await,
         Static::Apply(arguments) => forma::apply(session, &arguments).await,
         Static::Destroy(arguments) => forma::destroy(session, &arguments).await,
         Static::Output(arguments) => forma::output(session, &arguments).await,
@@ -221,6 +230,9 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::Completions(_)
         | Static::ListCommands
         | Static::Eval(_)
+        | Static::Fmt(_)
+        | Static::Version
         | Static::Pkl(_) => unreachable!("`run` answers these before it connects"),
+        Static::Plan(_) | Static::History(_) => unreachable!("parsing rewrites these"),
     }
 }

@@ -11,6 +11,7 @@ pub(crate) mod inventory;
 pub(crate) mod json;
 pub(crate) mod literal;
 pub(crate) mod plan;
+pub(crate) mod plan_report;
 pub(crate) mod progress;
 pub(crate) mod style;
 pub(crate) mod sync;

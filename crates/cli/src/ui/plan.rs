@@ -123,7 +123,7 @@ impl Change<'_> {
 }
 
 /// The plan as text, and whether it changes anything. Unchanged resources are counted, not listed.
-fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
+pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
     let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
     let settings = &planned.settings;
     let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != "no-op").collect();
@@ -166,6 +166,11 @@ fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool)
         let _ = writeln!(text, "not permitted: {} ({})", clean(&denied.logical_id), clean(&denied.action));
     }
     (text, !shown.is_empty() || !settings.is_empty())
+}
+
+/// The counts of a plan's first line.
+pub(super) fn counts(planned: &Plan) -> String {
+    summary(&planned.changes.iter().map(Change).collect::<Vec<_>>(), planned.settings.len())
 }
 
 fn summary(changes: &[Change<'_>], settings: usize) -> String {

@@ -1,12 +1,12 @@
 //! The source that drift is held against: a forma, or a formation's template.
 
 use crate::args::{self, Drift, TemplateArgs};
-use crate::commands::CommandError;
 use crate::commands::deploy::shell_word;
 use crate::commands::error::SourceText;
 use crate::commands::forma::{self, Evaluated};
 use crate::commands::pkl::forma::FormaHost;
-use crate::commands::request::{Body, parameter_bag, required_template, unreadable};
+use crate::commands::request::{Body, required_template, unreadable};
+use crate::commands::{CommandError, var_files};
 use crate::session::Session;
 use formwork_absorb::{Absorbed, Drifted};
 use formwork_api::HttpMethod;
@@ -14,9 +14,6 @@ use formwork_formation::{Document, Limits};
 use formwork_model::Place;
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-
-/// The forma that is absorbed into if none is named.
-const MAIN: &str = "main.pkl";
 
 pub(super) struct Source {
     file: PathBuf,
@@ -31,7 +28,7 @@ enum Language {
 impl Source {
     /// The source that the arguments name, if they do.
     pub(super) fn of(arguments: &Drift) -> Result<Option<Self>, CommandError> {
-        let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| MAIN.into()));
+        let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| args::DEFAULT_FORMA.into()));
         let Some(file) = named else { return Ok(None) };
         let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
         let wrong = |message: &str| Err(CommandError::Argument(message.to_owned()));
@@ -127,9 +124,8 @@ impl Source {
 
 impl Language {
     fn forma(file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
-        let host = FormaHost::new(file, &arguments.property, "apply", "reconcile")?;
-        forma::demand_values(file, &arguments.property)?;
-        let evaluated = forma::evaluated_by(&host, &arguments.property)?;
+        let given = (&arguments.var_files, arguments.property.as_slice());
+        let (host, evaluated) = var_files::evaluate_forma(file, given, "apply", "reconcile")?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {
@@ -153,10 +149,11 @@ async fn plan_template(
     arguments: &Drift,
     template: SourceText,
 ) -> Result<Value, CommandError> {
+    let given = (&arguments.var_files, arguments.property.as_slice());
     let body = Body::default()
         .with("formation_id", arguments.formation())
         .with("template", Some(template.text.as_str()))
-        .with("parameters", parameter_bag(&arguments.parameters)?)
+        .with("parameters", var_files::template_parameters(&template, given, &arguments.parameters)?)
         .build();
     let client = session.client().clone().with_timeout(None);
     let answer = client.request(HttpMethod::Post, "/formations/plan", &[], Some(&body)).await;

@@ -16,7 +16,7 @@ use std::path::Path;
 const MAX_BYTES: u32 = 64 << 20;
 
 /// The members that declare something. Any JSON object without them would read as an empty forma.
-const DECLARING: [&str; 4] = ["Stacks", "Targets", "Resources", "Policies"];
+pub(in crate::commands) const DECLARING: [&str; 4] = ["Stacks", "Targets", "Resources", "Policies"];
 
 /// Reads a forma, with the source location of each value.
 ///
@@ -39,7 +39,9 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Comm
     let value =
         json::parse(&bytes, json::REQUEST_DEPTH - 1).map_err(|error| invalid(json_problem(&error)))?;
     if !DECLARING.iter().any(|member| value.get(member).is_some()) {
-        let template = value.get("resources").map_or("", |_| ". Deploy a template with `create-formation`");
+        let template = value
+            .get("resources")
+            .map_or("", |_| ". It looks like a template, which this command does not take");
         return Err(invalid(format!("it has none of `{}`{template}", DECLARING.join("`, `"))));
     }
     let mut forma =

@@ -6,20 +6,26 @@ mod json_file;
 mod output;
 mod plan_file;
 mod state;
+mod template;
+mod template_plan;
+mod validate;
 mod work;
 
 pub(crate) use extract::extract;
 pub(crate) use inventory::{discover, inventory, sync};
+pub(super) use json_file::DECLARING;
 pub(crate) use output::output;
 pub(crate) use state::state;
+pub(crate) use validate::validate;
 pub(super) use work::{answers_yes, ended, is_attended};
 
-use super::CommandError;
+use super::language::Language;
 use super::pkl::forma::FormaHost;
 use super::project_id::Source;
+use super::{CommandError, var_files};
 use crate::args::{
     self, Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, FormaOutput, Graph, GraphFormat,
-    Machine, Parameter,
+    Machine, Parameter, VarFiles,
 };
 use crate::exit::Exit;
 use crate::session::{Session, plugins};
@@ -46,17 +52,21 @@ pub(super) struct Evaluated {
 
 fn evaluated(
     file: &Path,
-    property: &[Assignment],
+    given @ (files, property): (&VarFiles, &[Assignment]),
     command: &str,
     mode: &str,
 ) -> Result<Evaluated, CommandError> {
     if file.extension().is_some_and(|extension| extension == "json") {
+        if !files.paths.is_empty() {
+            let name = file.display();
+            return Err(CommandError::Argument(format!(
+                "cannot use `--var-file`: `{name}` is already evaluated. Use the Pkl module instead"
+            )));
+        }
         let forma = json_file::read(file, property)?;
         return Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma });
     }
-    let host = FormaHost::new(file, property, command, mode)?;
-    demand_values(file, property)?;
-    evaluated_by(&host, property)
+    Ok(var_files::evaluate_forma(file, given, command, mode)?.1)
 }
 
 pub(super) fn evaluated_by(host: &FormaHost, property: &[Assignment]) -> Result<Evaluated, CommandError> {
@@ -146,8 +156,12 @@ fn with_cause(error: &dyn std::error::Error) -> String {
 }
 
 pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
-    let Evaluated { forma, .. } =
-        evaluated(&arguments.forma.file, &arguments.forma.property, "eval", arguments.mode())?;
+    let Evaluated { forma, .. } = evaluated(
+        &arguments.forma.file,
+        (&arguments.forma.var_files, &arguments.forma.property),
+        "eval",
+        arguments.mode(),
+    )?;
     demand_versions(&forma)?;
     let document = wire::masked(&forma);
     let schema = match arguments.output.output_consumer {
@@ -209,6 +223,9 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
     }
     let exit = match (&arguments.plan, &arguments.forma.file) {
         (Some(file), _) => apply_plan(session, arguments, file).await?,
+        (None, Some(file)) if Language::of(file, arguments.template.name.is_some()) == Language::Template => {
+            template::apply(session, arguments, file).await?
+        }
         (None, Some(file)) => apply_forma(session, arguments, file).await?,
         (None, None) => return Err(CommandError::Argument("a forma or a plan is needed".to_owned())),
     };
@@ -220,7 +237,9 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         formwork_api::FormaMode::Reconcile => "reconcile",
         formwork_api::FormaMode::Patch => "patch",
     };
-    let Evaluated { mut forma, drawn } = evaluated(file, &arguments.forma.property, "apply", mode)?;
+    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let Evaluated { mut forma, drawn } = evaluated(file, given, "apply", mode)?;
     forma.selection = formwork_forma::Selection {
         only: arguments.only.clone(),
         replace: arguments.replace.clone(),
@@ -250,7 +269,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         source: Source::of_file(file)?,
         take_over: arguments.take_over,
         confirm: forma.description.as_ref(),
-        again: again(&arguments.forma.property, || {
+        again: again(given, || {
             let mut again = format!("{} apply {} --mode {mode}", args::program(), word(file));
             let flags = [
                 (arguments.force, " --force"),
@@ -270,10 +289,12 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
 
 /// Carries out what was planned before, and shows it first: a file says nothing to most people.
 async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
-    let request = FormaCommand {
-        plan: Some(plan_file::read(file)?),
-        ..request(FormaCommandKind::Apply, arguments.project_id.as_ref())
-    };
+    let text = plan_file::read(file)?;
+    if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
+        return template::apply_saved(session, arguments, saved).await;
+    }
+    let request =
+        FormaCommand { plan: Some(text), ..request(FormaCommandKind::Apply, arguments.project_id.as_ref()) };
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",
@@ -295,6 +316,17 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
 }
 
 pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
+    let is_named = arguments.template.name.is_some();
+    if arguments
+        .forma
+        .file
+        .as_deref()
+        .map_or(is_named, |file| Language::of(file, is_named) == Language::Template)
+    {
+        return template::destroy(session, arguments).await;
+    }
+    template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let base = FormaCommand {
         on_dependents: arguments.on_dependents(),
         ..request(FormaCommandKind::Destroy, arguments.project_id.as_ref())
@@ -311,14 +343,13 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             (FormaCommand { query: Some(query.clone()), ..base }, in_query(query), again)
         }
         (None, Some(file)) => {
-            let Evaluated { forma, drawn } = evaluated(file, &arguments.forma.property, "destroy", "none")?;
+            let Evaluated { forma, drawn } = evaluated(file, given, "destroy", "none")?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),
                 ..base
             };
-            let again =
-                again(&arguments.forma.property, || format!("{program} destroy {}{flags}", word(file)));
+            let again = again(given, || format!("{program} destroy {}{flags}", word(file)));
             (request, drawn, again)
         }
         (None, None) => return Err(CommandError::Argument("a forma or a query is needed".to_owned())),
@@ -345,8 +376,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 
 /// What to run again. What properties were given may be secret, so it is not repeated, and without it the command is
 /// another one.
-fn again(given: &[Assignment], command: impl FnOnce() -> String) -> Option<String> {
-    given.is_empty().then(command)
+fn again((files, property): (&VarFiles, &[Assignment]), command: impl FnOnce() -> String) -> Option<String> {
+    (files.paths.is_empty() && property.is_empty()).then(command)
 }
 
 fn word(file: &Path) -> String {
@@ -359,7 +390,8 @@ pub(super) fn in_project(project: Option<&String>) -> String {
 
 /// The graph of a forma.
 pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> Result<Exit, CommandError> {
-    let Evaluated { forma, drawn } = evaluated(file, &arguments.property, "eval", "none")?;
+    let Evaluated { forma, drawn } =
+        evaluated(file, (&arguments.var_files, &arguments.property), "eval", "none")?;
     let body = GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),

@@ -3,8 +3,8 @@
 use super::work::{Route, StateEdit, Work};
 use super::{asked, request, told};
 use crate::args::{State, StateApproval, StateScope};
-use crate::commands::CommandError;
 use crate::commands::project_id::Source;
+use crate::commands::{CommandError, formation_name};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
@@ -18,14 +18,15 @@ use std::sync::Arc;
 pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, CommandError> {
     let scope = command.scope();
     match command {
-        State::List { stack, .. } => {
-            let mut entries = entries(session, scope, None).await?;
+        State::List { stack, name, .. } => {
+            let mut entries = entries(session, scope, name.as_deref(), None).await?;
             entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
             let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
             told(&scope.output, &Value::Array(response), || json::print_text(&listed(entries)))?;
         }
-        State::Show { resource, .. } => {
-            let (entry, response) = entries(session, scope, Some(resource)).await?.pop().unwrap_or_default();
+        State::Show { resource, name, .. } => {
+            let (entry, response) =
+                entries(session, scope, name.as_deref(), Some(resource)).await?.pop().unwrap_or_default();
             told(&scope.output, &response, || json::print_text(&described(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {
@@ -50,6 +51,7 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
 async fn entries(
     session: &Session,
     scope: &StateScope,
+    formation: Option<&str>,
     address: Option<&str>,
 ) -> Result<Vec<(StateEntry, Value)>, CommandError> {
     if address == Some("") {
@@ -58,7 +60,12 @@ async fn entries(
         ));
     }
     let project = scope.project_id.as_deref().map(|id| ("project_id", id));
-    let query: Vec<_> = project.into_iter().chain(address.map(|it| ("address", it))).collect();
+    let mut query: Vec<_> = project.into_iter().chain(address.map(|it| ("address", it))).collect();
+    let formation = match formation {
+        Some(name) => Some(formation_name::require(session, name, scope.project_id.as_deref()).await?),
+        None => None,
+    };
+    query.extend(formation.iter().map(|found| ("formation_id", found.id.as_str())));
     match asked(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),

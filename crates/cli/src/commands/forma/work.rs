@@ -1,5 +1,6 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
+use super::template::FormationChange;
 use super::{answered, plan_file, print};
 use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
 use crate::commands::CommandError;
@@ -8,7 +9,7 @@ use crate::commands::project_id::Source;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::Next;
-use crate::ui::{error, inventory as shown, plan, say};
+use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::FormaCommand;
 use formwork_api::view::{FormaResult, decode};
 use formwork_model::{OperationStatus, Severity, SourceMap, WireCode};
@@ -23,6 +24,8 @@ pub(super) enum Route {
     Commands,
     /// To a path below `/state`. Of the request only `simulate` and `plan_hash` are used.
     State(StateEdit),
+    /// To the routes of formations. Of the request only `simulate`, `plan_out` and `plan_hash` are used.
+    Formation(FormationChange),
 }
 
 /// A change to the state alone.
@@ -84,6 +87,7 @@ impl Work<'_> {
         }
         if self.yes
             && !self.simulate
+            && !matches!(self.route, Route::Formation(_))
             && let Some(begun) = self.start_at_once(session, &mut request, &drawn).await?
         {
             return self.finish(session, &request, &begun).await;
@@ -91,7 +95,7 @@ impl Work<'_> {
         let mut response = self.submit(session, &request, &drawn).await?;
         let planned: FormaResult = decode(&response)?;
         demand_only_was_read(&request, &planned)?;
-        let changed = self.show(&request, &planned, &drawn);
+        let changed = self.show(&request, &planned, &drawn)?;
         if let Some(path) = self.plan_out {
             if let Some(members) = response.as_object_mut() {
                 members.shift_remove("plan_file");
@@ -109,6 +113,9 @@ impl Work<'_> {
                 print(&response, self.output.output_schema)?;
             }
             return Ok(if changed { Exit::Changes } else { Exit::Done });
+        }
+        if let Route::Formation(change) = &self.route {
+            change.reject_drift(&planned)?;
         }
         if changed && !self.agreed()? {
             say(format_args!("{}: nothing was done", self.verb));
@@ -135,7 +142,7 @@ impl Work<'_> {
         request.simulate = true;
         let refusal = match &answer {
             Ok(begun) => {
-                self.show(request, &decode(begun)?, drawn);
+                self.show(request, &decode(begun)?, drawn)?;
                 return answer.map(Some);
             }
             Err(CommandError::Refused { error, .. }) if error.status < 500 => &error.body,
@@ -148,29 +155,37 @@ impl Work<'_> {
         // invalid in itself cannot be planned at all.
         let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
-            self.show(request, &decode(&self.submit(session, request, drawn).await?)?, drawn);
+            self.show(request, &decode(&self.submit(session, request, drawn).await?)?, drawn)?;
         }
         answer.map(Some)
     }
 
     /// Prints a plan with its warnings and drift. Returns whether it changes anything.
-    fn show(&self, request: &FormaCommand, planned: &FormaResult, drawn: &Arc<SourceMap>) -> bool {
+    fn show(
+        &self,
+        request: &FormaCommand,
+        planned: &FormaResult,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<bool, CommandError> {
         error::print_details_in(&planned.plan.warnings, Severity::Warning, drawn);
         if self.is_machine() {
-            return planned.changes_required;
+            return Ok(planned.changes_required);
         }
         if let Some(description) = self.confirm.filter(|description| !description.text.is_empty()) {
             say(format_args!("{}\n", crate::ui::text::lines(&description.text)));
         }
-        let changed = plan::print(&planned.plan, self.shown);
+        let changed = match self.output.plan_format {
+            Some(format) => plan_report::print(planned, self.shown, format)?,
+            None => plan::print(&planned.plan, self.shown),
+        };
         shown::print_drift(&planned.drift);
         let drifted = !planned.drift.is_empty();
         if drifted && self.simulate && self.verb == "apply" && !request.force {
             say(format_args!(
-                "apply: would be refused, with exit code 3: take the changes into the forma, or overwrite them with `--force`"
+                "apply: would be refused, with exit code 3: take the changes into the source, or overwrite them with `--force`"
             ));
         }
-        changed
+        Ok(changed)
     }
 
     /// Follows the operation that a request started, if any, and prints the result.
@@ -208,6 +223,9 @@ impl Work<'_> {
         request: &FormaCommand,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
+        if let Route::Formation(change) = &self.route {
+            return Box::pin(change.submit(session, request, self.decisions, drawn)).await;
+        }
         let FormaDecisions { adopt, discard } = self.decisions;
         let outcomes = unknown_outcomes(adopt, discard, "LABEL=ID")?.map(|outcomes| outcomes.to_string());
         // An agent that would ignore `--only` and apply everything does not know `take_over` either, and so rejects

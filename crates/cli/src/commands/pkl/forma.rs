@@ -85,6 +85,18 @@ impl FormaHost {
         formwork_forma::properties(&self.host.evaluator, &self.module)
     }
 
+    /// The top-level properties of a module that holds plain values.
+    ///
+    /// # Errors
+    /// It cannot be evaluated, or its values are not data.
+    pub(crate) fn values(&self, file: &Path) -> Result<serde_json::Map<String, Json>, PklError> {
+        let tree = self.host.evaluator.evaluate_module(&self.module).map_err(|error| self.linked(error))?;
+        pkl_core::from_tree(&tree).map_err(|error| PklError::Read {
+            name: file.display().to_string(),
+            source: std::io::Error::new(std::io::ErrorKind::InvalidData, error.to_string()),
+        })
+    }
+
     /// The directory that places are shown relative to.
     pub(crate) fn base() -> Option<PathBuf> {
         working_directory(None).ok()

@@ -9,6 +9,10 @@ fn each_family_and_its_main_commands_have_help() {
     for line in [
         "--help",
         "-h",
+        "validate -h",
+        "fmt -h",
+        "plan -h",
+        "history -h",
         "apply -h",
         "destroy -h",
         "inventory resources -h",

@@ -32,4 +32,5 @@ mod secrets;
 mod shell_scripts;
 mod terminal;
 mod users;
+mod verbs;
 mod wording;

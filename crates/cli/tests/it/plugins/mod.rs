@@ -37,5 +37,6 @@ mod tried;
 mod unattended;
 mod unruly;
 mod upkeep;
+mod verbs;
 mod versioned;
 mod write_only;

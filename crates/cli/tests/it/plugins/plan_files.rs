@@ -202,9 +202,8 @@ fn a_plan_takes_nothing_beside_it() {
         &["apply", "--plan", "the.plan", "--force"],
         &["apply", "main.pkl", "--plan-out", "a", "--mode", "patch", "--yes"],
         &["apply", "main.pkl"],
-        &["apply", "--mode", "patch"],
+        &["apply", "--plan", "the.plan", "--var-file", "main.pkl"],
         &["apply", "main.pkl", "--mode", "reconcile", "--yes", "--detailed-exitcode"],
-        &["destroy"],
         &["destroy", "main.pkl", "--query", "stack:a"],
     ] {
         home.run(line).exits(2);

@@ -1,0 +1,160 @@
+//! Arguments of the everyday commands, which take a forma or a template, and their defaults.
+
+use super::forma::MaybeForma;
+use super::{CommandList, Commands, FormaApply, FormaOutput, ParameterArgs, Static, program};
+use clap::error::ErrorKind;
+use clap::{Args, ValueEnum};
+use std::path::{Path, PathBuf};
+
+/// The forma that is used if a command names no file.
+pub(crate) const DEFAULT_FORMA: &str = "main.pkl";
+
+/// Files with values for a forma's properties or a template's parameters.
+#[derive(Debug, Args)]
+pub(crate) struct VarFiles {
+    /// Read values from a .pkl, .json, .yaml, .tfvars or .env file (repeatable; later files and `-p` win)
+    #[arg(long = "var-file", id = "var_file", value_name = "FILE")]
+    pub(crate) paths: Vec<PathBuf>,
+}
+
+/// The flags that only templates take.
+#[derive(Debug, Args)]
+pub(crate) struct TemplateFlags {
+    /// The name of a template's formation
+    #[arg(long, value_name = "NAME")]
+    pub(crate) name: Option<String>,
+    #[command(flatten)]
+    pub(crate) parameters: ParameterArgs,
+}
+
+/// How `plan` prints its plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum PlanFormat {
+    /// The text that `apply` shows
+    #[default]
+    Text,
+    /// A comment for a pull request
+    Markdown,
+}
+
+// `plan` has every flag of `apply`, so that the two cannot disagree about a command line.
+#[derive(Debug, Args)]
+#[command(
+    mut_arg("simulate", |arg| arg.hide(true)),
+    mut_arg("yes", |arg| arg.hide(true)),
+    mut_arg("watch", |arg| arg.hide(true)),
+    mut_arg("status_output_layout", |arg| arg.hide(true)),
+    mut_arg("plan", |arg| arg.help("Show a saved plan")),
+    mut_arg("plan_out", |arg| arg.visible_alias("out").help("Save the plan in a file, for `apply --plan`")),
+    mut_arg("detailed_exitcode", |arg| arg.help("Exit with 10 if there are changes"))
+)]
+pub(crate) struct Plan {
+    #[command(flatten)]
+    pub(super) apply: FormaApply,
+    /// How to print the plan
+    #[arg(long, value_enum, default_value_t, value_name = "FORMAT", conflicts_with = "output_consumer")]
+    format: PlanFormat,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Validate {
+    #[command(flatten)]
+    pub(crate) forma: MaybeForma,
+    #[command(flatten)]
+    pub(crate) parameters: ParameterArgs,
+    /// The project whose stacks a forma refers to
+    #[arg(long, value_name = "ID")]
+    pub(crate) project_id: Option<String>,
+    #[command(flatten)]
+    pub(crate) output: FormaOutput,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Fmt {
+    /// Files, or directories to search for Pkl files and templates
+    #[arg(value_name = "PATH", default_value = ".")]
+    pub(crate) paths: Vec<PathBuf>,
+    /// Change nothing; list the files that need formatting and exit with 11 if there are any
+    #[arg(long)]
+    pub(crate) check: bool,
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct History {
+    /// Only the operations of this stack or formation
+    #[arg(value_name = "NAME")]
+    stack: Option<String>,
+    /// The same as NAME
+    #[arg(long, visible_alias = "stack", value_name = "NAME", conflicts_with = "stack")]
+    name: Option<String>,
+    #[command(flatten)]
+    list: CommandList,
+}
+
+/// Fills in the default file, and rewrites `plan` and `history` as the commands that they are short for.
+///
+/// # Errors
+/// No file is named and there is no [`DEFAULT_FORMA`].
+pub(super) fn complete(command: Static) -> Result<Static, clap::Error> {
+    let mut command = match command {
+        Static::Plan(Plan { mut apply, format }) => {
+            apply.simulate = true;
+            apply.output.plan_format = Some(format);
+            Static::Apply(apply)
+        }
+        Static::History(History { stack, name, mut list }) => {
+            if let Some(name) = stack.or(name) {
+                let term = format!("stack:\"{}\"", name.replace('\\', r"\\").replace('"', "\\\""));
+                list.query = Some(list.query.into_iter().chain([term]).collect::<Vec<_>>().join(" "));
+            }
+            Static::Command(Commands::List(list))
+        }
+        other => other,
+    };
+    let file = match &mut command {
+        Static::Apply(it) if it.plan.is_none() => &mut it.forma.file,
+        Static::Destroy(it) if it.query.is_none() && it.template.name.is_none() => &mut it.forma.file,
+        Static::Validate(it) => &mut it.forma.file,
+        _ => return Ok(command),
+    };
+    if file.is_none() && !Path::new(DEFAULT_FORMA).is_file() {
+        let message = format!(
+            "there is no `{DEFAULT_FORMA}` in this directory. Name a forma or a template, or create a project with \
+             `{} init`\n",
+            program()
+        );
+        return Err(clap::Error::raw(ErrorKind::MissingRequiredArgument, message));
+    }
+    file.get_or_insert_with(|| DEFAULT_FORMA.into());
+    Ok(command)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::args::{Command, parse};
+
+    fn parsed(words: &[&str]) -> Static {
+        match parse(["f"].iter().chain(words).map(Into::into), |_| Vec::new()).expect("it parses").command {
+            Command::Static(command) => command,
+            other @ Command::Resource(_) => panic!("{other:?}"),
+        }
+    }
+
+    #[test]
+    fn plan_never_applies_even_with_yes() {
+        let Static::Apply(apply) = parsed(&["plan", "a.pkl", "--yes"]) else { panic!("not an apply") };
+        assert!(apply.only_looks());
+        assert_eq!(apply.output.plan_format, Some(PlanFormat::Text));
+    }
+
+    #[test]
+    fn history_takes_a_name_literally() {
+        let Static::Command(Commands::List(list)) =
+            parsed(&["history", r#"a "*\"#, "--query", "status:Failed"])
+        else {
+            panic!("not a list")
+        };
+        assert_eq!(list.query.as_deref(), Some(r#"status:Failed stack:"a \"*\\""#));
+    }
+}

@@ -1,0 +1,111 @@
+//! `fmt`: formats Pkl files and templates in place.
+
+mod yaml;
+
+use super::request::unreadable;
+use super::{CommandError, pkl, var_files};
+use crate::args::{Fmt, Pkl, PklFormat};
+use crate::exit::Exit;
+use crate::ui::{error, json, say};
+use formwork_diagnostics::clean;
+use formwork_formation::Limits;
+use serde_json::Value;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
+
+/// Directories that hold other people's files, like those whose names begin with a dot.
+const SKIPPED: [&str; 2] = ["node_modules", "target"];
+
+pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
+    let mut files = Vec::new();
+    for path in &arguments.paths {
+        if path.is_dir() {
+            collect(path, &mut files)?;
+        } else if is_pkl(path) || is_data(path) {
+            files.push(path.clone());
+        } else {
+            return Err(CommandError::Argument(format!(
+                "cannot format `{}`: it is not a directory or a .pkl, .yaml, .yml or .json file",
+                path.display()
+            )));
+        }
+    }
+    let (paths, templates): (Vec<_>, Vec<_>) = files.into_iter().partition(|path| is_pkl(path));
+    let check = arguments.check;
+    let modules =
+        PklFormat { paths, write: !check, diff_name_only: check, silent: false, grammar_version: 2 };
+    let mut exit = pkl::run(&Pkl::Format(modules))?;
+    for path in templates {
+        match format_template(&path, check) {
+            Ok(true) if check && exit == Exit::Done => exit = Exit::Unformatted,
+            Ok(_) => {}
+            Err(failure) => {
+                error::print(&failure);
+                exit = Exit::Failed;
+            }
+        }
+    }
+    Ok(exit)
+}
+
+/// Adds the Pkl files and the templates below a directory, sorted by name. Links are not followed.
+fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandError> {
+    let entries = fs::read_dir(directory).and_then(Iterator::collect::<io::Result<Vec<_>>>);
+    let mut entries = entries.map_err(|source| CommandError::Read { path: directory.to_owned(), source })?;
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let (name, path) = (entry.file_name(), entry.path());
+        let path = path.strip_prefix(".").unwrap_or(&path);
+        if name.as_encoded_bytes().starts_with(b".") || path.is_symlink() {
+            continue;
+        }
+        if path.is_dir() && !SKIPPED.iter().any(|skipped| name == *skipped) {
+            collect(path, files)?;
+        } else if path.is_file() && (is_pkl(path) || is_data(path) && is_template(path)) {
+            files.push(path.to_owned());
+        }
+    }
+    Ok(())
+}
+
+fn is_pkl(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it == "pkl") || path.file_name().is_some_and(|it| it == "PklProject")
+}
+
+fn is_data(path: &Path) -> bool {
+    path.extension().is_some_and(|it| it == "yaml" || it == "yml" || it == "json")
+}
+
+/// Whether a file declares typed resources. Other YAML and JSON belongs to other tools.
+fn is_template(path: &Path) -> bool {
+    let value = var_files::text(path).ok().and_then(|text| parse(&text)).unwrap_or_default();
+    value["resources"]
+        .as_object()
+        .is_some_and(|all| !all.is_empty() && all.values().all(|it| it["type"].is_string()))
+}
+
+fn parse(text: &str) -> Option<Value> {
+    formwork_formation::parse("", text.as_bytes(), &Limits::default()).ok().map(|document| document.value)
+}
+
+/// Formats a YAML or JSON file, and prints its name if it differed. Returns whether it did.
+fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
+    let name = path.display().to_string();
+    let text = var_files::text(path)?;
+    let value = parse(&text).ok_or_else(|| unreadable(&name, text.as_bytes()))?;
+    let is_json = serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
+    let formatted = if is_json { json::pretty(&value) + "\n" } else { yaml::format(&text) };
+    if formatted == text {
+        return Ok(false);
+    }
+    if parse(&formatted) != Some(value) {
+        say(format_args!("warning: `{}` is left as it is: formatting would change a value", clean(&name)));
+        return Ok(false);
+    }
+    if !check {
+        pkl::replace(path, formatted.as_bytes())
+            .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
+    }
+    json::print_text(&format!("{}\n", clean(&name)))?;
+    Ok(true)
+}

@@ -1,0 +1,369 @@
+//! `plan`, `apply` and `destroy` for a template. The formation routes are made to answer like those of a forma, so
+//! that [`Work`] shows, asks and follows in the same way for both.
+
+use super::template_plan::{self, SavedPlan};
+use super::work::{Route, Work};
+use super::{asked, in_project, request};
+use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
+use crate::commands::deploy::{shell_word, unknown_outcomes};
+use crate::commands::error::SourceText;
+use crate::commands::formation_name::{self, Found};
+use crate::commands::project_id::Source;
+use crate::commands::request::{Body, required_template};
+use crate::commands::{CommandError, var_files};
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::plan;
+use formwork_api::view::{FormaResult, decode};
+use formwork_api::{
+    ApiError, Client, ErrorDetail, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, OnDependents,
+    OnFailure, OperationAccepted,
+};
+use formwork_model::{SourceFile, SourceMap};
+use formwork_platform::Platform;
+use serde_json::{Map, Value, json};
+use std::path::Path;
+use std::sync::Arc;
+
+const NO_WAIT: (&str, &str) = ("wait", "false");
+
+/// A change to a formation.
+pub(super) struct FormationChange {
+    name: String,
+    /// Whether drift may be overwritten.
+    force: bool,
+    action: Action,
+}
+
+enum Action {
+    Deploy(Box<Deploy>),
+    ApplySaved(SavedPlan),
+    /// Delete the formation with this id.
+    Delete(String),
+}
+
+/// A template with the inputs for deploying it.
+pub(super) struct Deploy {
+    pub(super) template: SourceText,
+    pub(super) parameters: Option<Map<String, Value>>,
+    pub(super) existing: Option<Found>,
+    project_id: Option<String>,
+    on_failure: Option<OnFailure>,
+}
+
+/// Plans or applies a template.
+pub(super) async fn apply(
+    session: &Session,
+    arguments: &FormaApply,
+    file: &Path,
+) -> Result<Exit, CommandError> {
+    reject_forma_flags(&[
+        ("--mode patch", arguments.mode() == FormaMode::Patch),
+        ("--only", !arguments.only.is_empty()),
+        ("--replace", !arguments.replace.is_empty()),
+        ("--readdress", !arguments.readdress.is_empty()),
+        ("--take-over", arguments.take_over),
+        ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
+    ])?;
+    let template = read(file)?;
+    let name = required_name(&arguments.template)?;
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let parameters = var_files::template_parameters(&template, given, &arguments.template.parameters)?;
+    let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
+    let drawn = drawn(&template);
+    let deploy = Deploy {
+        template,
+        parameters,
+        existing,
+        project_id: arguments.project_id.clone(),
+        on_failure: arguments.chosen_on_failure(),
+    };
+    let change = FormationChange {
+        name: name.to_owned(),
+        force: arguments.force,
+        action: Action::Deploy(Box::new(deploy)),
+    };
+    run_apply(session, arguments, change, drawn, None).await
+}
+
+/// Shows or applies a saved plan of a template.
+pub(super) async fn apply_saved(
+    session: &Session,
+    arguments: &FormaApply,
+    saved: SavedPlan,
+) -> Result<Exit, CommandError> {
+    let again = format!(
+        "{} apply {} --name {}{}",
+        args::program(),
+        shell_word(&saved.file),
+        shell_word(&saved.name),
+        in_project(saved.project_id.as_ref())
+    );
+    if !arguments.decisions.adopt.is_empty() || !arguments.decisions.discard.is_empty() {
+        return Err(CommandError::Argument(format!(
+            "a template's saved plan cannot take `--adopt` or `--discard`. Add them to `{again}`"
+        )));
+    }
+    if arguments.project_id.is_some() && arguments.project_id != saved.project_id {
+        let message =
+            "the plan was not made with this `--project-id`. Leave the flag out; a plan has its own project";
+        return Err(CommandError::Argument(message.to_owned()));
+    }
+    let change =
+        FormationChange { name: saved.name.clone(), force: saved.force, action: Action::ApplySaved(saved) };
+    run_apply(session, arguments, change, Arc::default(), Some(again)).await
+}
+
+async fn run_apply(
+    session: &Session,
+    arguments: &FormaApply,
+    change: FormationChange,
+    drawn: Arc<SourceMap>,
+    again: Option<String>,
+) -> Result<Exit, CommandError> {
+    let request = FormaCommand {
+        force: change.force,
+        plan_out: arguments.plan_out.is_some(),
+        ..request(FormaCommandKind::Apply, None)
+    };
+    let work = Work {
+        verb: "apply",
+        question: "Apply this plan?",
+        route: Route::Formation(change),
+        shown: plan::Options { source: None, all_properties: arguments.all_properties },
+        simulate: arguments.only_looks(),
+        plan_out: arguments.plan_out.as_deref(),
+        yes: arguments.yes,
+        decisions: &arguments.decisions,
+        output: &arguments.output,
+        layout: arguments.watch.status_output_layout,
+        source: Source::default(),
+        take_over: false,
+        confirm: None,
+        again,
+    };
+    work.run(session, request, drawn).await
+}
+
+/// Deletes a formation. Its template is not needed.
+pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Result<Exit, CommandError> {
+    reject_forma_flags(&[
+        ("--take-over", arguments.take_over),
+        ("--on-dependents cascade", arguments.on_dependents() == OnDependents::Cascade),
+    ])?;
+    let name = required_name(&arguments.template)?;
+    let found = formation_name::require(session, name, arguments.project_id.as_deref()).await?;
+    let work = Work {
+        verb: "destroy",
+        question: "Delete this formation and its resources?",
+        route: Route::Formation(FormationChange {
+            name: found.name,
+            force: true,
+            action: Action::Delete(found.id),
+        }),
+        shown: plan::Options::default(),
+        simulate: arguments.simulate,
+        plan_out: None,
+        yes: arguments.yes,
+        decisions: &arguments.decisions,
+        output: &arguments.output,
+        layout: arguments.watch.status_output_layout,
+        source: Source::default(),
+        take_over: false,
+        confirm: None,
+        again: None,
+    };
+    let exit = work.run(session, request(FormaCommandKind::Destroy, None), Arc::default()).await?;
+    Ok(if exit == Exit::Changes { Exit::Done } else { exit })
+}
+
+impl FormationChange {
+    /// Plans the change, or starts the plan with the request's hash. The answer has the shape of a forma's.
+    pub(super) async fn submit(
+        &self,
+        session: &Session,
+        request: &FormaCommand,
+        decisions: &FormaDecisions,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        let outcomes = unknown_outcomes(&decisions.adopt, &decisions.discard, "LABEL=ID")?;
+        let answer = if request.simulate {
+            self.plan(session, request.plan_out, drawn).await
+        } else {
+            self.start(session, request.plan_hash.as_deref(), (decisions, outcomes), drawn).await
+        };
+        answer.map_err(|error| match &self.action {
+            Action::Deploy(deploy) => in_file(error, &deploy.template.name),
+            _ => error,
+        })
+    }
+
+    async fn plan(
+        &self,
+        session: &Session,
+        save: bool,
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        let post = async |flag: &str, body: Value| {
+            asked(session, HttpMethod::Post, "/formations/plan", &[(flag, "true")], Some(&body), drawn).await
+        };
+        match &self.action {
+            Action::Delete(id) => {
+                let plan = post("destroy", json!({ "formation_id": id })).await?;
+                Ok(template_plan::of_deletion(plan, &self.name))
+            }
+            Action::ApplySaved(saved) => {
+                // Only the server that has the plan can apply it: find out before the question.
+                asked(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
+                Ok(saved.answer.clone())
+            }
+            Action::Deploy(deploy) => {
+                let body = (deploy.body())
+                    .with("project_id", deploy.project_id.as_deref())
+                    .with("formation_id", deploy.existing.as_ref().map(|it| it.id.as_str()))
+                    .with("save", save.then_some(true));
+                let mut plan = post("strict", body.build()).await?;
+                if session.keeps_nothing() {
+                    // A hash belongs to a data directory, and there is none yet.
+                    plan["plan_hash"] = Value::Null;
+                }
+                let mut answer = template_plan::of_deploy(plan, &self.name, deploy);
+                if save {
+                    let saved = SavedPlan {
+                        name: self.name.clone(),
+                        file: deploy.template.name.clone(),
+                        project_id: deploy.project_id.clone(),
+                        force: self.force,
+                        answer: answer.clone(),
+                    };
+                    answer["plan_file"] = saved.to_text().into();
+                }
+                Ok(answer)
+            }
+        }
+    }
+
+    async fn start(
+        &self,
+        session: &Session,
+        hash: Option<&str>,
+        (decisions, outcomes): (&FormaDecisions, Option<Value>),
+        drawn: &Arc<SourceMap>,
+    ) -> Result<Value, CommandError> {
+        let item = |id: &str| format!("/formations/{}", Client::segment(id));
+        let (adopt, discard) = (decisions.adopt.join(","), decisions.discard.join(","));
+        let mut query = vec![NO_WAIT];
+        let (method, path, body) = match &self.action {
+            Action::Delete(id) => {
+                let more = [
+                    ("adopt", adopt.as_str()),
+                    ("discard", &discard),
+                    ("plan_hash", hash.unwrap_or_default()),
+                ];
+                query.extend(more.into_iter().filter(|(_, value)| !value.is_empty()));
+                (HttpMethod::Delete, item(id), None)
+            }
+            Action::ApplySaved(saved) => {
+                (HttpMethod::Post, format!("{}/apply", saved.path()), Some(json!({ "name": self.name })))
+            }
+            Action::Deploy(deploy) => {
+                let body = deploy.body().with("plan_hash", hash);
+                if let Some(existing) = &deploy.existing {
+                    (
+                        HttpMethod::Put,
+                        item(&existing.id),
+                        Some(body.with("unknown_outcomes", outcomes).build()),
+                    )
+                } else {
+                    let body =
+                        body.with("name", Some(&*self.name)).with("project_id", deploy.project_id.as_deref());
+                    (HttpMethod::Post, "/formations".to_owned(), Some(body.build()))
+                }
+            }
+        };
+        let accepted: OperationAccepted =
+            decode(&asked(session, method, &path, &query, body.as_ref(), drawn).await?)?;
+        Ok(
+            json!({ "command_id": accepted.operation_id, "changes_required": true, "plan": { "changes": [] } }),
+        )
+    }
+
+    /// Rejects a plan that would overwrite drift, as the server does for a forma.
+    pub(super) fn reject_drift(&self, planned: &FormaResult) -> Result<(), CommandError> {
+        if self.force || planned.drift.is_empty() {
+            return Ok(());
+        }
+        let labels: Vec<&str> = planned.drift.iter().map(|it| it.logical_id.as_str()).collect();
+        let message = format!(
+            "Changed outside Formwork since the last apply: `{}`. Copy the changes into the template with `{} drift \
+             --name {} --file FILE --absorb`, or overwrite them with `--force`.",
+            labels.join("`, `"),
+            args::program(),
+            shell_word(&self.name)
+        );
+        let body = ErrorDetail { code: "DRIFTED".to_owned(), message, meta: None };
+        Err(CommandError::Refused { error: Box::new(ApiError { status: 409, body }), map: Arc::default() })
+    }
+}
+
+impl Deploy {
+    /// The members that a plan and its deploy must agree on.
+    fn body(&self) -> Body {
+        Body::default()
+            .with("template", Some(self.template.text.as_str()))
+            .with("parameters", self.parameters.clone())
+            .with("on_failure", self.on_failure.map(|it| json!(it)))
+    }
+}
+
+pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
+    required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })
+}
+
+/// A template as errors quote it, with its credentials hidden.
+pub(super) fn drawn(template: &SourceText) -> Arc<SourceMap> {
+    let text = formwork_formation::drawable(&template.text, &*Platform::catalog()).into_owned();
+    Arc::new(SourceMap { files: vec![SourceFile::new(template.name.as_str(), text)], ..SourceMap::default() })
+}
+
+/// An error whose locations name the template's file, which the server does not know.
+pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
+    if let CommandError::Refused { error, .. } = &mut error
+        && let Some(meta) = &mut error.body.meta
+    {
+        template_plan::locate_details(meta, "details", file);
+    }
+    error
+}
+
+fn required_name(flags: &TemplateFlags) -> Result<&str, CommandError> {
+    let message = "a template needs the name of its formation. Add `--name NAME`";
+    flags
+        .name
+        .as_deref()
+        .filter(|name| !name.is_empty())
+        .ok_or_else(|| CommandError::Argument(message.to_owned()))
+}
+
+fn reject_forma_flags(flags: &[(&str, bool)]) -> Result<(), CommandError> {
+    let Some((flag, _)) = flags.iter().find(|(_, is_given)| *is_given) else { return Ok(()) };
+    Err(CommandError::Argument(format!("`{flag}` works only with a forma, not with a template")))
+}
+
+/// Rejects the flags of templates on a command for a forma, where they would do nothing.
+pub(super) fn reject_template_flags(
+    name: Option<&String>,
+    flags: &args::ParameterArgs,
+) -> Result<(), CommandError> {
+    let values = "Set a forma's properties with `-p NAME=VALUE` or `--var-file FILE`";
+    let (flag, advice) = if name.is_some() {
+        ("--name", "A forma names its own stacks, and this one has no property `name`")
+    } else if !flags.parameter.is_empty() || flags.parameters.is_some() {
+        ("--parameter", values)
+    } else if flags.env_file.is_some() {
+        ("--env-file", values)
+    } else {
+        return Ok(());
+    };
+    Err(CommandError::Argument(format!("`{flag}` works only with a template. {advice}")))
+}

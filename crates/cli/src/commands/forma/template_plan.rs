@@ -1,0 +1,184 @@
+//! A formation's plan in the shape of a forma's, and the file that it is saved in.
+
+use super::template::Deploy;
+use crate::commands::{CommandError, var_files};
+use formwork_api::{Client, PropertyChange};
+use formwork_model::sha256_hex;
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use std::path::Path;
+
+/// The member that tells a template's plan file from a forma's.
+const MARK: &str = "formwork_template_plan";
+
+/// A saved plan of a template. The server keeps the plan with its secrets; the file has its hash and what people see.
+#[derive(Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct SavedPlan {
+    /// The formation's name.
+    pub(super) name: String,
+    /// The template's file.
+    pub(super) file: String,
+    pub(super) project_id: Option<String>,
+    pub(super) force: bool,
+    pub(super) answer: Value,
+}
+
+impl SavedPlan {
+    /// The text of its file.
+    pub(super) fn to_text(&self) -> String {
+        let content = json!(self);
+        format!("{:#}\n", json!({ MARK: checksum(&content), "content": content }))
+    }
+
+    /// Reads the text of a plan file; `None` if it is not a template's.
+    ///
+    /// # Errors
+    /// It was edited or damaged.
+    pub(super) fn parse(text: &str, path: &Path) -> Result<Option<Self>, CommandError> {
+        if !text.trim_start_matches(|it: char| it == '{' || it == '"' || it.is_whitespace()).starts_with(MARK)
+        {
+            return Ok(None);
+        }
+        let file: Value = serde_json::from_str(text).unwrap_or_default();
+        let saved =
+            Self::deserialize(&file["content"]).ok().filter(|_| file[MARK] == checksum(&file["content"]));
+        let damaged =
+            || var_files::invalid(path, "the plan was edited or damaged; save a new one".to_owned());
+        saved.map(Some).ok_or_else(damaged)
+    }
+
+    /// The plan's route.
+    pub(super) fn path(&self) -> String {
+        format!("/plans/{}", Client::segment(self.answer["plan"]["plan_hash"].as_str().unwrap_or_default()))
+    }
+}
+
+fn checksum(content: &Value) -> String {
+    sha256_hex(content.to_string().as_bytes())
+}
+
+/// The answer for the plan of a deploy.
+pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
+    let file = deploy.template.name.as_str();
+    locate_details(&mut plan, "warnings", file);
+    for change in items(&mut plan, "changes") {
+        locate(change.get_mut("place"), file);
+        for list in ["properties", "settings", "cause"] {
+            items(change, list).for_each(|item| locate(item.get_mut("place"), file));
+        }
+    }
+    let new = var_files::template_value(&deploy.template);
+    let old = deploy.existing.as_ref().map_or(&Value::Null, |existing| &existing.template);
+    let mut settings = differences("output", &old["outputs"], &new["outputs"]);
+    settings.extend(differences("metadata", &old["metadata"], &new["metadata"]));
+    if !changes_resources(&plan) {
+        // Such a parameter may still change an output.
+        settings.extend(changed_parameters(deploy, &new));
+    }
+    answer(plan, name, settings)
+}
+
+/// The answer for the plan of a deletion. The formation is a change of its own, so that deleting an empty one asks too.
+pub(super) fn of_deletion(plan: Value, name: &str) -> Value {
+    let mut formation = setting("formation", name, Some(&Value::from(name)), None);
+    formation["effect"] = "deletes the formation and its outputs".into();
+    answer(plan, name, vec![formation])
+}
+
+fn answer(mut plan: Value, name: &str, mut settings: Vec<Value>) -> Value {
+    let mut drift = Vec::new();
+    for change in items(&mut plan, "changes") {
+        change["stack"] = name.into();
+        if let Some(status) = change["drift"]["status"].as_str() {
+            drift.push(json!({
+                "logical_id": change["logical_id"],
+                "resource_type": change["resource_type"],
+                "physical_resource_id": change["physical_resource_id"].as_str().unwrap_or_default(),
+                "status": status,
+            }));
+        }
+    }
+    let changes_required = changes_resources(&plan) || !settings.is_empty();
+    if !settings.is_empty() {
+        for setting in &mut settings {
+            setting["stack"] = name.into();
+        }
+        plan["settings"] = settings.into();
+    }
+    let mut answer = json!({ "changes_required": changes_required, "plan": plan });
+    if !drift.is_empty() {
+        answer["drift"] = drift.into();
+    }
+    answer
+}
+
+fn changes_resources(plan: &Value) -> bool {
+    let mut changes = plan["changes"].as_array().into_iter().flatten();
+    changes.any(|change| change["action"] != "no-op" || change["settings"].get(0).is_some())
+}
+
+/// The members that differ between two versions of a section of the template.
+fn differences(kind: &str, old: &Value, new: &Value) -> Vec<Value> {
+    let names =
+        |section: &Value| section.as_object().into_iter().flat_map(Map::keys).cloned().collect::<Vec<_>>();
+    let removed = names(old).into_iter().filter(|name| new.get(name).is_none());
+    let differing = names(new).into_iter().chain(removed).filter(|name| old.get(name) != new.get(name));
+    differing.map(|name| setting(kind, &name, old.get(&name), new.get(&name))).collect()
+}
+
+/// The parameters that get another value than at the last deploy, except secret ones.
+fn changed_parameters(deploy: &Deploy, template: &Value) -> Vec<Value> {
+    let stored = deploy.existing.as_ref().and_then(|existing| existing.resolved_parameters.as_object());
+    let changed = |(name, old): (&String, &Value)| {
+        let declared =
+            template["parameters"].get(name).filter(|it| it["no_echo"] != true && *old != "***")?;
+        let new = deploy
+            .parameters
+            .as_ref()
+            .and_then(|given| given.get(name))
+            .or_else(|| declared.get("default"))?;
+        (new != old).then(|| setting("parameter", name, Some(old), Some(new)))
+    };
+    stored.into_iter().flatten().filter_map(changed).collect()
+}
+
+fn setting(kind: &str, name: &str, before: Option<&Value>, after: Option<&Value>) -> Value {
+    let mut setting = json!(PropertyChange::plain(name, before, after));
+    setting["kind"] = kind.into();
+    setting
+}
+
+/// Adds the template's file to the errors or warnings under a key.
+pub(super) fn locate_details(parent: &mut Value, key: &str, file: &str) {
+    for detail in items(parent, key) {
+        items(detail, "related").for_each(|related| locate(Some(related), file));
+        locate(Some(detail), file);
+    }
+}
+
+fn locate(place: Option<&mut Value>, file: &str) {
+    if let Some(place) = place.and_then(Value::as_object_mut).filter(|place| place.contains_key("line")) {
+        place.entry("file").or_insert_with(|| file.into());
+    }
+}
+
+fn items<'v>(value: &'v mut Value, key: &str) -> impl Iterator<Item = &'v mut Value> + use<'v> {
+    value.get_mut(key).and_then(Value::as_array_mut).into_iter().flatten()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_file_is_read_back_unless_it_was_changed() {
+        let answer = json!({ "plan": { "plan_hash": "abc", "changes": [{ "ratio": 0.1 }] } });
+        let saved =
+            SavedPlan { name: "site".into(), file: "a.yaml".into(), project_id: None, force: false, answer };
+        let text = saved.to_text();
+        let parse = |text: &str| SavedPlan::parse(text, Path::new("the.plan"));
+        assert_eq!(parse(&text.replace('\n', "\r\n")).expect("it is whole"), Some(saved));
+        assert!(parse(&text.replace("site", "other")).is_err() && parse(&text[..text.len() / 2]).is_err());
+        assert_eq!(parse(r#"{"formwork_plan": 1}"#).expect("it is a forma's"), None);
+    }
+}

@@ -1,0 +1,75 @@
+//! `validate`: every check of a forma or a template that needs no provider.
+
+use super::template::{self, reject_template_flags};
+use super::template_plan::locate_details;
+use super::{Evaluated, asked, evaluated, told};
+use crate::args::{DEFAULT_FORMA, Validate};
+use crate::commands::language::Language;
+use crate::commands::request::Body;
+use crate::commands::{CommandError, var_files};
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::{error, json, say};
+use formwork_api::view::decode;
+use formwork_api::{ApiError, ErrorDetail, GraphForma, HttpMethod, Validation};
+use formwork_diagnostics::clean;
+use formwork_forma::wire::{self, Places};
+use formwork_model::{Severity, WireCode};
+use serde_json::json;
+use std::path::Path;
+
+pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<Exit, CommandError> {
+    let file = arguments.forma.file.as_deref().unwrap_or(Path::new(DEFAULT_FORMA));
+    match Language::of(file, false) {
+        Language::Forma => validate_forma(session, arguments, file).await?,
+        Language::Template => validate_template(session, arguments, file).await?,
+    }
+    let name = file.display().to_string();
+    told(&arguments.output, &json!({ "valid": true, "file": name }), || {
+        json::print_text(&format!("{} is valid.\n", clean(&name)))
+    })?;
+    Ok(Exit::Done)
+}
+
+async fn validate_forma(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
+    reject_template_flags(None, &arguments.parameters)?;
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let Evaluated { forma, drawn } = evaluated(file, given, "apply", "reconcile")?;
+    let body = json!(GraphForma {
+        project_id: arguments.project_id.clone(),
+        forma: wire::write(&forma),
+        places: Some(Places::of(&forma.source_map).to_json()),
+    });
+    asked(session, HttpMethod::Post, "/commands/graph", &[("validate", "true")], Some(&body), &drawn).await?;
+    Ok(())
+}
+
+async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
+    let source = template::read(file)?;
+    let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
+    let parameters = var_files::template_parameters(&source, given, &arguments.parameters)?;
+    let body =
+        Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
+    let map = template::drawn(&source);
+    let query = [("offline", "true")];
+    let mut answer = (asked(session, HttpMethod::Post, "/formations/validate", &query, Some(&body), &map)
+        .await)
+        .map_err(|error| template::in_file(error, &source.name))?;
+    for key in ["errors", "warnings"] {
+        locate_details(&mut answer, key, &source.name);
+    }
+    let Validation { valid, errors, warnings, left_out } = decode(&answer)?;
+    error::print_details_in(&warnings, Severity::Warning, &map);
+    if let Some(count) = left_out {
+        say(format_args!("{count} more errors and warnings are not shown"));
+    }
+    if valid {
+        return Ok(());
+    }
+    let body = ErrorDetail {
+        code: WireCode::ValidationFailed.as_str().to_owned(),
+        message: format!("`{}` is not valid", source.name),
+        meta: Some(json!({ "details": errors })),
+    };
+    Err(CommandError::Refused { error: Box::new(ApiError { status: 400, body }), map })
+}

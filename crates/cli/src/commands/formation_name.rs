@@ -1,0 +1,134 @@
+//! Finds formations by name, so that a name works wherever an id does.
+
+use super::CommandError;
+use crate::args::{Drift, Static};
+use crate::session::Session;
+use formwork_api::view::decode;
+use formwork_api::{FormaStack, HttpMethod, Page};
+use serde::Deserialize;
+use serde_json::Value;
+
+/// The members of a formation that commands look at.
+#[derive(Debug, Deserialize)]
+pub(super) struct Found {
+    pub(super) id: String,
+    pub(super) name: String,
+    /// The last applied template, with its credentials masked.
+    #[serde(default)]
+    pub(super) template: Value,
+    #[serde(default)]
+    pub(super) resolved_parameters: Value,
+}
+
+/// The formation with this name in a project, or else in the default one.
+///
+/// # Errors
+/// The request fails.
+pub(super) async fn find(
+    session: &Session,
+    name: &str,
+    project: Option<&str>,
+) -> Result<Option<Found>, CommandError> {
+    let query: Vec<_> = [("name", name)].into_iter().chain(project.map(|id| ("project_id", id))).collect();
+    let answer = session.client().request(HttpMethod::Get, "/formations", &query, None).await?;
+    let page: Page<Found> = decode(&answer.body.unwrap_or_default())?;
+    Ok(page.data.into_iter().find(|found| found.name == name))
+}
+
+/// Like [`find`], but the formation must exist.
+///
+/// # Errors
+/// The request fails, or there is no such formation.
+pub(super) async fn require(
+    session: &Session,
+    name: &str,
+    project: Option<&str>,
+) -> Result<Found, CommandError> {
+    find(session, name, project).await?.ok_or_else(|| {
+        let program = crate::args::program();
+        CommandError::Nothing(format!(
+            "there is no formation `{name}`; `{program} list-formations` lists them"
+        ))
+    })
+}
+
+/// Replaces the name of a formation in a command with its id. Anything else stays, for the server to reject.
+///
+/// # Errors
+/// The server cannot be reached.
+pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(), CommandError> {
+    let formation = match command {
+        Static::GetFormation(formation) => formation,
+        Static::UpdateFormation(it) => &mut it.formation,
+        Static::DeleteFormation(it) => &mut it.formation,
+        Static::ListFormationEvents(it) | Static::ListFormationRevisions(it) => &mut it.formation,
+        Static::GetFormationRevision(it) => &mut it.formation,
+        Static::DiffFormationRevisions(it) => &mut it.formation,
+        Static::PlanFormation(it) => {
+            if let Some(given) = &mut it.formation_id
+                && let Some(id) = id_of(session, given, it.project_id.as_deref()).await?
+            {
+                *given = id;
+            }
+            return Ok(());
+        }
+        Static::Drift(it) => return resolve_drift(session, it).await,
+        _ => return Ok(()),
+    };
+    if let Some(id) = id_of(session, formation.get(), formation.project_id.as_deref()).await? {
+        formation.set(id);
+    }
+    Ok(())
+}
+
+/// `drift NAME` means the stack if there is one, unless `--file` is a template.
+async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
+    let project = drift.project_id.as_deref();
+    let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
+    let id = if let Some(name) = &drift.formation_name {
+        Some(require(session, name, project).await?.id)
+    } else if let Some(given) = drift.formation() {
+        id_of(session, given, project).await?
+    } else if let Some(name) = drift.positional().filter(|_| is_forma != Some(true)) {
+        match id_of(session, name, project).await? {
+            Some(_) if is_forma.is_none() && has_stack(session, name, project).await? => None,
+            id => id,
+        }
+    } else {
+        None
+    };
+    if let Some(id) = id {
+        drift.set_formation(id);
+    }
+    Ok(())
+}
+
+async fn has_stack(session: &Session, name: &str, project: Option<&str>) -> Result<bool, CommandError> {
+    let query: Vec<_> = project.map(|id| ("project_id", id)).into_iter().collect();
+    match session.client().request(HttpMethod::Get, "/stacks", &query, None).await.map_err(CommandError::from)
+    {
+        Ok(answer) => {
+            let stacks: Vec<FormaStack> = decode(&answer.body.unwrap_or_default())?;
+            Ok(stacks.iter().any(|stack| stack.label == name))
+        }
+        Err(CommandError::Api { error, .. }) if error.status == 403 => Ok(false),
+        Err(error) => Err(error),
+    }
+}
+
+/// The id of the formation that a text names. An id costs no request, and so needs no permission to list.
+async fn id_of(session: &Session, text: &str, project: Option<&str>) -> Result<Option<String>, CommandError> {
+    if is_id(text) {
+        return Ok(None);
+    }
+    match find(session, text, project).await {
+        Ok(found) => Ok(found.map(|found| found.id)),
+        Err(CommandError::Api { error, .. }) if error.status < 500 => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+fn is_id(text: &str) -> bool {
+    text.strip_prefix("form_")
+        .is_some_and(|rest| rest.len() == 16 && rest.bytes().all(|it| it.is_ascii_alphanumeric()))
+}

@@ -1,0 +1,58 @@
+//! Whether a file is a forma or a template.
+
+use serde::de::IgnoredAny;
+use std::collections::HashMap;
+use std::path::Path;
+
+/// The language of a source file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Language {
+    /// A Pkl module, or an evaluated forma in JSON.
+    Forma,
+    /// A template in YAML or JSON.
+    Template,
+}
+
+impl Language {
+    /// The language of a file; `-` is a template on standard input. JSON is told apart by its top-level keys. If
+    /// they do not decide, it is a template only if the command names a formation.
+    pub(super) fn of(file: &Path, names_formation: bool) -> Self {
+        let otherwise = if names_formation { Self::Template } else { Self::Forma };
+        match file.extension().and_then(|extension| extension.to_str()) {
+            Some("yaml" | "yml") => Self::Template,
+            // A pipe can be read only once.
+            Some("json") if file.is_file() => {
+                super::var_files::text(file).ok().and_then(|text| Self::of_json(&text)).unwrap_or(otherwise)
+            }
+            Some("pkl") => Self::Forma,
+            _ if file.as_os_str() == "-" => Self::Template,
+            _ => otherwise,
+        }
+    }
+
+    fn of_json(text: &str) -> Option<Self> {
+        let keys: HashMap<String, IgnoredAny> = serde_json::from_str(text).ok()?;
+        if super::forma::DECLARING.iter().any(|key| keys.contains_key(*key)) {
+            return Some(Self::Forma);
+        }
+        keys.contains_key("resources").then_some(Self::Template)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_is_told_apart_by_its_top_level_keys() {
+        for (text, expected) in [
+            (r#"{"Resources": []}"#, Some(Language::Forma)),
+            (r#"{"Stacks": [], "resources": {}}"#, Some(Language::Forma)),
+            (r#"{"resources": {"Stacks": {}}}"#, Some(Language::Template)),
+            (r#"{"name": "a package"}"#, None),
+            (r#"{"resources": "#, None),
+        ] {
+            assert_eq!(Language::of_json(text), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! A plan on stdout, as text or as a comment for a pull request.
+
+use super::style::Styles;
+use super::{json, plan};
+use crate::args::PlanFormat;
+use anstream::adapter::strip_str;
+use formwork_api::Detail;
+use formwork_api::view::FormaResult;
+use formwork_diagnostics::clean;
+use std::fmt::Write as _;
+use std::io;
+
+/// The most bytes of the plan in a comment, and of its warnings. GitHub rejects more than 65,536 characters in all.
+const PLAN_BYTES: usize = 54_000;
+const WARNING_BYTES: usize = 10_000;
+
+/// Prints a plan and returns whether it changes anything.
+///
+/// # Errors
+/// Stdout cannot be written.
+pub(crate) fn print(
+    planned: &FormaResult,
+    options: plan::Options<'_>,
+    format: PlanFormat,
+) -> io::Result<bool> {
+    let (text, changed) = plan::render(&planned.plan, options, Styles::new());
+    let is_coloured = anstream::AutoStream::choice(&io::stdout()) != anstream::ColorChoice::Never;
+    json::print_text(&match format {
+        PlanFormat::Text if is_coloured => text,
+        PlanFormat::Text => strip_str(&text).to_string(),
+        PlanFormat::Markdown => markdown(planned, &strip_str(&text).to_string()),
+    })?;
+    Ok(changed)
+}
+
+/// The comment. Everything that a user or a provider wrote is inside a code block, where Markdown, HTML and mentions
+/// have no effect; outside there are only fixed words and counts.
+fn markdown(planned: &FormaResult, text: &str) -> String {
+    let mut comment = format!("<!-- formwork-plan -->\n### Formwork plan: {}\n", plan::counts(&planned.plan));
+    // With its symbol in the first column, a create is green and a delete is red.
+    let lines: Vec<&str> = text.lines().map(|line| line.strip_prefix("  ").unwrap_or(line)).collect();
+    comment += &code_block("diff", &lines, PLAN_BYTES);
+    let drift = planned.drift.iter().map(|it| {
+        format!(
+            "drift: {} {} ({}); apply overwrites it only with --force",
+            it.resource_type, it.logical_id, it.status
+        )
+    });
+    let warnings: Vec<String> =
+        drift.chain(planned.plan.warnings.iter().map(warning)).map(|it| clean(&it)).collect();
+    if !warnings.is_empty() {
+        comment += "\n#### Warnings\n";
+        comment +=
+            &code_block("text", &warnings.iter().map(String::as_str).collect::<Vec<_>>(), WARNING_BYTES);
+    }
+    comment
+}
+
+fn warning(detail: &Detail) -> String {
+    match (&detail.file, detail.line) {
+        (Some(file), Some(line)) => format!("{file}:{line}: {}", detail.message),
+        _ => detail.message.clone(),
+    }
+}
+
+/// As many lines as fit in `limit` bytes, in a fence that is longer than any run of backticks in them.
+fn code_block(language: &str, lines: &[&str], limit: usize) -> String {
+    let (mut body, mut fence, mut shown) = (String::new(), 3, 0);
+    for line in lines {
+        let needed = line.split(|letter| letter != '`').map(|run| run.len() + 1).fold(fence, usize::max);
+        if body.len() + line.len() + 2 * needed > limit {
+            break;
+        }
+        let _ = writeln!(body, "{line}");
+        (fence, shown) = (needed, shown + 1);
+    }
+    let fence = "`".repeat(fence);
+    let mut block = format!("\n{fence}{language}\n{body}{fence}\n");
+    if shown < lines.len() {
+        let rest = lines.len() - shown;
+        let _ = writeln!(
+            block,
+            "\n**Too long for a comment: {rest} more lines.** `formwork plan` prints all of them."
+        );
+    }
+    block
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_line_can_close_its_fence() {
+        assert_eq!(code_block("text", &["a `b`"], 100), "\n```text\na `b`\n```\n");
+        assert_eq!(code_block("text", &["`````", "@all"], 100), "\n``````text\n`````\n@all\n``````\n");
+    }
+
+    #[test]
+    fn a_block_that_is_cut_is_closed_and_says_so() {
+        let ticks = "`".repeat(40);
+        let block = code_block("diff", &["one", &ticks, "three"], 100);
+        assert!(
+            block.starts_with("\n```diff\none\n```\n\n**Too long for a comment: 2 more lines.**"),
+            "{block}"
+        );
+    }
+}
