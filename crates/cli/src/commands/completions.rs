@@ -22,6 +22,6 @@ pub(crate) fn list() -> Result<Exit, CommandError> {
 
 /// Prints the same line as `--version`.
 pub(crate) fn version() -> Result<Exit, CommandError> {
-    crate::ui::json::print_text(&format!("{} {}\n", crate::args::program(), env!("CARGO_PKG_VERSION")))?;
+    json::print_text(&format!("{} {}\n", crate::args::program(), env!("CARGO_PKG_VERSION")))?;
     Ok(Exit::Done)
 }
