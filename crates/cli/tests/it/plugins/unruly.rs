@@ -101,12 +101,13 @@ fn what_a_plugin_made_that_is_gone_is_kept_in_mind() {
     let (home, _) = world("garbage");
     let created = home.deploy("files", "file.json", &[]);
     let id = text(&created, "id");
-    let place = home.data().join("plugins/local");
-    fs::rename(&place, home.path().join("aside")).expect("moved");
-    let refused = home.run(&["delete-formation", "--formation-id", id]);
+    // Removing its files would only bring the built-in plugin into use.
+    let settings = home.path().join("off.json");
+    fs::write(&settings, r#"{"local": {"enabled": false}}"#).expect("written");
+    let off = [("FORMWORK_PLUGIN_CONFIG", settings.to_str().expect("it is text"))];
+    let refused = home.run_with(&["delete-formation", "--formation-id", id], &off);
     assert_eq!(refused.code, Some(1), "{}", refused.stderr);
     assert!(refused.stderr.contains("LOCAL::FS::File"), "{}", refused.stderr);
-    fs::rename(home.path().join("aside"), &place).expect("moved");
     home.run(&["delete-formation", "--formation-id", id]).ok();
     assert!(!home.path().join("root/a").exists(), "nothing was lost meanwhile");
 }
