@@ -1,6 +1,6 @@
 //! What formae are written with: the schema packages of a namespace, and what their classes are made of.
 
-use crate::installed::{self, SCHEMA};
+use crate::installed::{self, Installed, SCHEMA};
 use crate::{HostOptions, Manifest, PackageSource, Plugins, pkl};
 use formwork_forma::Schemas;
 use formwork_forma::extract::write::PackageShapes;
@@ -11,9 +11,10 @@ use std::collections::btree_map::Entry;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
+use tempfile::TempDir;
 
-/// The schema of an installed plugin, as files.
-#[derive(Clone, Debug)]
+/// The schema of an installed or built-in plugin, as files.
+#[derive(Debug)]
 pub struct InstalledSchema {
     /// The plugin's name.
     pub name: String,
@@ -21,14 +22,32 @@ pub struct InstalledSchema {
     pub version: String,
     /// The directory with the schema's `PklProject`.
     pub directory: PathBuf,
+    /// Keeps that directory alive, if it is a temporary one.
+    pub scratch: Vec<TempDir>,
 }
 
 impl InstalledSchema {
     /// Every schema that a project can depend on. No process is started and nothing is evaluated.
     pub fn all(options: &HostOptions) -> Vec<Self> {
+        let of = |it: Installed, scratch| Self {
+            directory: it.schema(),
+            name: it.name,
+            version: it.version,
+            scratch,
+        };
         let found = installed::find(&options.directories).into_iter().flatten();
-        let schemas = found.map(|it| Self { directory: it.schema(), name: it.name, version: it.version });
-        schemas.filter(|schema| schema.directory.join(pkl_project::PROJECT_FILE).is_file()).collect()
+        let mut schemas: Vec<Self> = found.map(|it| of(it, Vec::new())).collect();
+        for plugin in &options.built_in.plugins {
+            if schemas.iter().all(|schema| schema.name != plugin.name) {
+                let mut scratch = Vec::new();
+                match options.built_in.find(plugin, &options.sockets, &mut scratch) {
+                    Ok(found) => schemas.push(of(found, scratch)),
+                    Err((name, error)) => tracing::warn!(plugin = name, "{error}"),
+                }
+            }
+        }
+        schemas.retain(|schema| schema.directory.join(pkl_project::PROJECT_FILE).is_file());
+        schemas
     }
 }
 

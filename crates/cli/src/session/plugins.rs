@@ -116,12 +116,13 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
     }
 }
 
-/// The installed schemas that a project can depend on, without starting a plugin.
+/// The installed and built-in schemas that a project can depend on, without starting a plugin.
 ///
 /// # Errors
 /// As of [`load`].
 pub(crate) fn installed_schemas(data_dir: &DataDir) -> Result<Vec<InstalledSchema>, SessionError> {
-    Ok(InstalledSchema::all(&host_options(settings(data_dir)?, None)))
+    let built_in = crate::built_in::plugins(data_dir);
+    Ok(InstalledSchema::all(&HostOptions { built_in, ..host_options(settings(data_dir)?, None) }))
 }
 
 /// The installed schema packages that have versions, without starting a plugin.

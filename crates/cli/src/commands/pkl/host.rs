@@ -11,6 +11,7 @@ use formwork_forma::Drafts;
 use formwork_forma::library::{self, Drawn};
 use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;
+use formwork_plugin_host::InstalledSchema;
 use pkl_core::host::Dependencies as _;
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, Limits, ModuleSource};
@@ -34,6 +35,8 @@ pub(super) struct Host {
     person: Person,
     trees: Option<Kept>,
     dependencies: Arc<ProjectDependencies>,
+    /// The installed schemas that the project reads, which may be in temporary directories.
+    _stand_ins: Vec<InstalledSchema>,
 }
 
 impl Host {
@@ -65,16 +68,19 @@ impl Host {
         };
         let outer = Self::bare(host, None, None)?;
         let mut loaded = outer.load_project(&root)?;
+        let mut stand_ins = Vec::new();
         for declared in loaded.dependencies.values_mut() {
             if let Some(schema) = addresses::installed_for(declared)? {
-                *declared = Declared::Local(Box::new(outer.load_project(&schema)?));
+                *declared = Declared::Local(Box::new(outer.load_project(&schema.directory)?));
+                stand_ins.push(schema);
             }
         }
         let resolves = resolves || addresses::imports_own_plugin(&loaded);
         let counts = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
         let settings = Effective { resolves, ..Effective::new(host, &directory, counts, &outer.person) };
         let trees = kept(host, &root);
-        Self::with(host, directory, &settings, outer.person, Some(loaded), format, trees)
+        let host = Self::with(host, directory, &settings, outer.person, Some(loaded), format, trees)?;
+        Ok(Self { _stand_ins: stand_ins, ..host })
     }
 
     /// Loads the project in a directory, after restoring the schemas that it imports.
@@ -169,6 +175,7 @@ impl Host {
             person,
             trees,
             dependencies,
+            _stand_ins: Vec::new(),
         })
     }
 

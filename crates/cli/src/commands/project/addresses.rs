@@ -2,8 +2,8 @@
 
 use super::SchemaError;
 use super::schemas::{self, FORMAE};
+use formwork_plugin_host::InstalledSchema;
 use pkl_project::{Client, Declared, FetchError, PackageId, Project};
-use std::path::PathBuf;
 use std::sync::Arc;
 
 /// The host of Formwork's packages. RFC 2606 reserves `.invalid`, so it cannot be registered.
@@ -30,18 +30,18 @@ pub(crate) fn is_unpublished(declared: &Declared) -> bool {
     matches!(declared, Declared::Remote(uri) if is_own_plugin(&uri.id))
 }
 
-/// The directory of the installed schema that stands in for such a dependency; `None` for any other.
+/// The installed schema that stands in for such a dependency; `None` for any other.
 ///
 /// # Errors
 /// The plugin is not installed.
-pub(crate) fn installed_for(declared: &Declared) -> Result<Option<PathBuf>, SchemaError> {
+pub(crate) fn installed_for(declared: &Declared) -> Result<Option<InstalledSchema>, SchemaError> {
     let name = match declared {
         Declared::Remote(uri) if is_own_plugin(&uri.id) => uri.id.name(),
         _ => return Ok(None),
     };
     let schema = schemas::installed()?.into_iter().find(|schema| schema.name == name);
     let missing = || SchemaError::NotInstalled { name: name.to_owned(), locked: None };
-    Ok(Some(schema.ok_or_else(missing)?.directory))
+    schema.ok_or_else(missing).map(Some)
 }
 
 /// Whether a project imports the schema of one of Formwork's plugins. Its lockfile may then have the other host.

@@ -204,7 +204,15 @@ mod tests {
         put(&directory.join(LOCKFILE), "{}");
         put(&directory.join("v1/a.pkl"), "a = 1");
         put(&directory.join("v1.pkl"), "b = 2");
-        (root, InstalledSchema { name: "a".to_owned(), version: "1.2.0".to_owned(), directory })
+        (
+            root,
+            InstalledSchema {
+                name: "a".to_owned(),
+                version: "1.2.0".to_owned(),
+                directory,
+                scratch: Vec::new(),
+            },
+        )
     }
 
     fn copies(root: &Path) -> Files {
