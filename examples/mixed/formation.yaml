@@ -35,15 +35,15 @@ resources:
   Owner:
     type: POSTGRES::Server::Role
     target: Server
-    properties: { name: shop_owner }
-  Shop:
+    properties: { name: store_owner }
+  Store:
     type: POSTGRES::Server::Database
     target: Server
-    properties: { name: shop, owner: { ref: Owner }, template: template0 }
+    properties: { name: store, owner: { ref: Owner }, template: template0 }
   Orders:
     type: POSTGRES::Database::Schema
     target: Server
-    properties: { database: { ref: Shop }, name: orders, owner: { ref: Owner } }
+    properties: { database: { ref: Store }, name: orders, owner: { ref: Owner } }
   Password:
     type: LOCAL::Random::Password
     target: Disk
@@ -51,13 +51,13 @@ resources:
   Reader:
     type: POSTGRES::Server::Role
     target: Server
-    properties: { name: shop_reader, login: true, password: { ref_attr: Password.value } }
+    properties: { name: store_reader, login: true, password: { ref_attr: Password.value } }
   MayRead:
     type: POSTGRES::Database::Grant
     target: Server
     depends_on: [Orders]
     properties:
-      database: { ref: Shop }
+      database: { ref: Store }
       objectType: SCHEMA
       object: orders
       role: { ref: Reader }
@@ -67,7 +67,7 @@ resources:
   Credentials:
     type: LOCAL::FS::File
     target: Disk
-    properties: { path: shop-reader.password, secretContent: { ref_attr: Password.value } }
+    properties: { path: store-reader.password, secretContent: { ref_attr: Password.value } }
 
   # The agent.
   ProviderKey:
@@ -83,12 +83,12 @@ resources:
   Knowledge:
     type: memory
     properties:
-      name: { sub: "About the database ${Shop}" }
-      description: What the agent knows of the shop
+      name: { sub: "About the database ${Store}" }
+      description: What the agent knows of the store
   Clerk:
     type: agent
     properties:
-      name: Shop clerk
+      name: Store clerk
       ai_provider_id: { ref: Provider }
       instructions:
         sub: "You answer questions about orders. They are in the schema ${Orders}; you connect as ${Reader}."
@@ -96,5 +96,5 @@ resources:
 
 outputs:
   agent_id: { ref: Clerk }
-  database: { ref: Shop }
+  database: { ref: Store }
   role: { ref: Reader }

@@ -26,20 +26,20 @@ fn run(home: &Home, command: &[&str], places: &[String], more: &[&str]) -> Value
 fn an_agent_and_its_database_are_one_formation() {
     let Some(server) = TestPostgres::shared() else { return };
     let (home, root) = world();
-    server.require_password("shop_reader");
+    server.require_password("store_reader");
     let places = places(server, &root);
     let key = ["--parameter", "ApiKey=sk-canary"];
-    let created = run(&home, &["create-formation", "--name", "shop"], &places, &key);
+    let created = run(&home, &["create-formation", "--name", "store"], &places, &key);
     let id = text(&created, "id");
     assert_eq!(created["status"], "active", "{created:#}");
-    assert_eq!(created["outputs"]["database"], "shop");
+    assert_eq!(created["outputs"]["database"], "store");
     assert!(text(&created["outputs"], "agent_id").starts_with("agent_"), "{created:#}");
-    let password = fs::read_to_string(root.join("shop-reader.password")).expect("there");
-    assert!(password.len() == 32 && server.logs_in("shop_reader", &password));
-    let may = "SELECT has_schema_privilege('shop_reader', 'orders', 'USAGE')::text";
-    assert_eq!(server.ask("shop", may), "true");
+    let password = fs::read_to_string(root.join("store-reader.password")).expect("there");
+    assert!(password.len() == 32 && server.logs_in("store_reader", &password));
+    let may = "SELECT has_schema_privilege('store_reader', 'orders', 'USAGE')::text";
+    assert_eq!(server.ask("store", may), "true");
     let agent = home.json(&["get-agent", text(&created["outputs"], "agent_id")]);
-    assert!(text(&agent, "instructions").ends_with("you connect as shop_reader."), "{agent:#}");
+    assert!(text(&agent, "instructions").ends_with("you connect as store_reader."), "{agent:#}");
     assert!(!created.to_string().contains(&password));
 
     let planned = run(&home, &["plan-formation", "--formation-id", id], &places, &[]);
@@ -48,7 +48,7 @@ fn an_agent_and_its_database_are_one_formation() {
     assert!(changed.is_empty(), "{changed:#?}");
 
     home.run(&["delete-formation", "--formation-id", id]).ok();
-    let left = "SELECT count(*)::text FROM pg_roles WHERE rolname LIKE 'shop\\_%'";
+    let left = "SELECT count(*)::text FROM pg_roles WHERE rolname LIKE 'store\\_%'";
     assert_eq!(server.ask("postgres", left), "0");
 }
 

@@ -16,6 +16,7 @@ mod go;
 mod init;
 mod install;
 mod library;
+mod manual;
 mod masks;
 mod matrix;
 mod mixed;

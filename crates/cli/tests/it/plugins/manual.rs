@@ -1,0 +1,131 @@
+//! Runs the `sh` blocks of the README, the tutorials and the examples, one page after another in one data directory.
+//!
+//! Each page is one script, which must succeed. A comment on the line before a block changes that:
+//!
+//! - `<!-- not run: REASON -->` skips the block;
+//! - `<!-- exit: N -->` expects that exit code from the block's last command;
+//! - `<!-- output -->`, before a block of another language, expects the page's commands to print each of its lines.
+
+use crate::common::{Home, finish};
+use crate::plugins::processes::{repository, script, write_program};
+use formwork_example_handler::{Options, Service, router};
+use formwork_store::testing::TestPostgres;
+use std::fmt::Write as _;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+use tokio::runtime::Runtime;
+
+/// The handler's address in the pages. The test listens on a free port instead.
+const HANDLER: &str = "127.0.0.1:50480";
+
+/// A page as a script, and the lines that it must print.
+#[derive(Debug, Default, PartialEq)]
+struct Page {
+    script: String,
+    output: Vec<String>,
+}
+
+fn parse(markdown: &str) -> Page {
+    let mut page = Page::default();
+    let (mut lines, mut previous) = (markdown.lines(), "");
+    while let Some(line) = lines.next() {
+        let marker = previous.strip_prefix("<!-- ").and_then(|rest| rest.strip_suffix(" -->"));
+        previous = line;
+        let Some(language) = line.trim_start().strip_prefix("```") else { continue };
+        let block: Vec<&str> = lines.by_ref().take_while(|line| line.trim() != "```").collect();
+        let text = block.join("\n");
+        match (language, marker.map(|marker| marker.split_once(": ").unwrap_or((marker, "")))) {
+            ("sh", None) => _ = writeln!(page.script, "{text}"),
+            ("sh", Some(("exit", code))) => {
+                let _ = writeln!(page.script, "set +e\n{text}\nstatus=$?\nset -e\ntest $status = {code}");
+            }
+            ("sh", Some(("not run", reason))) if !reason.is_empty() => {}
+            ("sh" | "bash" | "shell" | "console", _) => panic!("use `sh` and a known marker for:\n{text}"),
+            (_, Some(("output", _))) => page.output.extend(block.iter().map(|line| line.trim().to_owned())),
+            _ => {}
+        }
+    }
+    page
+}
+
+/// The pages, in the order in which they run.
+fn pages() -> Vec<PathBuf> {
+    let within = |directory: &str| {
+        let entries = fs::read_dir(repository(directory)).expect("it exists");
+        let mut paths: Vec<PathBuf> = entries.map(|entry| entry.expect("an entry").path()).collect();
+        paths.sort();
+        paths
+    };
+    let examples = within("examples").into_iter().map(|example| example.join("README.md"));
+    let all = [repository("README.md")].into_iter().chain(within("docs/tutorial")).chain(examples);
+    all.filter(|path| path.is_file()).collect()
+}
+
+/// Copies the parts of a checkout that the pages use, with the plugins that they would build.
+fn check_out(checkout: &Path, handler: &str) {
+    fs::create_dir_all(checkout.join("target/debug")).expect("created");
+    let copied =
+        Command::new("cp").arg("-R").args(["examples", "plugins"].map(repository)).arg(checkout).status();
+    assert!(copied.expect("it runs").success());
+    for plugin in ["notes", "queues"] {
+        write_program(&checkout.join("target/debug").join(plugin), &script(plugin));
+    }
+    let types = checkout.join("examples/custom-type/resource-types.json");
+    fs::write(&types, fs::read_to_string(&types).expect("it exists").replace(HANDLER, handler))
+        .expect("written");
+}
+
+/// Starts the example handler, and returns its address.
+fn start_handler(runtime: &Runtime) -> String {
+    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).expect("a port");
+    let address = listener.local_addr().expect("an address").to_string();
+    let options = Options {
+        secret: "s3cret".to_owned(),
+        max_age_seconds: 300,
+        path: "/formation-resources".to_owned(),
+        state: None,
+        control: true,
+    };
+    let routes = router(Service::new(options).expect("a handler"));
+    runtime.spawn(async move { axum::serve(listener, routes).await });
+    address
+}
+
+#[test]
+fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
+    let server = match TestPostgres::start() {
+        Ok(server) => server,
+        Err(reason) => return eprintln!("skipped: {reason}"),
+    };
+    let (home, runtime) = (Home::called("formwork"), Runtime::new().expect("a runtime"));
+    let (checkout, handler) = (home.path().join("checkout"), start_handler(&runtime));
+    check_out(&checkout, &handler);
+    let path = format!("{}:{}", home.path().display(), std::env::var("PATH").unwrap_or_default());
+    let mut failures = Vec::new();
+    for file in pages() {
+        let page = parse(&fs::read_to_string(&file).expect("it is text"));
+        let mut bash = Command::new("bash");
+        bash.args(["-eux", "-o", "pipefail", "-c", &page.script.replace(HANDLER, &handler)]);
+        bash.current_dir(&checkout).env_clear().env("PATH", &path).env("PGHOST", server.directory());
+        bash.env("HOME", home.path()).env("TMPDIR", home.path());
+        bash.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        let ran = finish(bash.spawn().expect("it starts"));
+        let printed = || ran.stdout.lines().chain(ran.stderr.lines()).map(str::trim);
+        let missing: Vec<_> = page.output.iter().filter(|line| !printed().any(|it| it == *line)).collect();
+        if ran.code != Some(0) || !missing.is_empty() {
+            failures.push(format!("{}\nnot printed: {missing:?}\n{}", file.display(), ran.shown()));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn markers_skip_a_block_or_state_its_exit_code_or_output() {
+    let page = parse(
+        "```sh\none\n```\n<!-- not run: it is slow -->\n```sh\ntwo\n```\n<!-- exit: 3 -->\n```sh\nthree\n```\n\
+         ```yaml\nfour\n```\n<!-- output -->\n```text\n  five\n```\n",
+    );
+    let script = "one\nset +e\nthree\nstatus=$?\nset -e\ntest $status = 3\n".to_owned();
+    assert_eq!(page, Page { script, output: vec!["five".to_owned()] });
+}
