@@ -8,7 +8,9 @@ mod forma;
 mod formae_habits;
 mod formation;
 mod graph;
+mod help;
 mod only_pkl;
+mod other_tools;
 mod pkl;
 mod plugin;
 mod project;
@@ -484,7 +486,7 @@ pub(crate) fn program() -> &'static str {
 }
 
 /// The commands that are there for a command line.
-fn tree_for(family: Family) -> clap::Command {
+fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
     let mut tree = command_tree();
     if family == Family::Soat {
         tree = tree.name("soat").mut_subcommands(|command| {
@@ -492,7 +494,7 @@ fn tree_for(family: Family) -> clap::Command {
             command.hide(hidden)
         });
     }
-    subjects::by_subject(tree)
+    help::with_page(tree, family, page)
 }
 
 /// Parses a command line.
@@ -512,9 +514,11 @@ pub(crate) fn parse(
         return Ok(invocation);
     }
     formae_habits::ask_for_version(&mut line);
-    let (mut tree, parameters) = properties::prepare(tree_for(family), &mut line, parameters_of);
+    let page = help::take_topic(&mut line);
+    let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
     let matches = tree.try_get_matches_from_mut(&line);
-    let matches = matches.map_err(|error| formae_habits::with_tip(suggestions::fewer(error), &line))?;
+    let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
+    let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
     if let Some((name, sub)) = matches.subcommand()
         && !Static::has_subcommand(name)
         && let Some(call) = resource::call(name, sub)

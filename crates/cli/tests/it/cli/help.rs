@@ -8,11 +8,12 @@ fn each_family_and_its_main_commands_have_help() {
     let home = Home::new();
     for line in [
         "--help",
-        "-h",
         "validate -h",
         "fmt -h",
         "plan -h",
         "history -h",
+        "help formations",
+        "help platform",
         "apply -h",
         "destroy -h",
         "inventory resources -h",
@@ -71,16 +72,16 @@ fn every_command_is_listed() {
 }
 
 #[test]
-fn every_shell_has_completions() {
+fn every_shell_completes_every_command() {
     let home = Home::new();
+    let commands = home.run(&["list-commands"]).ok().stdout;
     for (shell, mark) in
         [("bash", "complete -F"), ("zsh", "#compdef formwork"), ("fish", "complete -c formwork")]
     {
         let script = home.run(&["completions", shell]).ok().stdout;
         assert!(script.contains(mark), "{shell}");
-        for command in ["create-formation", "list-memory-entries", "--template-file"] {
-            let plain = command.trim_start_matches('-');
-            assert!(script.contains(plain), "{shell} does not know {command}");
+        for word in commands.lines().chain(["template-file"]) {
+            assert!(script.contains(word), "{shell} does not know {word}");
         }
     }
 }

@@ -1,0 +1,89 @@
+//! Commands of Terraform, Pulumi and similar tools that have another name here.
+
+use super::program;
+use super::subjects::visible;
+use clap::Command;
+use clap::builder::StyledStr;
+use clap::error::{ContextKind, ContextValue};
+use std::ffi::OsString;
+
+/// The words that other tools use, their purpose, and the command that serves it here.
+const EQUIVALENTS: &[(&[&str], &str, &str)] = &[
+    (&["up", "deploy", "create"], "create or update resources", "apply"),
+    (&["preview", "diff", "simulate", "dry-run"], "see what would change", "plan"),
+    (&["down", "delete", "teardown"], "delete resources", "destroy"),
+    (&["refresh"], "record the live state of managed resources", "sync"),
+    (&["taint", "untaint", "replace"], "replace a resource", "apply --replace LABEL"),
+    (&["show"], "see a managed resource", "state show LABEL"),
+    (&["list", "ls", "resources"], "list managed resources", "state list"),
+    (&["import", "adopt"], "find existing resources to import", "discover"),
+    (&["new", "get"], "create a project or restore its schemas", "init"),
+    (&["check", "lint"], "check a forma or template", "validate"),
+    (&["format"], "format source files", "fmt"),
+    (&["outputs"], "see a stack's outputs", "output"),
+    (&["stack", "stacks", "workspace"], "list stacks", "inventory stacks"),
+    (&["providers", "provider", "plugins"], "list plugins", "plugin list"),
+    (&["install"], "install a plugin", "plugin install PATH"),
+    (&["console"], "evaluate an expression", "pkl eval -x EXPRESSION FILE"),
+    (&["test"], "run Pkl tests", "pkl test"),
+    (&["log", "logs"], "list past operations", "history"),
+    (&["force-unlock", "unlock"], "stop the operation that locks a stack", "cancel"),
+    (&["config"], "save a server and a token", "configure"),
+    (&["whoami"], "see who is logged in", "get-current-user"),
+    (&["serve", "server"], "run the server", "agent start"),
+];
+
+/// Adds the equivalent command to an error about an unknown one.
+pub(super) fn with_tip(mut error: clap::Error, tree: &Command, line: &[OsString]) -> clap::Error {
+    let Some(ContextValue::String(unknown)) = error.get(ContextKind::InvalidSubcommand) else { return error };
+    let Some(tip) = tip(unknown, tree, line) else { return error };
+    error.remove(ContextKind::SuggestedSubcommand);
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![StyledStr::from(tip)]));
+    error
+}
+
+fn tip(unknown: &str, tree: &Command, line: &[OsString]) -> Option<String> {
+    // Below a command, as in `plugin show`, the word means something else.
+    let mut before = line.iter().skip(1).take_while(|word| *word != unknown);
+    if before.any(|word| tree.find_subcommand(word).is_some()) {
+        return None;
+    }
+    if super::help::TOPICS.iter().any(|(topic, ..)| *topic == unknown) {
+        return Some(format!("to list these commands, run `{} help {unknown}`", program()));
+    }
+    let (_, purpose, command) = EQUIVALENTS.iter().find(|(words, ..)| words.contains(&unknown))?;
+    let name = command.split(' ').next()?;
+    visible(tree)
+        .any(|it| it.get_name() == name)
+        .then(|| format!("to {purpose}, run `{} {command}`", program()))
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::args::parse;
+
+    fn error(line: &str) -> String {
+        parse(line.split(' ').map(Into::into), |_| Vec::new()).expect_err(line).to_string()
+    }
+
+    #[test]
+    fn an_unknown_command_is_answered_with_the_right_one() {
+        for (line, expected) in [
+            ("formwork up --yes", "run `formwork apply`"),
+            ("formwork --color never refresh", "run `formwork sync`"),
+            ("formwork taint web", "run `formwork apply --replace LABEL`"),
+            ("formwork help show", "run `formwork state show LABEL`"),
+            ("formwork platform", "run `formwork help platform`"),
+            ("formwork aply", "'apply'"),
+        ] {
+            assert!(error(line).contains(expected), "{line}: {}", error(line));
+        }
+    }
+
+    #[test]
+    fn no_tip_names_a_command_that_does_not_fit() {
+        for line in ["formwork plugin show", "soat up"] {
+            assert!(!error(line).contains("run `"), "{line}: {}", error(line));
+        }
+    }
+}
