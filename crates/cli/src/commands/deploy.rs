@@ -227,6 +227,13 @@ pub(super) async fn follow(
     let mut progress = Progress::new(session.progress());
     let mut stream = session.client().follow_operation(operation, 0);
     let mut interrupts = session.interrupts();
+    // If the plan cannot be read, progress is shown without a bar.
+    if progress.is_live()
+        && let Ok(found) = session.client().get_operation(operation).await
+        && let Some(plan) = found.operation.plan
+    {
+        progress.expect_steps(&plan.steps);
+    }
     // Asked once, as long as the operation is there to be asked about.
     let mut given_up = std::pin::pin!(session.given_up(operation));
     loop {

@@ -12,7 +12,7 @@ use std::io;
 /// # Errors
 /// Stdout can't be written.
 pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<()> {
-    let columns = ["CommandId", "Command", "State", "Stacks", "StartTs", "Subject"];
+    let columns = ["Id", "Command", "State", "Stacks", "Started", "By"];
     let row = |it: CommandStatus| {
         [it.command_id, it.command, it.state, it.stacks.join(", "), it.start_ts.to_string(), it.subject]
     };
@@ -48,7 +48,7 @@ fn one(command: &CommandStatus, layout: Layout) -> String {
     if layout == Layout::Summary {
         return shown;
     }
-    let columns = ["Operation", "ResourceType", "ResourceLabel", "StackName", "State", "ErrorMessage"];
+    let columns = ["Operation", "Type", "Label", "Stack", "State", "Error"];
     let row = |it: CommandUpdate| {
         let error = it.error_message.unwrap_or_default();
         [it.operation, it.resource_type, it.resource_label, it.stack_name, it.state, error]
@@ -83,9 +83,9 @@ mod tests {
         ended 2026-01-01T00:00:01.000Z
         THROTTLING: slow down
 
-        OPERATION  RESOURCETYPE  RESOURCELABEL  STACKNAME  STATE     ERRORMESSAGE
-        create     A::B::C       one            site       Failed    slow down
-        create     A::B::C       two            site       Rejected  `one` failed
+        OPERATION  TYPE     LABEL  STACK  STATE     ERROR
+        create     A::B::C  one    site   Failed    slow down
+        create     A::B::C  two    site   Rejected  `one` failed
         ");
     }
 }

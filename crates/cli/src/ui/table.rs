@@ -1,7 +1,13 @@
-//! Tables on stdout.
+//! Tables on stdout. On a terminal they fit its width: the last column wraps and the others are cut. In a pipe or a
+//! file nothing is cut.
 
 use super::text;
 use serde_json::Value;
+
+/// The number of spaces between columns.
+const GAP: usize = 2;
+/// No column is narrowed below this width.
+const NARROWEST: usize = 8;
 
 /// Items as a table with these columns, or a sentence where there are none.
 pub(crate) fn of_items<'v>(
@@ -11,7 +17,7 @@ pub(crate) fn of_items<'v>(
 ) -> String {
     let cells = |item: &Value| columns.iter().map(|column| cell(&item[*column])).collect();
     let rows: Vec<Vec<String>> = items.into_iter().map(cells).collect();
-    if rows.is_empty() { format!("{nothing}\n") } else { of_rows(columns, &rows) }
+    if rows.is_empty() { format!("{nothing}\n") } else { of_rows(columns, &rows, room()) }
 }
 
 /// Rows as a table, or a sentence if there are none. The cells are made safe for a terminal.
@@ -22,25 +28,79 @@ pub(crate) fn of<const N: usize>(
 ) -> String {
     let cells = |row: [String; N]| row.iter().map(|cell| formwork_diagnostics::clean(cell)).collect();
     let rows: Vec<Vec<String>> = rows.into_iter().map(cells).collect();
-    if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows) }
+    if rows.is_empty() { format!("{nothing}\n") } else { of_rows(&columns, &rows, room()) }
 }
 
-fn of_rows(columns: &[&str], rows: &[Vec<String>]) -> String {
-    let heading: Vec<String> = columns.iter().map(|column| column.to_uppercase()).collect();
-    let width = |at: usize| {
-        std::iter::once(&heading).chain(rows).map(|row| text::columns(&row[at])).max().unwrap_or(0)
-    };
-    let widths: Vec<usize> = (0..columns.len()).map(width).collect();
+fn room() -> Option<usize> {
+    text::terminal_width(std::io::stdout())
+}
+
+/// Lays rows out, in at most `room` columns if there is a limit.
+fn of_rows(columns: &[&str], rows: &[Vec<String>], room: Option<usize>) -> String {
+    let headings: Vec<String> = columns.iter().copied().map(heading).collect();
+    let all = || std::iter::once(&headings).chain(rows);
+    let width = |at: usize| all().map(|row| text::columns(&row[at])).max().unwrap_or(0);
+    let mut widths: Vec<usize> = (0..columns.len()).map(width).collect();
+    if let Some(room) = room {
+        narrow(&mut widths, room);
+    }
     let mut table = String::new();
-    for row in std::iter::once(&heading).chain(rows) {
-        let cells = row.iter().zip(&widths).map(|(cell, width)| {
-            let padding = " ".repeat(width.saturating_sub(text::columns(cell)));
-            format!("{cell}{padding}")
-        });
-        table.push_str(cells.collect::<Vec<_>>().join("  ").trim_end());
-        table.push('\n');
+    for row in all() {
+        let (Some((last, cells)), Some(last_width)) = (row.split_last(), widths.last()) else { continue };
+        let mut start = String::new();
+        for (cell, width) in cells.iter().zip(&widths) {
+            let cell = text::fitted(cell, *width);
+            start.push_str(&cell);
+            start.push_str(&" ".repeat(width.saturating_sub(text::columns(&cell)) + GAP));
+        }
+        for line in wrapped(last, *last_width) {
+            table.push_str(format!("{start}{line}").trim_end());
+            table.push('\n');
+            start = " ".repeat(text::columns(&start));
+        }
     }
     table
+}
+
+/// A column's name as words in capitals: `NativeID` and `native_id` are `NATIVE ID`.
+fn heading(column: &str) -> String {
+    let mut words = String::new();
+    for letter in column.chars() {
+        if letter.is_uppercase() && words.ends_with(char::is_lowercase) {
+            words.push(' ');
+        }
+        words.push(if letter == '_' { ' ' } else { letter });
+    }
+    words.to_uppercase()
+}
+
+/// Narrows the widest columns until the table fits. The first column identifies a row, so it is narrowed last.
+fn narrow(widths: &mut [usize], room: usize) {
+    let needed = widths.iter().sum::<usize>() + GAP * widths.len().saturating_sub(1);
+    for _ in room..needed {
+        let candidates = widths.iter_mut().enumerate().filter(|(_, width)| **width > NARROWEST);
+        let Some((_, width)) = candidates.max_by_key(|(at, width)| (*at > 0, **width)) else { return };
+        *width -= 1;
+    }
+}
+
+/// A text in lines of at most this width, broken at spaces where it has any.
+fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
+    let mut lines = Vec::new();
+    loop {
+        let mut used = 0;
+        let overflow = rest.char_indices().find(|(at, letter)| {
+            used += formwork_diagnostics::width(*letter);
+            used > width && *at > 0
+        });
+        let Some((end, letter)) = overflow else { break };
+        let space = rest[..end + letter.len_utf8()].rfind(' ').filter(|at| *at > 0);
+        let (line, more) = rest.split_at(space.unwrap_or(end));
+        lines.push(line);
+        rest = more.trim_start();
+    }
+    lines.push(rest);
+    lines
 }
 
 /// A JSON value as the text of a cell.
@@ -69,5 +129,35 @@ mod tests {
             "LABEL  RESOURCES  DESCRIPTION\n日本   12\na      3          d, e\n"
         );
         assert_eq!(of_items(&["Label"], [], "none"), "none\n");
+    }
+
+    #[test]
+    fn headings_are_words() {
+        assert_eq!(
+            ["NativeID", "deletion_policy", "Label"].map(heading),
+            ["NATIVE ID", "DELETION POLICY", "LABEL"]
+        );
+    }
+
+    #[test]
+    fn a_table_is_narrowed_only_where_there_is_a_limit() {
+        let row = ["op_0123456789abc", "POSTGRES::Database::Table", "the server closed the connection"];
+        let table = |room| of_rows(&["Id", "Type", "Error"], &[row.map(str::to_owned).to_vec()], room);
+        assert!(table(None).ends_with(&format!("{}\n", row.join("  "))));
+        assert_eq!(table(Some(77)), table(None));
+        assert_eq!(
+            table(Some(50)).lines().collect::<Vec<_>>(),
+            [
+                "ID                TYPE             ERROR",
+                "op_0123456789abc  POSTGRES::Data…  the server",
+                "                                   closed the",
+                "                                   connection",
+            ]
+        );
+    }
+
+    #[test]
+    fn a_word_that_is_too_long_is_broken_between_characters() {
+        assert_eq!(wrapped("日本語 abcdefg", 5), ["日本", "語", "abcde", "fg"]);
     }
 }

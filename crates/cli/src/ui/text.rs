@@ -14,6 +14,12 @@ pub(crate) fn columns(text: &str) -> usize {
     text.chars().map(width).sum()
 }
 
+/// The width of the terminal that a stream leads to; `None` for a pipe or a file.
+pub(crate) fn terminal_width(stream: impl std::os::fd::AsFd) -> Option<usize> {
+    let size = rustix::termios::tcgetwinsize(stream).ok()?;
+    Some(usize::from(size.ws_col)).filter(|width| *width > 0)
+}
+
 /// A text in at most so many columns, `…` where it was cut.
 pub(crate) fn fitted(text: &str, most: usize) -> String {
     if columns(text) <= most {

@@ -1,12 +1,14 @@
 //! Progress on stderr: live on a terminal, one line per event elsewhere.
 
+mod bar;
 mod screen;
 mod unknown_outcome;
 
 use crate::args;
 use crate::ui::style::Styles;
 use crate::ui::text;
-use formwork_api::{OperationEnd, OperationEvent, WaitingFor};
+use bar::Bar;
+use formwork_api::{OperationEnd, OperationEvent, PlannedStep, WaitingFor};
 use formwork_diagnostics::clean;
 use formwork_model::{EventAction, EventStatus, OperationStatus};
 use indexmap::IndexMap;
@@ -39,6 +41,7 @@ pub(crate) struct Progress {
     said: Instant,
     active: IndexMap<String, Active>,
     counts: Counts,
+    bar: Bar,
     failures: Vec<String>,
     /// The creates whose outcome stayed unknown, by the names that `--adopt` and `--discard` take.
     unknown: Vec<String>,
@@ -101,10 +104,21 @@ impl Progress {
             said: Instant::now(),
             active: IndexMap::new(),
             counts: Counts::default(),
+            bar: Bar::default(),
             failures: Vec::new(),
             unknown: Vec::new(),
             ticker,
         }
+    }
+
+    /// Whether the view is drawn on a terminal, where it has a bar.
+    pub(crate) fn is_live(&self) -> bool {
+        self.form == Form::Live
+    }
+
+    /// Sets the steps that the bar counts. Call it before the first event.
+    pub(crate) fn expect_steps(&mut self, steps: &[PlannedStep]) {
+        self.bar = Bar::new(steps);
     }
 
     /// Redraws when it is time, or says that there is nothing new; for ever pending where nothing is
@@ -140,6 +154,7 @@ impl Progress {
             EventStatus::Waiting => self.delayed(event, &subject),
             EventStatus::Succeeded | EventStatus::Failed | EventStatus::Skipped => {
                 let age = self.active.shift_remove(&subject).map(|active| active.since.elapsed());
+                self.bar.finish(event);
                 self.settled(event, &subject, age);
             }
         }
@@ -293,6 +308,8 @@ impl Progress {
         if self.active.len() > MOST_ACTIVE {
             lines.push(Line::plain(format!("  … and {} more", self.active.len() - MOST_ACTIVE)));
         }
+        let elapsed = seconds(self.started.elapsed());
+        lines.extend(self.bar.line().map(|bar| Line::plain(format!("{bar}  {elapsed}"))));
         self.screen.draw(&lines);
     }
 

@@ -1,7 +1,7 @@
 //! The part of a terminal that is drawn again and again: the steps that are under way, below
 //! everything that has been said.
 
-use crate::ui::text::{columns, fitted};
+use crate::ui::text::{columns, fitted, terminal_width};
 use owo_colors::{OwoColorize as _, Style};
 use std::fmt::Write as _;
 use std::io::stderr;
@@ -71,8 +71,7 @@ impl Screen {
 }
 
 fn width() -> usize {
-    let size = rustix::termios::tcgetwinsize(stderr()).ok();
-    size.map(|size| usize::from(size.ws_col)).filter(|width| *width > 0).unwrap_or(WIDTH)
+    terminal_width(stderr()).unwrap_or(WIDTH)
 }
 
 #[cfg(test)]

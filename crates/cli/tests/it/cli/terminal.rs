@@ -169,6 +169,7 @@ fn the_live_view_never_wraps_a_line_that_it_will_take_away() {
         }
     }
     assert!(drawn > 0, "{seen:?}");
+    assert!(seen.contains("12/24 ██████████░░░░░░░░░░"), "{seen:?}");
     assert!(seen.contains("24 done"), "{seen:?}");
     let last = seen.rsplit("\u{1b}[J").next().expect("an end");
     assert!(!last.contains('…'), "nothing is left drawn: {last:?}");

@@ -141,7 +141,7 @@ fn commands_are_listed_and_shown() {
     let newest = home.json(&["command", "list", "--max-results", "1", "--output-consumer", "machine"]);
     assert_eq!((newest["Commands"].as_array().map(Vec::len), &newest["More"]), (Some(1), &json!(true)));
     let shown = home.run(&["command", "list"]).ok().stdout;
-    assert!(shown.starts_with("COMMANDID") && shown.contains("Failed"), "{shown}");
+    assert!(shown.starts_with("ID ") && shown.contains("Failed"), "{shown}");
 
     let failed = home.json(&["command", "list", "--query", "status:Failed", "--output-consumer", "machine"]);
     let id = text(&failed["Commands"][0], "CommandId").to_owned();
