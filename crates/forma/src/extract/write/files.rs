@@ -178,8 +178,10 @@ impl Layout<'_, '_> {
             let base = from_label(label, otherwise);
             let number = numbers.entry(base.clone()).or_insert(1);
             let is_free = |name: &str| !taken.contains(name) && !hidden.contains(name);
-            let is_first = *number == 1 && is_free(&base);
-            let name = if is_first { base } else { numbered(&base, number, is_free) };
+            // If the label's name is taken, the kind of the declaration says more than a number: `shopDatabase`.
+            let readable = [base.clone(), from_label(&format!("{label} {otherwise}"), otherwise)];
+            let name = readable.into_iter().find(|name| is_free(name));
+            let name = name.unwrap_or_else(|| numbered(&base, number, is_free));
             taken.insert(name.clone());
             own.insert(declaration.symbol, name);
         }
@@ -199,7 +201,7 @@ impl Layout<'_, '_> {
             let home = self.homes.get(&symbol).and_then(|home| names[*home].own.get(&symbol));
             home.map_or_else(|| module.clone(), |home| format!("{module}.{home}"))
         };
-        let mut printer = Printer { out: String::new(), name: &name };
+        let mut printer = Printer { out: String::new(), name: &name, multiline: true };
         if is_main {
             printer.out.push_str(&self.amends());
         }
@@ -245,7 +247,7 @@ impl Layout<'_, '_> {
         let (modules, _) = module_names(files.collect());
         // Here a symbol is a file.
         let name = |symbol: Symbol| quoted(&modules[&self.files[symbol.0].path]).into_owned();
-        let mut printer = Printer { out: self.amends(), name: &name };
+        let mut printer = Printer { out: self.amends(), name: &name, multiline: true };
         imports(&modules, &mut printer);
         let spread = |file| What::Spread(Code::Name(Symbol(file)).member(DECLARED)).into();
         printer.out.push_str("\nforma ");
@@ -265,7 +267,9 @@ fn module_names(
     taken.remove("formae");
     let mut modules = BTreeMap::new();
     for (path, (written, hidden)) in imports {
-        let name = free(aliases[&path].clone(), &taken, &hidden);
+        let alias = &aliases[&path];
+        let is_usable = !taken.contains(alias) && !hidden.contains(alias);
+        let name = if is_usable { alias.clone() } else { free(format!("{alias}Module"), &taken, &hidden) };
         taken.insert(name.clone());
         modules.insert(written, name);
     }

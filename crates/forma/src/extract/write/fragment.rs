@@ -132,7 +132,7 @@ impl<'a> Fragments<'a> {
             }
             Meaning::Declared { label, .. } => label.clone(),
         };
-        let mut printer = Printer { out: String::new(), name: &name };
+        let mut printer = Printer { out: String::new(), name: &name, multiline: false };
         match &what {
             What::Property(_, code) | What::Entry(_, code) | What::Element(code) | What::Spread(code) => {
                 printer.code(code);

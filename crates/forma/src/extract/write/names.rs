@@ -24,23 +24,21 @@ pub(super) const RESERVED: [&str; 14] = [
 /// A label as a name: its words in camel case, or `otherwise` if there is nothing in it that can be in a name.
 pub(super) fn from_label(label: &str, otherwise: &str) -> String {
     let mut name = String::new();
-    let mut begins_word = false;
-    for letter in label.chars() {
-        if !is_part(letter) {
-            begins_word = !name.is_empty();
-            continue;
-        }
+    for word in label.split(|letter| letter == '_' || !is_part(letter)) {
+        // A word in capitals, such as `TABLE`, would hide where the next one begins.
+        let word = if word.contains(char::is_lowercase) { word.to_owned() } else { word.to_lowercase() };
+        let mut letters = word.chars();
+        let Some(first) = letters.next() else { continue };
         if name.is_empty() {
-            name.extend(letter.to_lowercase());
-        } else if std::mem::take(&mut begins_word) {
+            name.extend(first.to_lowercase());
+        } else {
             // Numbers have no case to tell them apart by.
-            if letter.is_numeric() && name.ends_with(char::is_numeric) {
+            if first.is_numeric() && name.ends_with(char::is_numeric) {
                 name.push('_');
             }
-            name.extend(letter.to_uppercase());
-        } else {
-            name.push(letter);
+            name.extend(first.to_uppercase());
         }
+        name.extend(letters);
     }
     // The case of some letters is written with signs that no name has.
     name.retain(is_part);
@@ -90,6 +88,8 @@ mod tests {
         for (label, name) in [
             ("web", "web"),
             ("my-web server", "myWebServer"),
+            ("shop/TABLE/sales//shop_reader", "shopTableSalesShopReader"),
+            ("API_KEY", "apiKey"),
             ("Web.Server", "webServer"),
             ("10.0.0.0/16", "vpc_10_0_0_0_16"),
             ("", "vpc"),

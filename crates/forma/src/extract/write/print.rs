@@ -1,5 +1,6 @@
 //! From the syntax to text. How it is laid out is the formatter's concern.
 
+use super::fragment::multiline;
 use super::tree::{ClassName, Code, Member, Piece, Symbol, What};
 use pkl_data::identifier;
 use std::borrow::Cow;
@@ -9,6 +10,8 @@ use std::fmt::Write as _;
 pub(super) struct Printer<'a> {
     pub(super) out: String,
     pub(super) name: &'a dyn Fn(Symbol) -> String,
+    /// Whether a member's string of several lines is written between triple quotes. The formatter indents it.
+    pub(super) multiline: bool,
 }
 
 impl Printer<'_> {
@@ -136,7 +139,7 @@ impl Printer<'_> {
             What::Property(name, value) => {
                 self.out.push_str(&quoted(name));
                 self.out.push_str(" = ");
-                self.code(value);
+                self.value(value);
             }
             What::Amended(name, members) => {
                 self.out.push_str(&quoted(name));
@@ -146,14 +149,14 @@ impl Printer<'_> {
             What::Entry(key, value) => {
                 self.key(key);
                 self.out.push_str(" = ");
-                self.code(value);
+                self.value(value);
             }
             What::AmendedEntry(key, members) => {
                 self.key(key);
                 self.out.push(' ');
                 self.body(members);
             }
-            What::Element(value) => self.code(value),
+            What::Element(value) => self.value(value),
             What::Spread(value) => {
                 self.out.push_str("...");
                 self.code(value);
@@ -161,6 +164,23 @@ impl Printer<'_> {
             What::Nothing => return,
         }
         self.out.push('\n');
+    }
+
+    /// The value of a member.
+    fn value(&mut self, value: &Code) {
+        match value {
+            Code::Text(text) if self.multiline && text.trim().contains('\n') => {
+                self.out.push_str("\"\"\"\n");
+                for line in text.split('\n') {
+                    // Editors remove spaces at the end of a line, so the last one is escaped.
+                    let (line, end) = line.strip_suffix(' ').map_or((line, "\n"), |line| (line, "\\u{20}\n"));
+                    self.out.push_str(&multiline(line));
+                    self.out.push_str(end);
+                }
+                self.out.push_str("\"\"\"");
+            }
+            _ => self.code(value),
+        }
     }
 
     fn key(&mut self, key: &str) {

@@ -220,6 +220,25 @@ fn only_what_can_be_set_is_written_and_defaults_are_left_out() {
 }
 
 #[test]
+fn a_string_of_several_lines_is_written_as_such_and_keeps_its_value() {
+    let mut world = World::empty("cloud");
+    let texts = [
+        "server {\n  listen \"80\";\n}\n",
+        "\n  indented\n\n   \n\ttab \r\nend  ",
+        "\"\"\"\n\\(x) \\\n\"\"\"\"\"\na\"",
+        "one line\n",
+    ];
+    for (number, text) in texts.into_iter().enumerate() {
+        world.add(&format!("t{number}"), "CLOUD::STORAGE::Thing1", json!({ "ThingName": text }));
+    }
+    world.in_stack("main");
+    world.comes_back(Split::None);
+    let text = world.text();
+    assert!(text.contains("\"\"\"\n    server {\n      listen \"80\";\n    }\n"), "{text}");
+    assert!(text.contains(r#"thingName = "one line\n""#), "{text}");
+}
+
+#[test]
 fn a_union_chooses_the_class_whose_keys_fit() {
     let mut world = World::empty("cluster");
     let schema =
@@ -275,7 +294,7 @@ fn a_name_is_not_hidden_by_a_property_of_that_name() {
     world.in_stack("main");
     world.comes_back(Split::None);
     let text = world.text();
-    assert!(text.contains("attachedTo = attachedTo_2.res.id"), "{text}");
+    assert!(text.contains("attachedTo = attachedToThing1.res.id"), "{text}");
     assert!(text.contains("attachedTo = settings.res.id"), "only what is hidden is called otherwise: {text}");
 }
 
