@@ -28,7 +28,7 @@ pub(crate) struct Watch {
 /// formae's older names for `command list` and `agent status`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Status {
-    /// Show recent commands; a program also gets the state of each resource
+    /// Show recent commands; machine output includes the state of each resource
     Command(RecentCommands),
     /// Same as `agent status`
     Agent(FormaOutput),
@@ -47,7 +47,7 @@ pub(crate) struct RecentCommands {
 /// What can be asked about commands.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Commands {
-    /// Show how far a command is, and what became of each resource
+    /// Show a command's progress and the result for each resource
     Status(CommandStatus),
     /// List commands, newest first
     List(CommandList),
@@ -55,16 +55,16 @@ pub(crate) enum Commands {
 
 #[derive(Debug, Args)]
 pub(crate) struct CommandStatus {
-    /// The command's id; your last one, if nothing is said
+    /// The command's id [default: your last command]
     #[arg(value_name = "COMMAND_ID")]
     pub(crate) id: Option<String>,
-    /// Follow it until it ends, and end as it does
+    /// Follow the command until it ends, and exit with its result
     #[arg(long)]
     pub(crate) watch: bool,
-    /// How much to show a person
+    /// How much of the command to show
     #[arg(long, value_enum, default_value_t = Layout::Detailed, value_name = "LAYOUT")]
     pub(crate) output_layout: Layout,
-    /// The project of your last one
+    /// The project in which to find your last command
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -73,16 +73,16 @@ pub(crate) struct CommandStatus {
 
 #[derive(Debug, Args)]
 pub(crate) struct CommandList {
-    /// Those that this finds: `status:Failed client:me stack:site`
+    /// List only the commands that match this query: `status:Failed client:me stack:site`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// How many at most, up to 200
+    /// Show at most this many, up to 200
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub(crate) max_results: u32,
     /// How much of each command to show
     #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) output_layout: Layout,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -91,16 +91,16 @@ pub(crate) struct CommandList {
 
 #[derive(Debug, Args)]
 pub(crate) struct Cancel {
-    /// The command's id; your last one, if nothing is said
+    /// The command's id [default: your last command]
     #[arg(value_name = "COMMAND_ID")]
     pub(crate) id: Option<String>,
-    /// Those that this finds: `stack:site`
+    /// Cancel the commands that match this query: `stack:site`
     #[arg(long, value_name = "QUERY", conflicts_with = "id", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// Give up what would be undone too
+    /// Stop now and skip the rollback
     #[arg(long)]
     pub(crate) force: bool,
-    /// Don't ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
     /// Wait until the commands have stopped
@@ -109,7 +109,7 @@ pub(crate) struct Cancel {
     /// With `--watch`: how much of each stopped command to show
     #[arg(long, value_enum, default_value_t, value_name = "LAYOUT")]
     pub(crate) status_output_layout: Layout,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

@@ -20,32 +20,32 @@ pub(crate) struct Drift {
     /// The formation's name
     #[arg(long = "name", value_name = "NAME", conflicts_with_all = ["name", "formation_id", "stack"])]
     pub(crate) formation_name: Option<String>,
-    /// The stack's name, whatever it looks like
+    /// The stack's name, even if it looks like a formation's id
     #[arg(long, value_name = "NAME", conflicts_with_all = ["name", "formation_id"])]
     stack: Option<String>,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// Show changed values in full, line by line
     #[arg(long, conflicts_with = "absorb")]
     pub(crate) diff: bool,
-    /// The forma, or the formation's template: each change is shown with its line there
+    /// The forma or template; each change is shown with its line in this file
     #[arg(long, short, alias = "template-file", value_name = "FILE")]
     pub(crate) file: Option<PathBuf>,
-    /// Write the changes into the source: `--file`, or else `main.pkl`
+    /// Write the changes into the source file: `--file`, or `main.pkl` by default
     #[arg(long)]
     pub(crate) absorb: bool,
-    /// Don't ask before writing
+    /// Do not ask for confirmation
     #[arg(long, short, requires = "absorb")]
     pub(crate) yes: bool,
-    /// A property of the forma (repeatable)
+    /// Set a property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
-    /// Exit with 10 if anything differs
+    /// Exit with 10 if there is drift
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
 }

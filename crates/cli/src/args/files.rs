@@ -9,22 +9,22 @@ pub(crate) struct UploadFile {
     /// The file to upload, 5 MiB at most; `-` is standard input
     #[arg(long, value_name = "PATH")]
     pub(crate) path: PathBuf,
-    /// The project; the credential's own if left out
+    /// The project's id [default: the credential's project]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// The directory it is to stand in
+    /// The directory to store the file in
     #[arg(long, value_name = "TEXT")]
     pub(crate) prefix: Option<String>,
-    /// Its name there; that of the path if left out
+    /// The name to store the file under [default: its local name]
     #[arg(long, value_name = "TEXT")]
     pub(crate) filename: Option<String>,
-    /// What its bytes are
+    /// The file's media type
     #[arg(long, value_name = "TEXT")]
     pub(crate) content_type: Option<String>,
-    /// Anything else about it, as JSON text
+    /// Metadata, as JSON
     #[arg(long, value_name = "TEXT")]
     pub(crate) metadata: Option<String>,
-    /// Texts by name, to find it by
+    /// Tags, as a JSON object of strings
     #[arg(long, value_name = "JSON")]
     pub(crate) tags: Option<String>,
 }
@@ -37,10 +37,10 @@ pub(crate) struct DownloadFile {
     /// The file's id (`file_…`)
     #[arg(long, visible_alias = "id", value_name = "ID", conflicts_with = "id")]
     file_id: Option<String>,
-    /// Where to write it; standard output if left out, or `-`
+    /// The file to write; `-` is standard output [default: -]
     #[arg(long, value_name = "PATH")]
     pub(crate) output: Option<PathBuf>,
-    /// Overwrite the file if it is there already
+    /// Overwrite the file if it exists
     #[arg(long, requires = "output")]
     pub(crate) force: bool,
 }
@@ -63,14 +63,14 @@ pub(crate) struct ProjectPrices {
 pub(crate) struct UpdateProjectPrices {
     #[command(flatten)]
     pub(crate) project: ProjectId,
-    /// The prices, as an array of objects: all of them are set, or none
+    /// The prices, as an array of objects; either all are set or none
     #[arg(long, value_name = "JSON")]
     pub(crate) prices: String,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ValidateOrchestration {
-    /// The project; the credential's own if left out
+    /// The project's id [default: the credential's project]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The nodes, as an array

@@ -12,7 +12,7 @@ pub(crate) struct FormaFile {
     /// The forma: a Pkl module, or an evaluated forma in a `.json` file
     #[arg(value_name = "FILE")]
     pub(crate) file: PathBuf,
-    /// A property of the forma (repeatable)
+    /// Set a property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     #[arg(alias = "properties")]
     pub(crate) property: Vec<Assignment>,
@@ -37,10 +37,10 @@ pub(crate) struct MaybeForma {
 /// What became of creates whose outcome is unknown.
 #[derive(Debug, Default, Args)]
 pub(crate) struct FormaDecisions {
-    /// Resolve a create whose outcome is unknown: it made the object with this id (repeatable)
+    /// Resolve a create whose outcome is unknown: it created the object with this id (repeatable)
     #[arg(long, value_name = "LABEL=ID")]
     pub(crate) adopt: Vec<String>,
-    /// Resolve a create whose outcome is unknown: it made nothing (repeatable)
+    /// Resolve a create whose outcome is unknown: it created nothing (repeatable)
     #[arg(long, value_name = "LABEL")]
     pub(crate) discard: Vec<String>,
 }
@@ -48,10 +48,10 @@ pub(crate) struct FormaDecisions {
 /// For whom the answer is.
 #[derive(Debug, Args)]
 pub(crate) struct FormaOutput {
-    /// For whom the answer is: a person, or a program that reads one document
+    /// Print text for a person, or one document for a program
     #[arg(long, value_enum, default_value_t, value_name = "WHO")]
     pub(crate) output_consumer: Consumer,
-    /// What the document is written in
+    /// The format of the document
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     pub(crate) output_schema: Machine,
     /// Set by `plan`, which prints the plan on stdout in this format.
@@ -87,7 +87,7 @@ pub(crate) struct FormaApply {
     /// Whether the forma declares all resources of its stacks, or only some [default: reconcile]
     #[arg(long, value_enum, value_name = "MODE")]
     mode: Option<Mode>,
-    /// Show what would be done and do nothing
+    /// Show the plan without applying it
     #[arg(long)]
     pub(crate) simulate: bool,
     /// List the properties of new resources even if there are more than 50
@@ -102,26 +102,26 @@ pub(crate) struct FormaApply {
     /// Keep the resources of this target although its address changed; each must be found there (repeatable)
     #[arg(long, value_name = "TARGET", conflicts_with = "plan")]
     pub(crate) readdress: Vec<String>,
-    /// Show what would be done and write the plan to a file, for `--plan`
+    /// Show the plan and save it to a file, for `--plan`
     #[arg(long, value_name = "FILE", conflicts_with_all = ["yes", "adopt", "discard"])]
     pub(crate) plan_out: Option<PathBuf>,
-    /// Carry out the plan of a file, exactly as it is
+    /// Apply exactly the plan in this file
     #[arg(
         long,
         value_name = "FILE",
         conflicts_with_all = ["file", "property", "mode", "force", "on_failure", "plan_out", "var_file", "name", "parameter", "parameters", "env_file"]
     )]
     pub(crate) plan: Option<PathBuf>,
-    /// Overwrite what was changed out of band
+    /// Overwrite changes that were made outside Formwork
     #[arg(long)]
     pub(crate) force: bool,
-    /// Don't ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
     /// What to do after a step fails [default: continue for a forma, rollback for a template]
     #[arg(long, value_enum, value_name = "WHAT")]
     on_failure: Option<AfterFailure>,
-    /// What becomes of resources of stacks that the forma does not name and that depend on what is replaced or goes
+    /// What to do if resources in other stacks depend on one that is replaced or deleted
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     on_dependents: Dependents,
     #[command(flatten)]
@@ -129,10 +129,10 @@ pub(crate) struct FormaApply {
     /// Change stacks that another project owns, and own those that are reconciled
     #[arg(long, conflicts_with = "plan")]
     pub(crate) take_over: bool,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// With `--simulate` or `--plan-out`: exit with 10 if there is anything to do
+    /// With `--simulate` or `--plan-out`: exit with 10 if there are changes
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
     #[command(flatten)]
@@ -143,17 +143,17 @@ pub(crate) struct FormaApply {
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum Mode {
-    /// What is not declared is deleted
+    /// Create, update and delete resources to match the forma
     Reconcile,
-    /// What is not declared stays
+    /// Only create and update resources
     Patch,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum AfterFailure {
-    /// What doesn't depend on it goes on
+    /// Continue with the steps that do not depend on it
     Continue,
-    /// What was made is undone
+    /// Delete the resources that this apply created in the failed stack; updates and deletes are not undone
     Rollback,
 }
 
@@ -194,16 +194,16 @@ pub(crate) struct FormaDestroy {
     pub(crate) forma: MaybeForma,
     #[command(flatten)]
     pub(crate) template: TemplateFlags,
-    /// Destroy the resources that this finds: `stack:site type:AWS::*`
+    /// Destroy the resources that match this query: `stack:site type:LOCAL::*`
     #[arg(long, value_name = "QUERY", conflicts_with_all = ["file", "property", "var_file", "name"], allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// Show what would be destroyed and do nothing
+    /// Show the plan without destroying anything
     #[arg(long)]
     pub(crate) simulate: bool,
-    /// Don't ask
+    /// Do not ask for confirmation
     #[arg(long, short)]
     pub(crate) yes: bool,
-    /// What becomes of resources elsewhere that depend on what goes
+    /// What to do if other resources depend on one that is deleted
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     on_dependents: Dependents,
     #[command(flatten)]
@@ -211,7 +211,7 @@ pub(crate) struct FormaDestroy {
     /// Destroy resources in stacks that another project owns
     #[arg(long)]
     pub(crate) take_over: bool,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -222,10 +222,10 @@ pub(crate) struct FormaDestroy {
 
 #[derive(Clone, Copy, Debug, Default, ValueEnum)]
 enum Dependents {
-    /// Nothing is done
+    /// Stop without changing anything
     #[default]
     Abort,
-    /// They follow, or go along
+    /// Update or delete the dependent resources too
     Cascade,
 }
 
@@ -246,10 +246,10 @@ impl FormaDestroy {
 
 #[derive(Debug, Args)]
 pub(crate) struct FormaDiscover {
-    /// At this target only
+    /// Scan only this target
     #[arg(long, value_name = "LABEL")]
     pub(crate) target: Option<String>,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -260,41 +260,41 @@ pub(crate) struct FormaDiscover {
 pub(crate) struct FormaSync {
     #[command(flatten)]
     pub(crate) of: InventoryOf,
-    /// Exit with 10 if anything differs
+    /// Exit with 10 if there is drift
     #[arg(long)]
     pub(crate) detailed_exitcode: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct FormaExtract {
-    /// The directory that it goes to, or a file with the ending of its format; it is printed if none is given
+    /// A directory, or a file with the format's extension [default: standard output]
     #[arg(value_name = "TARGET")]
     pub(crate) target: Option<PathBuf>,
-    /// Which resources: `stack:site`, `managed:false`; all if nothing is said
+    /// Extract only the resources that match this query: `stack:site`, `managed:false`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// A file for each stack, or for each resource type
+    /// Write one file per stack or per resource type
     #[arg(long, value_enum, value_name = "BY", requires = "target")]
     pub(crate) split: Option<SplitBy>,
-    /// The stack for what nobody declares
+    /// The stack to put unmanaged resources in
     #[arg(long, value_name = "LABEL", default_value = "main")]
     pub(crate) stack: String,
-    /// Overwrite files that are there
+    /// Overwrite existing files
     #[arg(long, short, alias = "force", requires = "target")]
     pub(crate) yes: bool,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// What is written
+    /// The format to write
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     pub(crate) output_schema: ExtractAs,
-    /// Where a new project takes the plugins' schemas from
+    /// Where a new project gets the plugins' schemas
     #[arg(long, value_enum, default_value_t, value_name = "WHERE")]
     pub(crate) schema_location: SchemasFrom,
-    /// What a forma in Pkl does about secrets, which are never in it
+    /// How a Pkl forma gets its secrets, which are never written into it
     #[arg(long, value_enum, default_value_t, value_name = "WHAT")]
     pub(crate) secrets: Secrets,
-    /// For whom the answer is: a person, or a program that reads one document with files and reports
+    /// Print text for a person, or one document with files and reports for a program
     #[arg(long, value_enum, default_value_t, value_name = "WHO")]
     pub(crate) output_consumer: Consumer,
 }
@@ -322,27 +322,27 @@ pub(crate) enum ExtractAs {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum SchemasFrom {
-    /// The plugins that are installed here
+    /// The installed plugins
     #[default]
     Local,
-    /// The packages that are published
+    /// The published packages
     Remote,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Secrets {
-    /// Ask for each as a property
+    /// Declare a property for each secret
     #[default]
     Ask,
-    /// Keep the ones that were applied
+    /// Keep the values that were last applied
     Keep,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum SplitBy {
-    /// A file for each stack
+    /// One file per stack
     Stack,
-    /// A file for each resource type
+    /// One file per resource type
     Type,
 }
 
@@ -380,7 +380,7 @@ pub(crate) enum Inventory {
     Stacks(InventoryList),
     /// List targets
     Targets(InventoryList),
-    /// List the policies of stacks
+    /// List stack policies
     Policies(InventoryList),
 }
 
@@ -395,10 +395,10 @@ pub(crate) struct InventoryList {
 
 #[derive(Debug, Args)]
 pub(crate) struct InventoryOf {
-    /// Those that this finds: `stack:site -type:AWS::* label:"my bucket"`
+    /// List only the entries that match this query: `stack:site -type:LOCAL::* label:"my file"`
     #[arg(long, value_name = "QUERY", allow_hyphen_values = true)]
     pub(crate) query: Option<String>,
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]

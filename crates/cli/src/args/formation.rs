@@ -11,7 +11,7 @@ pub(crate) struct TemplateArgs {
     /// The template, inline as JSON
     #[arg(long, value_name = "JSON", conflicts_with_all = ["template_file", "template_path"])]
     pub(crate) template: Option<String>,
-    /// File with the template, JSON or YAML; `-` is standard input
+    /// The template file, JSON or YAML; `-` is standard input
     #[arg(long, value_name = "FILE", conflicts_with = "template_path")]
     pub(crate) template_file: Option<PathBuf>,
     /// The same as `--template-file`
@@ -29,14 +29,13 @@ impl TemplateArgs {
 /// The parameters of a deploy.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct ParameterArgs {
-    /// A parameter: `K=text`, `K=$VAR` (must be set), `K=@VAR` or `VAR` (left out if unset); can be
-    /// repeated
+    /// Set a parameter: `K=text`, `K=$VAR` (must be set), `K=@VAR` or `VAR` (omitted if unset) (repeatable)
     #[arg(long, value_name = "K=V", value_parser = secret)]
     pub(crate) parameter: Vec<Secret<String>>,
     /// All parameters as one JSON object
     #[arg(long, value_name = "JSON", conflicts_with = "parameter", value_parser = secret)]
     pub(crate) parameters: Option<Secret<String>>,
-    /// File of `KEY=value` lines; its variables win over the environment's
+    /// A file of `KEY=value` lines, which override environment variables
     #[arg(long, value_name = "FILE")]
     pub(crate) env_file: Option<PathBuf>,
 }
@@ -44,9 +43,9 @@ pub(crate) struct ParameterArgs {
 /// What the failure of one resource means for the rest of a deploy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OnFailure {
-    /// Delete again what this deploy created
+    /// Delete the resources that this deploy created
     Rollback,
-    /// Go on with what does not depend on it, and leave what was made
+    /// Keep them, and continue with the steps that do not depend on the failed one
     Keep,
 }
 
@@ -63,7 +62,7 @@ impl OnFailure {
 /// What a deploy does about a failure.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct OnFailureArgs {
-    /// What a failure means for the rest; `rollback` if left out
+    /// What to do if a step fails [default: rollback]
     #[arg(long, value_enum, value_name = "WHAT")]
     on_failure: Option<OnFailure>,
 }
@@ -113,16 +112,16 @@ pub(crate) struct PlanFormation {
     pub(crate) template: TemplateArgs,
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
-    /// The project, for a new formation
+    /// The project's id, for a new formation
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
-    /// The formation that would be deployed again
+    /// Plan an update of this formation
     #[arg(long, value_name = "ID")]
     pub(crate) formation_id: Option<String>,
     /// Plan this revision's template
     #[arg(long, value_name = "N", requires = "formation_id", conflicts_with_all = ["template", "template_file", "template_path"])]
     pub(crate) revision: Option<u64>,
-    /// Plan from the ledger, without looking at what is there
+    /// Plan from the stored state, without reading the live objects
     #[arg(long)]
     pub(crate) no_refresh: bool,
     #[command(flatten)]
@@ -130,7 +129,7 @@ pub(crate) struct PlanFormation {
     /// List the properties of new resources even if there are more than 50
     #[arg(long)]
     pub(crate) all_properties: bool,
-    /// Keep the plan, for `get-plan` and `apply-plan`
+    /// Save the plan, for `get-plan` and `apply-plan`
     #[arg(long)]
     pub(crate) save: bool,
     /// Exit with 10 if there are changes
@@ -144,7 +143,7 @@ pub(crate) struct CreateFormation {
     pub(crate) template: TemplateArgs,
     #[command(flatten)]
     pub(crate) parameters: ParameterArgs,
-    /// The project; the credential's own if left out
+    /// The project's id [default: the credential's project]
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     /// The formation's name, unique in its project
@@ -153,12 +152,12 @@ pub(crate) struct CreateFormation {
     /// Static annotations, as JSON
     #[arg(long, value_name = "JSON")]
     pub(crate) metadata: Option<String>,
-    /// Deploy exactly this plan, or refuse
+    /// Fail unless the plan has this hash
     #[arg(long, value_name = "HASH")]
     pub(crate) plan_hash: Option<String>,
     #[command(flatten)]
     pub(crate) on_failure: OnFailureArgs,
-    /// Do not wait for the deploy to end
+    /// Do not wait for the deploy to finish
     #[arg(long)]
     pub(crate) no_wait: bool,
 }
@@ -177,14 +176,14 @@ pub(crate) struct UpdateFormation {
     /// Static annotations, as JSON; `null` clears them
     #[arg(long, value_name = "JSON")]
     pub(crate) metadata: Option<String>,
-    /// Deploy exactly this plan, or refuse
+    /// Fail unless the plan has this hash
     #[arg(long, value_name = "HASH")]
     pub(crate) plan_hash: Option<String>,
     #[command(flatten)]
     pub(crate) on_failure: OnFailureArgs,
     #[command(flatten)]
     pub(crate) decisions: Decisions,
-    /// Do not wait for the deploy to end
+    /// Do not wait for the deploy to finish
     #[arg(long)]
     pub(crate) no_wait: bool,
 }
@@ -192,10 +191,10 @@ pub(crate) struct UpdateFormation {
 /// What became of creates whose outcome is not known.
 #[derive(Debug, Args)]
 pub(crate) struct Decisions {
-    /// A create whose outcome is unknown made this object: take it over
+    /// Resolve a create whose outcome is unknown: it created the object with this id (repeatable)
     #[arg(long, value_name = "LOGICAL_ID=PHYSICAL_ID")]
     pub(crate) adopt: Vec<String>,
-    /// A create whose outcome is unknown made nothing: make it again
+    /// Resolve a create whose outcome is unknown: it created nothing (repeatable)
     #[arg(long, value_name = "LOGICAL_ID")]
     pub(crate) discard: Vec<String>,
 }
@@ -206,7 +205,7 @@ pub(crate) struct DeleteFormation {
     pub(crate) formation: FormationId,
     #[command(flatten)]
     pub(crate) decisions: Decisions,
-    /// Do not wait for the teardown to end
+    /// Do not wait for the deletion to finish
     #[arg(long)]
     pub(crate) no_wait: bool,
 }
@@ -215,7 +214,7 @@ pub(crate) struct DeleteFormation {
 pub(crate) struct FormationRevision {
     #[command(flatten)]
     pub(crate) formation: FormationId,
-    /// Which revision
+    /// The revision's number
     #[arg(long, value_name = "N")]
     pub(crate) revision: u64,
 }
@@ -224,17 +223,17 @@ pub(crate) struct FormationRevision {
 pub(crate) struct DiffFormationRevisions {
     #[command(flatten)]
     pub(crate) formation: FormationId,
-    /// The revision before
+    /// The earlier revision
     #[arg(long, value_name = "N")]
     pub(crate) from: u64,
-    /// The revision after
+    /// The later revision
     #[arg(long, value_name = "M")]
     pub(crate) to: u64,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListFormations {
-    /// Only those of this project
+    /// List only the formations of this project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -244,7 +243,7 @@ pub(crate) struct ListFormations {
 /// Names a kept plan.
 #[derive(Debug, Args)]
 pub(crate) struct PlanHash {
-    /// The plan's hash, as `plan-formation --save` answered it
+    /// The plan's hash, from `plan-formation --save`
     #[arg(value_name = "PLAN_HASH")]
     pub(crate) plan_hash: String,
 }
@@ -253,10 +252,10 @@ pub(crate) struct PlanHash {
 pub(crate) struct ApplyPlan {
     #[command(flatten)]
     pub(crate) plan: PlanHash,
-    /// The name of the formation, for a plan that makes one
+    /// The formation's name, if the plan creates one
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Do not wait for the deploy to end
+    /// Do not wait for the deploy to finish
     #[arg(long)]
     pub(crate) no_wait: bool,
 }

@@ -10,17 +10,17 @@ pub(crate) struct Graph {
     /// The forma (`.pkl`) or the template
     #[arg(value_name = "FILE", conflicts_with_all = ["template", "template_file", "template_path"])]
     pub(crate) file: Option<PathBuf>,
-    /// A property of the forma (repeatable)
+    /// Set a property of the forma (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
     #[command(flatten)]
     pub(crate) var_files: VarFiles,
-    /// The project that a forma refers to resources of
+    /// The project whose resources the forma refers to
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
     pub(crate) template: TemplateArgs,
-    /// The form of the output
+    /// The output format
     #[arg(long, value_enum, default_value_t, value_name = "FORMAT")]
     pub(crate) format: GraphFormat,
 }
@@ -36,11 +36,11 @@ impl Graph {
 /// The form of a graph.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum GraphFormat {
-    /// Mermaid, as Markdown shows it
+    /// Mermaid, for Markdown
     #[default]
     Mermaid,
     /// Graphviz
     Dot,
-    /// Nodes and edges
+    /// Nodes and edges as JSON
     Json,
 }

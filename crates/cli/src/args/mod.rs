@@ -70,7 +70,7 @@ pub(crate) struct Invocation {
     pub(crate) command: Command,
 }
 
-/// Declarative provisioning: a description becomes reality, and stays so.
+/// Infrastructure as code: plan and apply changes, detect drift, import existing resources.
 #[derive(Debug, Parser)]
 #[command(name = "formwork", version, max_term_width = 100, disable_help_subcommand = true)]
 struct Cli {
@@ -83,10 +83,10 @@ struct Cli {
 /// Flags of every command.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Global {
-    /// Profile of the configuration file to connect with
+    /// Connect with this profile of the configuration file
     #[arg(long, global = true, value_name = "NAME", help_heading = "Global options")]
     pub(crate) profile: Option<String>,
-    /// How progress is shown
+    /// How to show progress
     #[arg(
         long,
         global = true,
@@ -118,7 +118,7 @@ pub(crate) enum Progress {
     Plain,
     /// One JSON document per event, on stderr
     Json,
-    /// Not at all
+    /// No progress
     None,
 }
 
@@ -156,64 +156,64 @@ pub(crate) enum Static {
     History(verbs::History),
     /// Print the version
     Version,
-    /// Make reality what a forma declares
+    /// Create, update or delete resources to match the source
     Apply(FormaApply),
-    /// Destroy what a forma declares
+    /// Delete the resources of a stack
     Destroy(FormaDestroy),
-    /// Show what a forma declares, changing nothing
+    /// Evaluate a forma and print the result
     Eval(FormaEval),
-    /// Show the stacks, targets, policies and resources that formae made
+    /// List resources, stacks, targets or stack policies
     #[command(subcommand)]
     Inventory(Inventory),
     /// Show a stack's outputs
     Output(ShowOutput),
-    /// List, show or forget managed resources
+    /// List, show, move or forget managed resources
     #[command(subcommand)]
     State(State),
-    /// Look at what there is, and show what was changed out of band
+    /// Refresh the state from the live objects, and show drift
     Sync(FormaSync),
-    /// Look for what nobody declares at targets; declared, it is adopted
+    /// Find unmanaged resources on targets; declare one to import it
     Discover(FormaDiscover),
-    /// Write what exists as a forma: what was applied, and what `discover` found
+    /// Generate code from existing resources
     Extract(FormaExtract),
-    /// Show what was asked for, and how far it is
+    /// Show the progress and results of applies and destroys
     #[command(subcommand)]
     Command(Commands),
-    /// Ask commands to stop
+    /// Stop running operations
     Cancel(Cancel),
     /// Show the state of recent commands, or of the agent
     #[command(subcommand, hide = true)]
     Status(Status),
-    /// Begin a project of formae
+    /// Set up a Pkl project for formae
     #[command(subcommand)]
     Project(Project),
     /// Check a template without deploying it
     ValidateFormation(ValidateFormation),
-    /// Show what a deploy would do, changing nothing
+    /// Show the changes that a deploy would make
     PlanFormation(PlanFormation),
     /// Deploy a new formation
     CreateFormation(CreateFormation),
-    /// Deploy a formation again: a new template, new parameters, or a retry
+    /// Deploy a new template or new parameters, or retry a failed deploy
     UpdateFormation(UpdateFormation),
     /// List formations
     ListFormations(ListFormations),
     /// Show a formation with its resources
     GetFormation(FormationId),
-    /// Tear a formation down
+    /// Delete a formation and its resources
     DeleteFormation(DeleteFormation),
     /// List a formation's operations with their events
     ListFormationEvents(FormationEvents),
-    /// Show what was changed out of band, or write it into the source
+    /// Show changes made outside Formwork, or write them into the source
     Drift(Drift),
-    /// List what a formation's deploys applied, newest first
+    /// List a formation's revisions, newest first
     ListFormationRevisions(FormationEvents),
-    /// Show what one of a formation's deploys applied
+    /// Show one revision of a formation
     GetFormationRevision(FormationRevision),
-    /// Show what changed in the template from one deploy to another, as a unified diff
+    /// Compare the templates of two revisions, as a unified diff
     DiffFormationRevisions(DiffFormationRevisions),
-    /// Show a plan that was kept
+    /// Show a saved plan
     GetPlan(PlanHash),
-    /// Carry a plan that was kept out, exactly as it is
+    /// Apply exactly the steps of a saved plan
     ApplyPlan(ApplyPlan),
     /// Show an operation with its events and plan
     GetOperation(OperationId),
@@ -223,59 +223,59 @@ pub(crate) enum Static {
     CancelOperation(CancelOperation),
     /// List projects
     ListProjects(Page),
-    /// Make a project
+    /// Create a project
     CreateProject(CreateProject),
     /// Show a project
     GetProject(ProjectId),
-    /// Change a project's name and settings; `null` sets the default again
+    /// Update a project's name and settings; `null` restores a default
     UpdateProject(UpdateProject),
     /// Delete an empty project
     DeleteProject(ProjectId),
     /// Show a project's price list
     GetProjectPrices(ProjectPrices),
-    /// Set prices of a project
+    /// Set a project's prices
     UpdateProjectPrices(UpdateProjectPrices),
-    /// Upload a file with its bytes
+    /// Upload a file
     UploadFile(UploadFile),
-    /// Download the bytes of a file
+    /// Download a file
     DownloadFile(DownloadFile),
-    /// Check the graph of an orchestration without making one
+    /// Check an orchestration's graph without creating it
     ValidateOrchestration(ValidateOrchestration),
     /// List tokens
     ListTokens(Page),
-    /// Make a token; it is shown this once
+    /// Create a token; it is shown only once
     CreateToken(CreateToken),
     /// Revoke a token
     DeleteToken(TokenId),
-    /// Log in; the token is shown this once
+    /// Log in to a server and print a token
     #[command(visible_alias = "login-user")]
     Login(Credentials),
-    /// Make the first user, an admin
+    /// Create the first user, an admin
     BootstrapUser(Credentials),
-    /// Show the user of the credential
+    /// Show the user who is logged in
     GetCurrentUser,
     /// List users
     ListUsers(Page),
-    /// Make a user
+    /// Create a user
     CreateUser(CreateUser),
     /// Show a user
     GetUser(UserId),
     /// Delete a user; their logins and keys stop working at once
     DeleteUser(UserId),
-    /// Say which policies a user has
+    /// Set a user's policies
     AttachUserPolicies(AttachUserPolicies),
-    /// List decisions on writes, newest first
+    /// List the audit log, newest first
     ListAuditEntries(ListAuditEntries),
-    /// Look after what is stored
+    /// Maintain the store
     #[command(subcommand)]
     Admin(Admin),
-    /// Run, stop or look at the process that serves the data directory
+    /// Start, stop or inspect the Formwork server
     #[command(subcommand)]
     Agent(Agent),
     /// Install, inspect, write and test plugins
     #[command(subcommand)]
     Plugin(Plugin),
-    /// Look at the schemas that formae are written with
+    /// Compare versions of a plugin's schema
     #[command(subcommand)]
     Schema(Schema),
     /// Explain an error code
@@ -284,24 +284,24 @@ pub(crate) enum Static {
     FormationSchema,
     /// Draw the dependency graph of a forma or a template
     Graph(Graph),
-    /// Evaluate, test, analyse and format Pkl modules, and work on Pkl projects
+    /// Evaluate, test, analyse, format and package Pkl modules
     #[command(subcommand)]
     Pkl(Pkl),
-    /// Save a server and a token under a profile's name
+    /// Save a server's address and a token as a profile
     Configure(Configure),
-    /// Print a completion script
+    /// Print a shell completion script
     Completions(Completions),
-    /// List every command, one a line
+    /// List all commands, one per line
     ListCommands,
 }
 
 /// Which page of a list.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct Page {
-    /// How many to show, at most 100
+    /// Show at most this many, up to 100
     #[arg(long, value_name = "N")]
     pub(crate) limit: Option<u32>,
-    /// How many to pass over
+    /// Skip this many
     #[arg(long, value_name = "N")]
     pub(crate) offset: Option<u32>,
 }
@@ -335,14 +335,14 @@ impl OperationId {
 pub(crate) struct CancelOperation {
     #[command(flatten)]
     pub(crate) operation: OperationId,
-    /// Give up what would be undone too; says what may still be running
+    /// Stop now and skip the rollback; lists the steps that may still be running
     #[arg(long)]
     pub(crate) force: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateProject {
-    /// The project's name, unique
+    /// The project's name, which must be unique
     #[arg(long)]
     pub(crate) name: String,
 }
@@ -369,7 +369,7 @@ pub(crate) struct CreateToken {
     /// What the token is for
     #[arg(long)]
     pub(crate) name: String,
-    /// The one project it is confined to
+    /// Restrict the token to this project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
 }
@@ -379,25 +379,25 @@ pub(crate) struct CreateToken {
 pub(crate) struct UpdateProject {
     #[command(flatten)]
     pub(crate) project: ProjectId,
-    /// Its name, unique
+    /// The new name, which must be unique
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// The guardrails on all calls of its agents, as an array of ids
+    /// The guardrails for all calls of the project's agents, as an array of ids
     #[arg(long, value_name = "JSON")]
     pub(crate) guardrail_ids: Option<String>,
-    /// How many runs a runtime may carry out at once
+    /// The maximum number of concurrent runs
     #[arg(long, value_name = "N")]
     pub(crate) max_concurrent_runs: Option<String>,
     /// The model route of agents and chats that name neither a provider nor a route
     #[arg(long, value_name = "ID")]
     pub(crate) default_model_route_id: Option<String>,
-    /// Whether reads are in the audit too
+    /// Whether the audit log also records reads
     #[arg(long, value_name = "BOOL")]
     pub(crate) audit_reads_enabled: Option<String>,
-    /// After how many days the content of generations and traces is purged
+    /// Purge the content of generations and traces after this many days
     #[arg(long, value_name = "N")]
     pub(crate) trace_content_retention_days: Option<String>,
-    /// Whether the content of generations and traces is kept: `full` or `none`
+    /// Whether the content of generations and traces is stored: `full` or `none`
     #[arg(long, value_name = "MODE")]
     pub(crate) trace_content_mode: Option<String>,
 }
@@ -422,9 +422,9 @@ impl TokenId {
 /// Commands of an operator.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Admin {
-    /// Remove credentials from the outputs that old formations keep
+    /// Remove credentials from the stored outputs of old formations
     PurgeSecretOutputs {
-        /// Only say what would be removed
+        /// List the outputs without removing them
         #[arg(long)]
         dry_run: bool,
     },
@@ -433,24 +433,24 @@ pub(crate) enum Admin {
 /// Commands of the agent.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Agent {
-    /// Serve the data directory until stopped
+    /// Run the server for the data directory until it is stopped
     Start {
-        /// Also listen on this address; beyond loopback it is refused without users and TLS
+        /// Also listen on this TCP address, without TLS; any address but loopback requires a user to exist
         #[arg(long, value_name = "ADDRESS", num_args = 0..=1, default_missing_value = "127.0.0.1:5047")]
         listen: Option<String>,
     },
-    /// Say who serves the data directory, and what runs
+    /// Show the process that serves the data directory, and its running operations
     Status(FormaOutput),
-    /// Stop the agent; what runs is finished first, within a bound
+    /// Stop the agent, after waiting a limited time for running operations
     Stop,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct Configure {
-    /// Where the server is: `http://…`, `https://…` or `unix:…`
+    /// The server's address: `http://…`, `https://…` or `unix:…`
     #[arg(long, value_name = "URL", required_unless_present = "token")]
     pub(crate) base_url: Option<String>,
-    /// The token to send it; `-` takes it from `FORMWORK_TOKEN`, else from standard input
+    /// The token; `-` reads it from `FORMWORK_TOKEN`, or else from standard input
     #[arg(long, value_name = "TOKEN", allow_hyphen_values = true, value_parser = secret)]
     pub(crate) token: Option<Secret<String>>,
 }
@@ -463,7 +463,7 @@ fn secret(text: &str) -> Result<Secret<String>, std::convert::Infallible> {
 
 #[derive(Debug, Args)]
 pub(crate) struct Explain {
-    /// The code, as an error shows it (`unknown-property`, `NAME_CONFLICT`); none lists all
+    /// The error code (`unknown-property`, `NAME_CONFLICT`); omit it to list all codes
     #[arg(value_name = "CODE")]
     pub(crate) code: Option<String>,
 }

@@ -8,38 +8,37 @@ use std::path::PathBuf;
 /// Commands of the Pkl language.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Pkl {
-    /// Evaluate modules and print what they put out
+    /// Evaluate modules and print their output
     Eval(Box<PklEval>),
-    /// Look at modules without evaluating them
+    /// Analyse modules without evaluating them
     #[command(subcommand)]
     Analyze(PklAnalyze),
-    /// Format modules, or check how they are formatted
+    /// Format modules, or check their formatting
     Format(PklFormat),
     /// Run test modules
     Test(Box<PklTest>),
-    /// Work on projects
+    /// Resolve and package Pkl projects
     #[command(subcommand)]
     Project(PklProjects),
     /// Download packages into the package cache
     DownloadPackage(Box<PklDownload>),
-    /// Answer another evaluator's reads of `libext:` and `tfvars:`, and imports of `formae:`, as its external
-    /// reader
+    /// Act as another evaluator's external reader for `libext:`, `tfvars:` and `formae:`
     Reader,
 }
 
 /// What can be done with projects.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PklProjects {
-    /// Choose the versions of projects' dependencies and write them to `PklProject.deps.json`
+    /// Resolve the dependencies of projects and write `PklProject.deps.json`
     Resolve(Box<PklResolve>),
-    /// Test projects and prepare what is published of them: an archive, metadata, and their checksums
+    /// Test projects and build their packages: an archive, metadata and checksums
     Package(Box<PklPackage>),
 }
 
 /// What can be found out about modules.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PklAnalyze {
-    /// Print the graph of what modules import
+    /// Print the import graph of modules
     Imports(Box<PklImports>),
 }
 
@@ -47,16 +46,16 @@ pub(crate) enum PklAnalyze {
 pub(crate) struct PklEval {
     #[command(flatten)]
     pub(crate) modules: PklModules,
-    /// Write to this file; `%{moduleDir}`, `%{moduleName}` and `%{outputFormat}` stand for the module's
+    /// Write to this file; the path may contain `%{moduleDir}`, `%{moduleName}` and `%{outputFormat}`
     #[arg(short, long, value_name = "PATH")]
     pub(crate) output_path: Option<String>,
-    /// Write the files of `output.files` into this directory, and nowhere else
+    /// Write the files of `output.files` into this directory; none may lie outside it
     #[arg(short, long, value_name = "DIRECTORY", conflicts_with_all = ["output_path", "expression"])]
     pub(crate) multiple_file_output_path: Option<PathBuf>,
-    /// Print this expression's value instead, evaluated in the module
+    /// Evaluate this expression in the module and print its value instead
     #[arg(short = 'x', long, value_name = "EXPRESSION", allow_hyphen_values = true)]
     pub(crate) expression: Option<String>,
-    /// What stands between the outputs of two modules
+    /// The separator between the outputs of two modules
     #[arg(long, value_name = "TEXT", default_value = "---", allow_hyphen_values = true)]
     pub(crate) module_output_separator: String,
     #[command(flatten)]
@@ -67,10 +66,10 @@ pub(crate) struct PklEval {
 
 #[derive(Debug, Args)]
 pub(crate) struct PklTest {
-    /// Test modules; if there are none, those that the project names
+    /// The test modules [default: the project's `tests`]
     #[arg(value_name = "MODULE")]
     pub(crate) modules: Vec<String>,
-    /// The format that modules see as the one asked for
+    /// The output format that modules see
     #[arg(short, long, value_name = "FORMAT", hide = true)]
     pub(crate) format: Option<String>,
     #[command(flatten)]
@@ -84,30 +83,29 @@ pub(crate) struct PklTest {
 /// What comes of tests besides their report.
 #[derive(Debug, Args)]
 pub(crate) struct PklReports {
-    /// Write reports in the format of JUnit into this directory
+    /// Write JUnit reports into this directory
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) junit_reports: Option<PathBuf>,
-    /// Write one report on all modules instead of one for each
+    /// Write one report for all modules
     #[arg(long)]
     pub(crate) junit_aggregate_reports: bool,
-    /// What that report is called
+    /// The name of that report
     #[arg(long, value_name = "NAME")]
     pub(crate) junit_aggregate_suite_name: Option<String>,
-    /// Write the files of expected examples anew
+    /// Overwrite the files of expected examples
     #[arg(long)]
     pub(crate) overwrite: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct PklPackage {
-    /// Directories of projects, local dependencies among them; if there are none, the project of the working
-    /// directory
+    /// The projects' directories, including local dependencies [default: the current project]
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directories: Vec<PathBuf>,
-    /// Write into this directory; `%{name}` and `%{version}` stand for the package's
+    /// Write into this directory; the path may contain `%{name}` and `%{version}`
     #[arg(long, value_name = "PATH", default_value = ".out/%{name}@%{version}")]
     pub(crate) output_path: String,
-    /// Prepare a package although one of its version was published with other contents
+    /// Build a package even if this version was published with different contents
     #[arg(long)]
     pub(crate) skip_publish_check: bool,
     #[command(flatten)]
@@ -118,7 +116,7 @@ pub(crate) struct PklPackage {
 
 #[derive(Debug, Args)]
 pub(crate) struct PklResolve {
-    /// Directories of projects; if there are none, the project of the working directory
+    /// The projects' directories [default: the current project]
     #[arg(value_name = "DIRECTORY")]
     pub(crate) directories: Vec<PathBuf>,
     #[command(flatten)]
@@ -130,7 +128,7 @@ pub(crate) struct PklDownload {
     /// URIs of packages
     #[arg(value_name = "PACKAGE", required = true)]
     pub(crate) packages: Vec<String>,
-    /// Leave out what the packages depend on
+    /// Do not download the packages' dependencies
     #[arg(long)]
     pub(crate) no_transitive: bool,
     #[command(flatten)]
@@ -161,7 +159,7 @@ pub(crate) struct PklModules {
     /// The output's format: json, jsonnet, pcf, properties, plist, textproto, xml or yaml
     #[arg(short, long, value_name = "FORMAT")]
     pub(crate) format: Option<String>,
-    /// Say on standard error how long each module took
+    /// Print each module's evaluation time to standard error
     #[arg(long)]
     pub(crate) timings: bool,
 }
@@ -169,34 +167,34 @@ pub(crate) struct PklModules {
 /// What programs may read, and how long they may take.
 #[derive(Debug, Default, Args)]
 pub(crate) struct PklHost {
-    /// Regular expressions for modules' URIs, separated by commas
+    /// Allow only modules whose URIs match these regular expressions, separated by commas
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
     pub(crate) allowed_modules: Option<Vec<String>>,
-    /// Regular expressions for resources' URIs, separated by commas
+    /// Allow only resources whose URIs match these regular expressions, separated by commas
     #[arg(long, value_name = "PATTERNS", value_delimiter = ',')]
     pub(crate) allowed_resources: Option<Vec<String>>,
     /// Read only files below this directory
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) root_dir: Option<PathBuf>,
-    /// The directory that relative paths are in
+    /// The directory that relative paths start from
     #[arg(short, long, value_name = "DIRECTORY")]
     pub(crate) working_dir: Option<PathBuf>,
-    /// Directories and archives in which `modulepath:` URIs are searched
+    /// Directories and archives to search for `modulepath:` URIs
     #[arg(long, value_name = "PATHS", value_delimiter = ':')]
     pub(crate) module_path: Vec<PathBuf>,
-    /// An external property, read as `prop:NAME` (repeatable)
+    /// Set an external property, read as `prop:NAME` (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) property: Vec<Assignment>,
-    /// A variable, read as `env:NAME`, instead of those of the environment (repeatable)
+    /// Set a variable, read as `env:NAME`; the real environment is then hidden (repeatable)
     #[arg(short, long, value_name = "NAME=VALUE", value_parser = assignment, allow_hyphen_values = true)]
     pub(crate) env_var: Vec<Assignment>,
-    /// How many seconds a module may take
+    /// The time limit for each module, in seconds
     #[arg(short, long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) timeout: Option<u64>,
-    /// The directory that downloaded packages are kept in [default: `~/.pkl/cache`]
+    /// The cache directory for packages [default: `~/.pkl/cache`]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) cache_dir: Option<PathBuf>,
-    /// Keep downloaded packages nowhere
+    /// Do not cache packages
     #[arg(long)]
     pub(crate) no_cache: bool,
     /// Trust only the certificate authorities in this file or directory (repeatable)
@@ -208,10 +206,10 @@ pub(crate) struct PklHost {
     /// Hosts that are reached without the proxy, separated by commas
     #[arg(long, value_name = "HOSTS", value_delimiter = ',')]
     pub(crate) http_no_proxy: Option<Vec<String>>,
-    /// Ask for URLs that begin with TO instead of those that begin with FROM (repeatable)
+    /// Replace the prefix FROM with TO in requested URLs (repeatable)
     #[arg(long, value_name = "FROM=TO", value_parser = rewrite)]
     pub(crate) http_rewrite: Vec<(String, String)>,
-    /// Say where packages come from
+    /// Print where each package comes from
     #[arg(short, long)]
     pub(crate) verbose: bool,
     /// How `trace` prints values
@@ -223,10 +221,10 @@ pub(crate) struct PklHost {
     /// A process that reads the resources of a scheme (repeatable)
     #[arg(long, value_name = "SCHEME=COMMAND", value_parser = external_reader)]
     pub(crate) external_resource_reader: Vec<ExternalReader>,
-    /// Take `formae` packages from where their URIs say instead of from this program
+    /// Download `formae` packages from their URIs instead of using the built-in copy
     #[arg(long)]
     pub(crate) no_mirror: bool,
-    /// The module of a person's settings [default: `~/.pkl/settings.pkl`, if it is there]
+    /// The settings module [default: `~/.pkl/settings.pkl`, if it exists]
     #[arg(long, value_name = "MODULE")]
     pub(crate) settings: Option<String>,
 }
@@ -234,9 +232,9 @@ pub(crate) struct PklHost {
 /// How `trace` prints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum TraceMode {
-    /// A line each.
+    /// One line per value
     Compact,
-    /// Values over several lines.
+    /// Several lines per value
     Pretty,
 }
 
@@ -246,7 +244,7 @@ pub(crate) struct PklProject {
     /// The directory of the project [default: the nearest one above the working directory]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) project_dir: Option<PathBuf>,
-    /// Leave the settings of the `PklProject` out
+    /// Ignore the evaluator settings in `PklProject`
     #[arg(long)]
     pub(crate) omit_project_settings: bool,
     /// Evaluate without a project
@@ -259,10 +257,10 @@ pub(crate) struct PklFormat {
     /// Files and directories; `-` is standard input
     #[arg(value_name = "PATH")]
     pub(crate) paths: Vec<PathBuf>,
-    /// Write what differs back, and print the names of those files
+    /// Format the files in place, and print the names of those that changed
     #[arg(short, long)]
     pub(crate) write: bool,
-    /// Print only the names of the files that differ
+    /// Print only the names of the files that are not formatted
     #[arg(long, visible_alias = "names")]
     pub(crate) diff_name_only: bool,
     /// Print nothing
@@ -292,7 +290,7 @@ pub(crate) struct ExternalReader {
 fn external_reader(text: &str) -> Result<ExternalReader, String> {
     let (scheme, command) = text.split_once('=').ok_or("a reader is written `SCHEME=COMMAND`")?;
     if pkl_core::reader::scheme(&format!("{scheme}:")).is_none() {
-        return Err(format!("`{scheme}` is no scheme of URIs"));
+        return Err(format!("`{scheme}` is not a URI scheme"));
     }
     let words = shlex::split(command).ok_or("the command has a quote that does not end")?;
     let mut words = words.into_iter();
@@ -302,7 +300,7 @@ fn external_reader(text: &str) -> Result<ExternalReader, String> {
 
 /// Parses `FROM=TO`.
 fn rewrite(text: &str) -> Result<(String, String), String> {
-    let (from, to) = text.split_once('=').ok_or("a rewrite is written `FROM=TO`")?;
+    let (from, to) = text.split_once('=').ok_or("expected `FROM=TO`")?;
     for side in [from, to] {
         let host = side.strip_prefix("https://").or_else(|| side.strip_prefix("http://"));
         if !host.is_some_and(|host| host.ends_with('/') && !host.starts_with('/')) {

@@ -95,7 +95,7 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     if let Some(create) = route.create {
         all.push(
             command(create)
-                .arg(text("project-id", "The project; the credential's own if left out"))
+                .arg(text("project-id", "The project's id [default: the credential's project]"))
                 .args(property_flags(schema)),
         );
     }
@@ -103,7 +103,7 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     all.push(
         command(route.list)
             .args(page_flags())
-            .args(filters.map(|filter| text(&kebab(filter), "Only those with this")))
+            .args(filters.map(|filter| text(&kebab(filter), "List only the items with this value")))
             .args(parent_flag(route)),
     );
     all.push(command(route.get).args(id_flags(route)).args(parent_flag(route)));
@@ -112,7 +112,7 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     }
     if let Some(delete) = route.delete {
         let force = Arg::new("force").long("force").action(ArgAction::SetTrue);
-        let force = route.force.then(|| force.help("Take its dependents along"));
+        let force = route.force.then(|| force.help("Also delete the objects that depend on it"));
         all.push(command(delete).args(id_flags(route)).args(parent_flag(route)).args(force));
     }
     let act = |action: &RestAction| {
@@ -127,8 +127,8 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
 /// Which page of a list.
 fn page_flags() -> [Arg; 2] {
     [
-        text("limit", "How many to show, at most 100").value_name("N"),
-        text("offset", "How many to pass over").value_name("N"),
+        text("limit", "Show at most this many, up to 100").value_name("N"),
+        text("offset", "Skip this many").value_name("N"),
     ]
 }
 
@@ -138,13 +138,11 @@ fn command(operation: &str) -> Command {
     Command::new(name).about(about)
 }
 
-/// What a command does, from its name: `create-ai-provider` is "Make an AI provider".
+/// What a command does, from its name: `create-ai-provider` is "Create an AI provider".
 fn about(name: &str) -> String {
     let (verb, object) = name.split_once('-').unwrap_or((name, ""));
     let verb = match verb {
-        "create" => "Make".to_owned(),
         "get" => "Show".to_owned(),
-        "update" => "Change".to_owned(),
         verb => capitalised(verb),
     };
     let words: Vec<&str> = object.split('-').map(spelled).collect();
@@ -186,7 +184,7 @@ fn is_parent(route: &RestRoute, property: &str) -> bool {
 fn parent_flag(route: &RestRoute) -> Option<Arg> {
     let parent = route.parent?;
     let flag = Arg::new(format!("property.{}", parent.property)).long(kebab(parent.property));
-    Some(flag.value_name("ID").help("Whose").required(true))
+    Some(flag.value_name("ID").help("The id of the parent object").required(true))
 }
 
 /// The call of a parsed command, if it is one of a resource type.
@@ -248,8 +246,8 @@ fn text(name: &str, help: &str) -> Arg {
 
 fn id_flags(route: &RestRoute) -> [Arg; 2] {
     let flag = kebab(route.id_param);
-    let by_flag = Arg::new("by-flag").long(flag).visible_alias("id").value_name("ID").help("Which one");
-    let by_place = Arg::new("by-place").value_name("ID").help("Which one").conflicts_with("by-flag");
+    let by_flag = Arg::new("by-flag").long(flag).visible_alias("id").value_name("ID").help("The object's id");
+    let by_place = Arg::new("by-place").value_name("ID").help("The object's id").conflicts_with("by-flag");
     [by_place.required_unless_present("by-flag"), by_flag]
 }
 
@@ -276,7 +274,7 @@ fn action_flags(action: &RestAction) -> Vec<Arg> {
         ActionBody::Nothing => Vec::new(),
         ActionBody::Texts => {
             let flag = Arg::new(TEXTS).long(action.path).value_name("JSON").required(true);
-            vec![flag.help("An object of texts by name")]
+            vec![flag.help("A JSON object of strings")]
         }
         ActionBody::Fields(fields) => {
             let flag = |field: &ActionField| {
@@ -396,10 +394,10 @@ mod tests {
     #[test]
     fn a_command_says_in_a_sentence_what_it_does() {
         let said = [
-            ("create-ai-provider", "Make an AI provider"),
+            ("create-ai-provider", "Create an AI provider"),
             ("list-api-keys", "List API keys"),
             ("get-memory-entry", "Show a memory entry"),
-            ("update-file-metadata", "Change file metadata"),
+            ("update-file-metadata", "Update file metadata"),
             ("get-actor-tags", "Show actor tags"),
             ("run-eval", "Run an eval"),
             ("purge-trace-content", "Purge trace content"),

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 /// The project, and the format of the answer.
 #[derive(Debug, Args)]
 pub(crate) struct StateScope {
-    /// The project
+    /// The project's id
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
@@ -31,7 +31,7 @@ pub(crate) struct StateApproval {
 pub(crate) enum State {
     /// List managed resources
     List {
-        /// Only the resources of this stack
+        /// List only the resources of this stack
         #[arg(long, value_name = "STACK")]
         stack: Option<String>,
         /// List the resources of this formation
@@ -40,7 +40,7 @@ pub(crate) enum State {
         #[command(flatten)]
         scope: StateScope,
     },
-    /// Show a resource as the state has it
+    /// Show a resource's entry in the state
     Show {
         /// LABEL, STACK/LABEL or STACK/TYPE/LABEL
         resource: String,
@@ -94,7 +94,7 @@ impl State {
 
 #[derive(Debug, Args)]
 pub(crate) struct ShowOutput {
-    /// Print only this output's value: a string as it is, anything else as JSON
+    /// Print only this output's value: a string without quotes, anything else as JSON
     pub(crate) name: Option<String>,
     /// The stack or formation; needed only if several have outputs
     #[arg(long, visible_alias = "name", value_name = "STACK")]

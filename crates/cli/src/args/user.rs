@@ -20,7 +20,7 @@ pub(crate) struct Credentials {
     /// The name to log in with
     #[arg(long, value_name = "NAME")]
     pub(crate) username: String,
-    /// The password; `-`, or leaving it out, takes it from standard input
+    /// The password; it is read from standard input if this is `-` or omitted
     #[arg(long, value_name = "PASSWORD", allow_hyphen_values = true, value_parser = secret)]
     pub(crate) password: Option<Secret<String>>,
 }
@@ -55,14 +55,14 @@ impl UserId {
 pub(crate) struct AttachUserPolicies {
     #[command(flatten)]
     pub(crate) user: UserId,
-    /// A policy's id, in place of those attached; repeat it for several, leave it out for none
+    /// A policy's id (repeatable). The list replaces the attached policies; omit it to detach all
     #[arg(long = "policy-id", value_name = "ID")]
     pub(crate) policy_ids: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListAuditEntries {
-    /// Only those of this project
+    /// List only the entries of this project
     #[arg(long, value_name = "ID")]
     pub(crate) project_id: Option<String>,
     #[command(flatten)]
