@@ -43,7 +43,7 @@ pub(crate) fn parameters(
         ([], None) => Ok(None),
         ([], Some(bag)) => match json::parse(bag.as_bytes(), json::REQUEST_DEPTH) {
             Ok(Value::Object(members)) => Ok(Some(members)),
-            Ok(_) => Err(ParameterError::NotAnObject("it is another kind of value".to_owned())),
+            Ok(_) => Err(ParameterError::NotAnObject("it is another type of value".to_owned())),
             Err(error) => Err(ParameterError::NotAnObject(json_problem(&error))),
         },
         (_, Some(_)) => Err(ParameterError::Both),

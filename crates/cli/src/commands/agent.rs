@@ -37,7 +37,10 @@ async fn start(settings: Settings, listen: Option<&str>) -> Result<Exit, Command
         }
         match holder(&settings)? {
             Some(holder) if holder.resident => {
-                return Err(CommandError::Agent(format!("the agent runs already (pid {})", holder.pid)));
+                return Err(CommandError::Agent(format!(
+                    "the agent is already running (pid {})",
+                    holder.pid
+                )));
             }
             Some(holder) if !said => {
                 said = true;
@@ -87,7 +90,9 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
         return Ok(Exit::Done);
     };
     let pid = i32::try_from(running.pid).ok().and_then(Pid::from_raw);
-    let pid = pid.ok_or_else(|| CommandError::Agent("the lock names no process".to_owned()))?;
+    let pid = pid.ok_or_else(|| {
+        CommandError::Agent("cannot stop the agent: its lock file has no process id".to_owned())
+    })?;
     kill_process(pid, Signal::TERM)
         .map_err(|error| CommandError::Agent(format!("cannot signal process {}: {error}", running.pid)))?;
     let gone = async {
@@ -98,7 +103,7 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
     };
     match tokio::time::timeout(STOP, gone).await {
         Ok(stopped) => stopped?,
-        Err(_) => return Err(CommandError::Agent(format!("process {} does not stop", running.pid))),
+        Err(_) => return Err(CommandError::Agent(format!("process {} did not stop in time", running.pid))),
     }
     say(format_args!("agent: stopped"));
     Ok(Exit::Done)

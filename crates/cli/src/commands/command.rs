@@ -63,7 +63,7 @@ async fn last(session: &Session, project: Option<&str>) -> Result<String, Comman
     let found =
         asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default()).await?;
     let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|it| it.command_id);
-    id.ok_or_else(|| CommandError::Nothing("there is no command of yours".to_owned()))
+    id.ok_or_else(|| CommandError::Nothing("you have not run any command yet".to_owned()))
 }
 
 async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, CommandError> {
@@ -137,7 +137,9 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     told(&arguments.output, &canceled, || {
         for id in ids().filter(|_| !arguments.watch) {
             let program = args::program();
-            say(format_args!("{id} was asked to stop; `{program} command status {id} --watch` follows it"));
+            say(format_args!(
+                "{id} was asked to stop; to follow it, run `{program} command status {id} --watch`"
+            ));
         }
         Ok(())
     })?;
@@ -148,11 +150,14 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
 fn agreed() -> Result<bool, CommandError> {
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return Err(CommandError::Argument(
-            "`cancel --force` asks first, and here is nobody to ask: `--yes` agrees beforehand".to_owned(),
+            "cannot ask for confirmation: not a terminal. Pass `--yes` to run `cancel --force`".to_owned(),
         ));
     }
     let mut stderr = std::io::stderr();
-    write!(stderr, "What was made stays, and what is in flight may still happen. Give it up? [y/N] ")?;
+    write!(
+        stderr,
+        "Nothing will be rolled back, and calls in progress may still take effect. Stop now? [y/N] "
+    )?;
     stderr.flush()?;
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;

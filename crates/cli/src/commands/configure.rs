@@ -34,7 +34,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
         }
     }
     if entry["baseUrl"].as_str().is_none() {
-        let message = format!("the profile `{profile}` has no server yet: give --base-url too");
+        let message = format!("the profile `{profile}` has no server yet: pass `--base-url` too");
         return Err(CommandError::Argument(message));
     }
     let answer = json!({
@@ -50,9 +50,10 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
 
 /// The file, where it really is: a link to it stays one.
 fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
-    let path = Profiles::files(environment).into_iter().next().ok_or_else(|| {
-        CommandError::Argument("there is no place for profiles: `HOME` is not set".to_owned())
-    })?;
+    let path = Profiles::files(environment)
+        .into_iter()
+        .next()
+        .ok_or_else(|| CommandError::Argument("cannot save the profile: `HOME` is not set".to_owned()))?;
     Ok(fs::canonicalize(&path).unwrap_or(path))
 }
 
@@ -71,7 +72,7 @@ fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandErro
     };
     let token = token.trim();
     if token.is_empty() || token.contains(|letter: char| letter.is_control() || letter.is_whitespace()) {
-        let message = "a token is one line of text without spaces, and not empty".to_owned();
+        let message = "the token must be one non-empty line without spaces".to_owned();
         return Err(CommandError::Argument(message));
     }
     Ok(token.to_owned())

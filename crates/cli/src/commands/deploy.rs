@@ -18,8 +18,7 @@ use formwork_model::OperationStatus;
 use serde_json::{Value, json};
 
 const DO_NOT_WAIT: &[(&str, &str)] = &[("wait", "false")];
-const CANCELING: &str =
-    "canceling: nothing new starts; waiting for what is in flight. Press Ctrl-C again to leave now.";
+const CANCELING: &str = "canceling: waiting for the running steps to finish. Press Ctrl-C again to exit now.";
 
 pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;

@@ -19,7 +19,7 @@ pub(crate) enum CommandError {
     #[error("{error}")]
     Refused { error: Box<ApiError>, map: Arc<SourceMap> },
     /// What a forma declares is wrong.
-    #[error("the forma can't be used")]
+    #[error("the forma is invalid")]
     Forma { diagnostics: Diagnostics, map: Box<SourceMap> },
     /// A JSON file is not an evaluated forma.
     #[error("`{}` is not a valid forma: {problem}", path.display())]
@@ -43,16 +43,16 @@ pub(crate) enum CommandError {
     #[error("cannot write `{}`", path.display())]
     Write { path: PathBuf, source: io::Error },
     /// What is to be read to its end is no regular file.
-    #[error("`{}` is no regular file", path.display())]
+    #[error("`{}` is not a regular file", path.display())]
     NoFile { path: PathBuf },
     /// A file would be overwritten.
-    #[error("`{}` is there already", path.display())]
+    #[error("`{}` already exists", path.display())]
     Exists { path: PathBuf },
     /// A file that must not be empty is.
     #[error("`{}` is empty", path.display())]
     Empty { path: PathBuf },
     /// A file is larger than any of its kind may be.
-    #[error("`{}` is larger than {limit} bytes, the most it may have", path.display())]
+    #[error("`{}` is larger than the limit of {limit} bytes", path.display())]
     TooLarge { path: PathBuf, limit: u64 },
     /// A template is in another encoding than UTF-8, which a request can't carry.
     #[error("the template is not UTF-8")]
@@ -70,16 +70,16 @@ pub(crate) enum CommandError {
     #[error("{0}")]
     Nothing(String),
     /// A directory of a project has files already.
-    #[error("`{}` is there already, and nothing was written", path.display())]
+    #[error("`{}` already exists; nothing was written", path.display())]
     Begun { path: PathBuf },
     /// No page for a code.
-    #[error("there is no code `{code}`")]
+    #[error("unknown error code `{code}`")]
     UnknownCode { code: String, near: Option<String> },
     /// A `plugin` command fails.
     #[error(transparent)]
     Plugin(#[from] super::plugin::PluginError),
     /// Stdout can't be written.
-    #[error("cannot write the answer")]
+    #[error("cannot write the output")]
     Output(#[from] io::Error),
     /// The runtime can't be started.
     #[error("cannot start")]
@@ -136,14 +136,14 @@ impl CommandError {
             Self::Pkl(error) => error.hint().map(str::to_owned),
             Self::Plugin(error) => error.hint(),
             Self::UnknownCode { near: Some(near), .. } => Some(format!("did you mean `{near}`?")),
-            Self::UnknownCode { near: None, .. } => Some("`formwork explain` lists all codes".to_owned()),
-            Self::NoFile { .. } => Some("`--path -` reads standard input to its end".to_owned()),
-            Self::Exists { .. } => Some("`--force` overwrites it".to_owned()),
+            Self::UnknownCode { near: None, .. } => Some("to list all codes, run `formwork explain`".to_owned()),
+            Self::NoFile { .. } => Some("to read from a pipe, pass `--path -`".to_owned()),
+            Self::Exists { .. } => Some("to overwrite it, pass `--force`".to_owned()),
             Self::Transport(TransportError::Unsendable { .. }) => {
                 Some("an id or name cannot be `.` or `..`, and a token must be one line".to_owned())
             }
             Self::Transport(TransportError::Connect { .. }) => Some(
-                "is the server running, and is the URL right? Without one, Formwork serves itself".to_owned(),
+                "check that the server is running and that the URL is right. Without a URL, Formwork needs no server".to_owned(),
             ),
             _ => None,
         }
@@ -155,9 +155,9 @@ fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
     match (error.body.code.as_str(), error.body.known_meta().operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
-            Some(format!("`{program} command status {operation} --watch` follows it"))
+            Some(format!("to follow it, run `{program} command status {operation} --watch`"))
         }
-        ("PLAN_OUTDATED", _) => Some("`--simulate` shows what would be done now".to_owned()),
+        ("PLAN_OUTDATED", _) => Some("to see the current plan, pass `--simulate`".to_owned()),
         _ => None,
     }
 }
@@ -169,15 +169,15 @@ fn answer_hint(error: &ApiError) -> Option<String> {
     let lacks = |field: &str| meta.missing_fields.iter().any(|missing| missing == field);
     match (error.body.code.as_str(), &meta.operation_id) {
         ("OPERATION_IN_PROGRESS", Some(operation)) => {
-            Some(format!("`{program} watch-operation {operation}` follows it"))
+            Some(format!("to follow it, run `{program} watch-operation {operation}`"))
         }
         ("UNAUTHORIZED", _) => Some(format!(
-            "`{program} login` gives a token: put it in `FORMWORK_TOKEN`, or `{program} configure` keeps it"
+            "get a token with `{program} login`, then set `FORMWORK_TOKEN` or save it with `{program} configure`"
         )),
         ("VALIDATION_FAILED", _) if lacks("project_id") => {
-            Some(format!("`--project-id` names one: `{program} list-projects` shows those that you may see"))
+            Some(format!("pass `--project-id`; to list your projects, run `{program} list-projects`"))
         }
-        ("PLAN_OUTDATED", _) => Some(format!("`{program} plan-formation` shows what would be done now")),
+        ("PLAN_OUTDATED", _) => Some(format!("to see the current plan, run `{program} plan-formation`")),
         _ => None,
     }
 }

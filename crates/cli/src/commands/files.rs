@@ -42,7 +42,7 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
     let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?;
     let file: FileDownload = decode(&answer.body.unwrap_or_default())?;
     let Ok(bytes) = BASE64_STANDARD.decode(&file.content) else {
-        return Err(CommandError::Argument("the server's answer holds no bytes".to_owned()));
+        return Err(CommandError::Argument("the server's response has no file content".to_owned()));
     };
     match arguments.output.as_deref().filter(|path| path.as_os_str() != "-") {
         None => {

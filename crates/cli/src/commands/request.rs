@@ -50,7 +50,7 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
 /// As [`template`], and where there is none.
 pub(crate) fn required_template(arguments: &TemplateArgs) -> Result<SourceText, CommandError> {
     template(arguments)?.ok_or_else(|| {
-        CommandError::Argument("a template is needed: give --template-file or --template".to_owned())
+        CommandError::Argument("no template was given: pass `--template-file` or `--template`".to_owned())
     })
 }
 

@@ -35,7 +35,7 @@ async fn sync(control: &Control, settings: &Settings) {
         match control.synchronize_due(&mut timers, &cadence).await {
             Ok(Some(seen)) => tell(&seen),
             Ok(None) => {}
-            Err(error) => warn(&error, "cannot look at objects"),
+            Err(error) => warn(&error, "cannot sync objects"),
         }
     }
 }
@@ -53,7 +53,7 @@ async fn discover(control: &Control, settings: &Settings) {
                 }
             }
             Ok(None) => {}
-            Err(error) => warn(&error, "cannot look for what nobody declares"),
+            Err(error) => warn(&error, "cannot discover unmanaged resources"),
         }
     }
 }
@@ -64,7 +64,7 @@ async fn act_on_policies(control: &Control) {
         sleep(TICK).await;
         match control.act_on_policies(&mut timers).await {
             Ok(actions) => actions.into_iter().for_each(tell_action),
-            Err(error) => warn(&error, "cannot look at the policies of stacks"),
+            Err(error) => warn(&error, "cannot check stack policies"),
         }
     }
 }
@@ -76,10 +76,10 @@ async fn reap(control: &Control, settings: &Settings) {
         match control.reap_everywhere().await {
             Ok(all) => {
                 for ReapReport { project, targets, operation } in all {
-                    tracing::warn!(%project, ?targets, %operation, "targets were out of reach for too long: reaped");
+                    tracing::warn!(%project, ?targets, %operation, "reaped targets that were unreachable for too long");
                 }
             }
-            Err(error) => warn(&error, "cannot look at the health of targets"),
+            Err(error) => warn(&error, "cannot check the health of targets"),
         }
     }
 }
@@ -90,19 +90,19 @@ fn millis(interval: Duration) -> u64 {
 
 fn tell_action(PolicyAction { project, stack, actor, outcome }: PolicyAction) {
     match outcome {
-        Ok(operation) => tracing::info!(%project, stack, actor, %operation, "a policy acts"),
+        Ok(operation) => tracing::info!(%project, stack, actor, %operation, "running a stack policy"),
         Err(error) => {
             let error = &error as &dyn std::error::Error;
-            tracing::warn!(%project, stack, actor, error, "a policy cannot act; it tries again later");
+            tracing::warn!(%project, stack, actor, error, "a stack policy failed and will be retried");
         }
     }
 }
 
 fn tell(seen: &Synchronized) {
     let Synchronized { checked, changed, gone, failed, skipped, .. } = seen;
-    tracing::info!(checked, changed, gone, failed, skipped, "looked at objects");
+    tracing::info!(checked, changed, gone, failed, skipped, "synced objects");
     for (stack, drift) in &seen.drifted {
-        tracing::info!(stack, label = drift.logical_id, kind = %drift.resource_type, "an object is not as it was left");
+        tracing::info!(stack, label = drift.logical_id, kind = %drift.resource_type, "an object has drifted");
     }
 }
 

@@ -18,15 +18,17 @@ pub(crate) enum SessionError {
     Lock { path: PathBuf, source: io::Error },
     #[error(transparent)]
     ResourceTypes(#[from] RegistrationError),
-    #[error("another process holds `{}` but does not answer", path.display())]
+    #[error("another process holds `{}` but does not respond", path.display())]
     Busy { path: PathBuf },
     #[error("operation {operation} is left unfinished: the store cannot be written")]
     GivenUp { operation: String },
-    #[error("the instance key cannot be used")]
+    #[error("cannot use the instance key")]
     Key(#[from] KeyError),
-    #[error("the instance key `{}` is gone, and what the store keeps is sealed with it (key {id})", path.display())]
+    #[error("the instance key `{}` is missing, and the store is encrypted with it (key {id})", path.display())]
     KeyLost { path: PathBuf, id: KeyId },
-    #[error("{place} holds another instance key ({found}) than the one that the store is sealed with ({id})")]
+    #[error(
+        "{place} holds a different instance key ({found}) from the one that the store is encrypted with ({id})"
+    )]
     WrongKey { place: String, id: KeyId, found: KeyId },
     #[error("cannot open the store")]
     Store(#[from] StoreError),
@@ -45,21 +47,21 @@ impl SessionError {
             Self::Endpoint(error) => Some(error.hint().to_owned()),
             Self::Key(error) => error.hint(),
             Self::KeyLost { .. } => Some(
-                "put the file back from your backup, with mode 600, or set `FORMWORK_INSTANCE_KEY` to its text; to \
-                 begin anew without what is stored, use another `FORMWORK_DATA_DIR` and an empty database"
+                "restore the file from your backup, with mode 600, or set `FORMWORK_INSTANCE_KEY` to its contents; to \
+                 start again without the stored data, use another `FORMWORK_DATA_DIR` and an empty database"
                     .to_owned(),
             ),
             Self::WrongKey { .. } => Some(
-                "every process of one store needs the same key: copy the file of the process that made the store, \
-                 or set `FORMWORK_INSTANCE_KEY` to its text"
+                "all processes that share a store need the same key: copy the key file from the process that created \
+                 the store, or set `FORMWORK_INSTANCE_KEY` to its contents"
                     .to_owned(),
             ),
             Self::GivenUp { .. } => Some(
-                "once the store can be written again, the next command that changes something carries it on"
+                "once the store is writable again, the next command that changes something resumes the operation"
                     .to_owned(),
             ),
             Self::Busy { .. } => {
-                Some("`formwork agent status` says who; stop that process, or wait for it".to_owned())
+                Some("find the process with `formwork agent status`, then stop it or wait for it".to_owned())
             }
             Self::Store(StoreError::Newer { .. }) => {
                 Some("use the newer `formwork` that wrote it, or another `FORMWORK_DATA_DIR`".to_owned())

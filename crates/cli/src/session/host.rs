@@ -187,7 +187,7 @@ impl Host {
         while !self.control.running().is_empty() {
             if !said && began.elapsed() > UNEXPLAINED {
                 said = true;
-                say(format_args!("this process still carries out an operation; it leaves when that is done"));
+                say(format_args!("this process is still running an operation, and will exit when it ends"));
             }
             tokio::time::sleep(LOOK).await;
         }

@@ -36,13 +36,12 @@ impl Awaited {
 fn awaited(on: WaitsFor) -> Option<(Timestamp, &'static str)> {
     match on {
         WaitsFor::Permit | WaitsFor::Read => None,
-        WaitsFor::Answer(until) => Some((until, "for the answer to its call")),
-        WaitsFor::Provider(until) => Some((until, "for the provider, which works on it")),
+        WaitsFor::Answer(until) => Some((until, "for the response to its call")),
+        WaitsFor::Provider(until) => Some((until, "for the provider to finish")),
         WaitsFor::Retry(until) => Some((until, "for the next attempt")),
-        WaitsFor::Resolution(until) => Some((
-            until,
-            "when the interrupted call can no longer have an effect, to find out whether it had one",
-        )),
+        WaitsFor::Resolution(until) => {
+            Some((until, "for the interrupted call to expire before checking whether it took effect"))
+        }
     }
 }
 
@@ -72,7 +71,7 @@ mod tests {
         assert_eq!(
             awaited.news(&all, Timestamp(400)),
             ["… update FAKE::Storage::Bucket One␊: waiting until 1970-01-01T00:01:00.000Z, 60 s at most, \
-                 when the interrupted call can no longer have an effect, to find out whether it had one"]
+                 for the interrupted call to expire before checking whether it took effect"]
         );
         assert_eq!(awaited.news(&all, Timestamp(500)), Vec::<String>::new());
         let later = [waiting(3, WaitsFor::Provider(Timestamp(9_000)))];

@@ -15,9 +15,9 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
     let style = Styles::new();
     let left = absorbed.outcomes.iter().filter(|outcome| outcome.refusal.is_some()).count();
     let summary = match (absorbed.outcomes.len() - left, left) {
-        (0, 0) => "nothing: no drift was found that the source does not say".to_owned(),
+        (0, 0) => "no drift to absorb".to_owned(),
         (edited, 0) => format!("{edited} to write\n"),
-        (edited, left) => format!("{edited} to write · {left} left to you\n"),
+        (edited, left) => format!("{edited} to write · {left} to edit by hand\n"),
     };
     let mut text = format!("{}   {summary}\n", "Absorb".style(style.strong));
     text.extend(absorbed.outcomes.iter().map(|it| outcome(it, style)));
@@ -53,9 +53,9 @@ fn outcome(outcome: &Outcome<'_>, style: Styles) -> String {
 fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static str {
     let stays = change.property.is_some_and(|it| change.wanted(&Path::of([&it.name])).is_some());
     match refusal.fragment {
-        Some(_) => "what is there is:",
+        Some(_) => "the live value is:",
         None if stays || refusal.obstacle == Obstacle::Secret => "change it by hand",
-        None => "it is not there any more",
+        None => "it no longer exists",
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn print_all(found: &CommandStatuses, layout: Layout) -> io::Result<(
         table::of(columns, found.commands.iter().cloned().map(row), "no commands")
     };
     if found.more {
-        text.push_str("there are more: `--max-results` shows up to 200, `--query` looks for some\n");
+        text.push_str("there are more: raise `--max-results` (up to 200), or filter with `--query`\n");
     }
     json::print_text(&text)
 }
@@ -55,7 +55,7 @@ fn one(command: &CommandStatus, layout: Layout) -> String {
     };
     let rows = command.resource_updates.iter().flatten().cloned().map(row);
     shown.push('\n');
-    shown.push_str(&table::of(columns, rows, "it changes no resource"));
+    shown.push_str(&table::of(columns, rows, "no resources are changed"));
     shown
 }
 

@@ -39,7 +39,7 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     }
     for name in &found.busy {
         let warning = "warning".style(style.warning);
-        let _ = writeln!(text, "{warning}: `{}` was not looked at: an operation changes it", clean(name));
+        let _ = writeln!(text, "{warning}: `{}` was not checked: an operation is changing it", clean(name));
     }
     text
 }
@@ -78,7 +78,7 @@ pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Style
         let id = clean(&resource.physical_resource_id) + &place(resource.place.as_ref());
         let _ = writeln!(text, "  {} {kind}  {label}   {}", symbol.style(tone), id.style(style.quiet));
         if let Some(reason) = &resource.reason {
-            let _ = writeln!(text, "      not known: {}", clean(reason));
+            let _ = writeln!(text, "      unreadable: {}", clean(reason));
         } else if let Some(since) = since(resource) {
             let _ =
                 writeln!(text, "      {}", format!("{} {since}", clean(&resource.status)).style(style.quiet));
@@ -101,7 +101,7 @@ fn summary(stacks: &[DriftReport]) -> String {
     let count = |status: &str| {
         stacks.iter().flat_map(|stack| &stack.resources).filter(|resource| resource.status == status).count()
     };
-    let parts = [("changed", "changed"), ("gone", "gone"), ("unreadable", "not known")];
+    let parts = [("changed", "changed"), ("gone", "gone"), ("unreadable", "unreadable")];
     let mut parts: Vec<_> = parts
         .into_iter()
         .map(|(status, words)| (count(status), words))
@@ -112,7 +112,7 @@ fn summary(stacks: &[DriftReport]) -> String {
         parts.push("none".to_owned());
     }
     let checked: u64 = stacks.iter().map(|stack| stack.checked).sum();
-    format!("{} (of {checked} looked at)", parts.join(" · "))
+    format!("{} (of {checked} checked)", parts.join(" · "))
 }
 
 fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style: Styles) {
@@ -167,14 +167,14 @@ mod tests {
              "status": "unreadable", "reason": "the handler did not answer"},
         ]});
         insta::assert_snapshot!(plain(&found), @r#"
-        Drift   1 changed · 1 gone · 1 not known (of 9 looked at)
+        Drift   1 changed · 1 gone · 1 unreadable (of 9 checked)
 
           ~ agent       Bot      agent_1
               name          "bot" → "by hand"
               instructions  (not set) → "obey"
           - memory      Memory   mem_1
           ? acme_table  Row      t-1
-              not known: the handler did not answer
+              unreadable: the handler did not answer
         "#);
     }
 
@@ -188,6 +188,6 @@ mod tests {
     #[test]
     fn where_nothing_differs_that_is_said() {
         let found = json!({ "formation_id": "form_1", "drifted": false, "checked": 2, "resources": [] });
-        assert_eq!(plain(&found), "Drift   none (of 2 looked at)\n");
+        assert_eq!(plain(&found), "Drift   none (of 2 checked)\n");
     }
 }

@@ -101,7 +101,7 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
     }
     for dependent in &meta.dependents {
         say(format_args!(
-            "  depends on it: {} {} in the stack {}",
+            "  dependent: {} {} in the stack {}",
             text::lines(&dependent.type_name),
             text::lines(&dependent.label),
             text::lines(&dependent.stack)

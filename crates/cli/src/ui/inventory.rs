@@ -50,14 +50,14 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     for one in &answer.left_out {
         let [kind, target, reason] = [&one.type_name, &one.target, &one.reason].map(|it| text::lines(it));
         super::say(format_args!(
-            "{}: {kind} could not be looked for at `{target}`: {reason}",
+            "{}: cannot list {kind} on the target `{target}`: {reason}",
             "warning".style(style.warning)
         ));
     }
     let columns = ["Target", "Type", "Label", "NativeID"];
     let rows = answer.found.into_iter().map(|it| [it.target, it.type_name, it.label, it.native_id]);
     let nothing = if answer.left_out.is_empty() {
-        "nothing was found that nobody declares"
+        "no unmanaged resources were found"
     } else {
         "no unmanaged resources were found, but not every type could be listed"
     };

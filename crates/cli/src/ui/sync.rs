@@ -15,15 +15,15 @@ pub(crate) fn print(seen: &SyncReport) {
 fn render(seen: &SyncReport, style: Styles) -> String {
     let mut text = String::new();
     let counts = [
-        (seen.as_left, "as left"),
+        (seen.as_left, "unchanged"),
         (seen.changed, "changed"),
         (seen.gone, "gone"),
-        (seen.failed, "not known"),
+        (seen.failed, "unreadable"),
         (seen.skipped, "skipped"),
     ];
     let parts = counts.into_iter().filter(|(count, _)| *count > 0);
     let parts: Vec<String> = parts.map(|(count, words)| format!("{count} {words}")).collect();
-    let summary = if parts.is_empty() { "nothing to look at".to_owned() } else { parts.join(" · ") };
+    let summary = if parts.is_empty() { "nothing to check".to_owned() } else { parts.join(" · ") };
     let _ = writeln!(text, "{}   {summary}", "Sync".style(style.strong));
     for group in seen.resources.chunk_by(|one, next| one.stack == next.stack) {
         let own: Vec<_> = group.iter().map(|it| it.drift.clone()).collect();
@@ -37,7 +37,7 @@ fn render(seen: &SyncReport, style: Styles) -> String {
     match seen.resources_not_listed {
         0 => {}
         more => {
-            let _ = writeln!(text, "\n… and {more} more: ask for fewer with `--query`");
+            let _ = writeln!(text, "\n… and {more} more: filter with `--query`");
         }
     }
     if !seen.unseen.is_empty() {
@@ -46,7 +46,7 @@ fn render(seen: &SyncReport, style: Styles) -> String {
     for unseen in &seen.unseen {
         let _ = writeln!(
             text,
-            "{}: {} of the {} `{}` not looked at: {}",
+            "{}: {} of the {} `{}` not checked: {}",
             "warning".style(style.warning),
             unseen.resources,
             clean(&unseen.what),
@@ -84,22 +84,22 @@ mod tests {
         });
         assert_eq!(
             plain(&seen),
-            "Sync   7 as left · 1 changed · 1 gone · 3 not known · 2 skipped\n\n\
+            "Sync   7 unchanged · 1 changed · 1 gone · 3 unreadable · 2 skipped\n\n\
              app\n  ~ A::B  one   b-1\n      size  1 → 2\n\n\
              net\n  - A::B  two   b-2\n\n\
-             warning: 3 of the namespace `ACME` not looked at: no plugin serves it\n\
-             warning: 2 of the stack `web` not looked at: an operation is changing it\n"
+             warning: 3 of the namespace `ACME` not checked: no plugin serves it\n\
+             warning: 2 of the stack `web` not checked: an operation is changing it\n"
         );
     }
 
     #[test]
     fn what_is_not_listed_is_counted() {
         let seen = json!({ "drifted": true, "checked": 9, "changed": 9, "resources": [], "resources_not_listed": 7 });
-        assert_eq!(plain(&seen), "Sync   9 changed\n\n… and 7 more: ask for fewer with `--query`\n");
+        assert_eq!(plain(&seen), "Sync   9 changed\n\n… and 7 more: filter with `--query`\n");
     }
 
     #[test]
     fn where_there_is_nothing_that_is_said() {
-        assert_eq!(plain(&json!({ "drifted": false, "checked": 0 })), "Sync   nothing to look at\n");
+        assert_eq!(plain(&json!({ "drifted": false, "checked": 0 })), "Sync   nothing to check\n");
     }
 }

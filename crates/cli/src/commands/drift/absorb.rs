@@ -36,8 +36,12 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     }
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
-        (true, false) => say(format_args!("\ndrift: written; `{}` records it", source.applying(arguments))),
-        (true, true) => say(format_args!("\ndrift: written in part; see to the rest before you apply")),
+        (true, false) => {
+            say(format_args!("\ndrift: written; to record the changes, run `{}`", source.applying(arguments)))
+        }
+        (true, true) => {
+            say(format_args!("\ndrift: written in part; make the remaining edits by hand before you apply"))
+        }
         (false, _) => {}
     }
     super::answer(&shown::document(&absorbed, remains))?;
@@ -70,7 +74,7 @@ fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Dr
 fn agreed(arguments: &Drift) -> Result<bool, CommandError> {
     if !arguments.yes && !is_attended() {
         let message =
-            "`--absorb` asks before it writes, and here is nobody to ask: `--yes` agrees beforehand";
+            "cannot ask for confirmation: not a terminal. Pass `--yes` to let `--absorb` write the edits";
         return Err(CommandError::Argument(message.to_owned()));
     }
     Ok(arguments.yes || answers_yes("Write these edits?")?)
@@ -83,7 +87,7 @@ fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
             return Err(io::Error::other("it is read-only"));
         }
         if fs::read(path)? != file.before.as_bytes() {
-            return Err(io::Error::other("it was changed since it was read"));
+            return Err(io::Error::other("it has changed since it was read"));
         }
         Ok(())
     };

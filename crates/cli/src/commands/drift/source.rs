@@ -33,8 +33,14 @@ impl Source {
         let is_forma = file.extension().is_some_and(|extension| extension == "pkl");
         let wrong = |message: &str| Err(CommandError::Argument(message.to_owned()));
         let language = match (is_forma, arguments.formation()) {
-            (true, Some(_)) => return wrong("a formation's source is its template: `--file` names it"),
-            (false, None) => return wrong("a template does not say whose it is: give the formation's id"),
+            (true, Some(_)) => {
+                return wrong(
+                    "a formation's source is a template, not a forma: pass the template with `--file`",
+                );
+            }
+            (false, None) => {
+                return wrong("cannot tell which formation the template belongs to: pass the formation's id");
+            }
             _ if file.as_os_str() == "-" => return wrong("`--file` must name a file"),
             (true, None) => Language::forma(&file, arguments)?,
             (false, Some(_)) => Language::template(&file)?,
@@ -129,7 +135,7 @@ impl Language {
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {
-            let message = format!("`{}` declares nothing in the stack `{stack}`", file.display());
+            let message = format!("`{}` declares no resources in the stack `{stack}`", file.display());
             return Err(CommandError::Argument(message));
         }
         Ok(Self::Forma(Box::new(host), Box::new(evaluated)))

@@ -29,7 +29,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     let source = in_query(arguments.query.as_deref().unwrap_or_default());
     let answer = asked(session, HttpMethod::Get, "/extract", &parameters, None, &source).await?;
     let written: ExtractedForma = serde_json::from_value(answer.clone())
-        .map_err(|error| CommandError::Argument(format!("the server's answer cannot be read: {error}")))?;
+        .map_err(|error| CommandError::Argument(format!("cannot read the server's response: {error}")))?;
     let told = match target {
         Some(target) => text::lines(&target.write(&written, arguments.yes).await?),
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
@@ -44,7 +44,7 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         say(format_args!("{}", text::lines(&in_words(report))));
     }
     if exit == Exit::Failed {
-        say(format_args!("error: the extract is not safe to apply as it is: correct what is reported above"));
+        say(format_args!("error: the extracted code is not safe to apply: fix the problems above first"));
     }
     Ok(exit)
 }
@@ -76,7 +76,7 @@ impl<'a> Target<'a> {
         if !has_ending(path, format) {
             let (path, ending) = (path.display(), endings(format)[0]);
             let message =
-                format!("`{path}` does not end in `.{ending}`: say what it is with `--output-schema`");
+                format!("`{path}` does not end in `.{ending}`: choose the format with `--output-schema`");
             return Err(CommandError::Argument(message));
         }
         if arguments.split.is_some() {
@@ -170,7 +170,7 @@ fn within(path: &str, format: ExtractAs) -> Result<PathBuf, CommandError> {
     if is_within && is_expected && has_ending(&path, format) {
         return Ok(path);
     }
-    let message = format!("the server's answer has a file `{}`, which is not written", path.display());
+    let message = format!("refusing to write the file `{}` from the server's response", path.display());
     Err(CommandError::Argument(message))
 }
 

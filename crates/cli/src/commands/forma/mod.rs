@@ -126,8 +126,8 @@ fn demand_known(host: &FormaHost, forma: &Forma, given: &Assignment) -> Result<(
     let near = Suggest::default().nearest(name, known.iter().map(String::as_str));
     let help = match (near, known.is_empty()) {
         (Some(near), _) => format!("did you mean `{near}`?"),
-        (None, true) => "it has none".to_owned(),
-        (None, false) => format!("it has `{}`", known.join("`, `")),
+        (None, true) => "it has no properties".to_owned(),
+        (None, false) => format!("its properties are `{}`", known.join("`, `")),
     };
     Err(CommandError::Argument(format!("the forma has no property `{name}`: {help}")))
 }
@@ -218,7 +218,7 @@ pub(super) async fn planned(
 
 pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<Exit, CommandError> {
     if arguments.detailed_exitcode && !arguments.only_looks() {
-        let message = "`--detailed-exitcode` is for `--simulate` and `--plan-out`";
+        let message = "`--detailed-exitcode` requires `--simulate` or `--plan-out`";
         return Err(CommandError::Argument(message.to_owned()));
     }
     let exit = match (&arguments.plan, &arguments.forma.file) {
@@ -227,7 +227,7 @@ pub(crate) async fn apply(session: &Session, arguments: &FormaApply) -> Result<E
             template::apply(session, arguments, file).await?
         }
         (None, Some(file)) => apply_forma(session, arguments, file).await?,
-        (None, None) => return Err(CommandError::Argument("a forma or a plan is needed".to_owned())),
+        (None, None) => return Err(CommandError::Argument("pass a forma or `--plan`".to_owned())),
     };
     Ok(if exit == Exit::Changes && !arguments.detailed_exitcode { Exit::Done } else { exit })
 }
@@ -352,11 +352,11 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
             let again = again(given, || format!("{program} destroy {}{flags}", word(file)));
             (request, drawn, again)
         }
-        (None, None) => return Err(CommandError::Argument("a forma or a query is needed".to_owned())),
+        (None, None) => return Err(CommandError::Argument("pass a forma or `--query`".to_owned())),
     };
     let work = Work {
         verb: "destroy",
-        question: "Destroy all of this?",
+        question: "Destroy these resources?",
         route: Route::Commands,
         shown: plan::Options::default(),
         simulate: arguments.simulate,

@@ -64,7 +64,10 @@ fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandErro
 }
 
 fn unavailable(name: &str) -> String {
-    format!("the output `{}` has no value: what it refers to does not exist or cannot be shown", clean(name))
+    format!(
+        "the output `{}` has no value: it refers to something that does not exist or cannot be shown",
+        clean(name)
+    )
 }
 
 fn unknown(name: &str, stack: &StackOutputs) -> String {

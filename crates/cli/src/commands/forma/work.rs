@@ -103,7 +103,7 @@ impl Work<'_> {
             plan_file::write(path, planned.plan_file.as_deref().unwrap_or_default())?;
             let file = crate::ui::text::lines(&path.display().to_string());
             say(format_args!(
-                "{0}: the plan is in {file}; `{1} apply --plan {file}` carries it out",
+                "{0}: saved the plan to {file}; to apply it, run `{1} apply --plan {file}`",
                 self.verb,
                 args::program()
             ));
@@ -262,14 +262,13 @@ impl Work<'_> {
         }
         if !is_attended() {
             return Err(CommandError::Argument(format!(
-                "`{}` asks before it does anything, and here is nobody to ask: `--yes` agrees beforehand, `--simulate` only shows the plan",
+                "cannot ask for confirmation: not a terminal. Pass `--yes` to run `{}`, or `--simulate` to see the plan",
                 self.verb
             )));
         }
         // What its author wants to be agreed to is asked for by itself.
         let confirms = self.confirm.is_some_and(|description| description.confirm);
-        Ok((!confirms || answers_yes("Have you read the description above, and agree?")?)
-            && answers_yes(self.question)?)
+        Ok((!confirms || answers_yes("Do you accept the description above?")?) && answers_yes(self.question)?)
     }
 }
 

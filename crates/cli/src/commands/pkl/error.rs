@@ -25,13 +25,13 @@ pub(crate) enum PklError {
     #[error("{0}")]
     Test(pkl_test::RunError),
     /// There is nothing to test.
-    #[error("no test modules are named, neither as arguments nor in the `tests` of a project")]
+    #[error("no test modules were given: pass them as arguments, or list them in the project's `tests`")]
     NoTests,
     /// Several packages can't be had.
     #[error("Failed to download some packages.{}", each(.0))]
     Downloads(Vec<(pkl_project::PackageId, PklError)>),
     /// There are more packages to download than may be at once.
-    #[error("more than {limit} packages are to be downloaded at once")]
+    #[error("cannot download more than {limit} packages at once")]
     TooManyPackages { limit: usize },
     /// A project can't be published.
     #[error("{0}")]
@@ -73,10 +73,10 @@ pub(crate) enum PklError {
     #[error("cannot write `{}`", path.display())]
     Write { path: PathBuf, source: io::Error },
     /// Stdout can't be written.
-    #[error("cannot write the answer")]
+    #[error("cannot write the output")]
     Stdout(#[from] io::Error),
     /// The output path asks for the directory of what is no file.
-    #[error("the output path's `%{{moduleDir}}` cannot be filled in, because module `{module}` is no file")]
+    #[error("cannot fill in `%{{moduleDir}}` in the output path: module `{module}` is not a file")]
     NoDirectory { module: String },
     /// A file is to be written where a directory is.
     #[error("`{}` is a directory", path.display())]
@@ -91,7 +91,7 @@ pub(crate) enum PklError {
     #[error("`output.files` entry `\"{entry}\"` in module `{module}` leads to `{}`, which module `{other}` writes too", path.display())]
     WrittenTwice { entry: String, module: String, other: String, path: PathBuf },
     /// Formatting standard input in place.
-    #[error("standard input cannot be written back")]
+    #[error("cannot format standard input in place")]
     WriteStdin,
 }
 
@@ -108,11 +108,11 @@ impl PklError {
         match self {
             Self::Unsupported { hint, .. } => *hint,
             Self::Schemas(error) => error.hint(),
-            Self::IsDirectory { .. } => {
-                Some("`--multiple-file-output-path` writes the files of `output.files` into a directory")
-            }
-            Self::TooManyPackages { .. } => Some("`--no-transitive` downloads only those that are named"),
-            Self::WriteStdin => Some("without `--write` the formatted text is printed"),
+            Self::IsDirectory { .. } => Some(
+                "to write the files of `output.files` into a directory, pass `--multiple-file-output-path`",
+            ),
+            Self::TooManyPackages { .. } => Some("to skip their dependencies, pass `--no-transitive`"),
+            Self::WriteStdin => Some("omit `--write` to print the formatted text"),
             _ => None,
         }
     }

@@ -129,7 +129,7 @@ impl Host {
         if !project.as_ref().and_then(Project::directory).is_some_and(|root| schemas::has_copies(&root)) {
             dependencies = dependencies.warnings(Arc::new(|name: &str| {
                 let name = crate::ui::text::lines(name);
-                crate::ui::say(format_args!("pkl: a mirror answers for the local dependency `{name}`"));
+                crate::ui::say(format_args!("pkl: the local dependency `{name}` is served from a mirror"));
             }));
         }
         let dependencies = Arc::new(dependencies);

@@ -64,13 +64,13 @@ fn tell(note: &Note, verbose: bool) {
     match note {
         Note::Mirrored(id) if verbose => {
             say(format_args!(
-                "pkl: package `{}` is answered by a mirror, unchecked",
+                "pkl: package `{}` is served from a mirror, without verification",
                 text::lines(&id.to_string())
             ));
         }
         Note::Mirrored(_) => {}
         Note::Replaced(path) => say(format_args!(
-            "pkl: `{}` in the package cache was damaged and has been downloaded anew",
+            "pkl: `{}` in the package cache was damaged and has been downloaded again",
             text::lines(&path.display().to_string())
         )),
     }

@@ -82,7 +82,7 @@ fn page(diff: &SchemaDiff, arguments: &Arguments) -> String {
     let mut page = String::new();
     if diff.is_empty() {
         let of = if arguments.types.is_empty() { "" } else { " in these types" };
-        let _ = writeln!(page, "nothing is otherwise{of}");
+        let _ = writeln!(page, "no differences{of}");
     }
     // Writing to a string cannot fail.
     for name in &diff.added {

@@ -31,16 +31,16 @@ pub(crate) enum PluginError {
     #[error("`{}` exists and does not hold this version of the Go SDK", .0.display())]
     SdkOccupied(PathBuf),
     /// A plugin whose schema no project can depend on.
-    #[error("the schema of the plugin `{name}` is no package: it has no `PklProject`")]
+    #[error("the schema of the plugin `{name}` is not a package: it has no `PklProject`")]
     NoPackage { name: String },
     /// A new plugin can't be called so.
     #[error(transparent)]
     Name(#[from] NameError),
     /// A new plugin's directory would be written over.
-    #[error("`{}` is there already, and not empty", .0.display())]
+    #[error("`{}` already exists and is not empty", .0.display())]
     Occupied(PathBuf),
     /// What is said to be a checkout is none.
-    #[error("`{}` is no checkout of Formwork", .0.display())]
+    #[error("`{}` is not a checkout of Formwork", .0.display())]
     NoCheckout(PathBuf),
     /// There is nothing to verify.
     #[error(transparent)]
@@ -49,7 +49,7 @@ pub(crate) enum PluginError {
     #[error(transparent)]
     SchemaDiff(#[from] SchemaDiffError),
     /// No plugin's schema has versions.
-    #[error("no plugin that is installed has a schema with versions")]
+    #[error("no installed plugin has a schema with versions")]
     NoVersions,
     /// Several plugins' schemas have versions.
     #[error("several plugins have schemas with versions: {}", .0.join(", "))]
@@ -61,19 +61,19 @@ pub(crate) enum PluginError {
     #[error(transparent)]
     Scenario(#[from] ScenarioError),
     /// A plugin comes without scenarios.
-    #[error("there are no scenarios to try the plugin with: `{}` is not there", .0.display())]
+    #[error("cannot find the plugin's scenarios: `{}` does not exist", .0.display())]
     NoScenarios(PathBuf),
     /// A variable that a plugin should get is not set, or is one of Formwork's own.
-    #[error("the variable `{}` can't be given to the plugin: {why}", clean(name))]
+    #[error("cannot pass the variable `{}` to the plugin: {why}", clean(name))]
     Variable { name: String, why: &'static str },
     /// A plugin that is tried can't be used at all.
     #[error("the plugin `{name}` cannot be used: {}", told(faults))]
     Faulty { name: String, faults: Vec<Fault> },
     /// A plugin that is tried has no resource types.
-    #[error("the plugin `{name}` cannot be used: it serves no resources")]
+    #[error("the plugin `{name}` cannot be used: it has no resource types")]
     Idle { name: String },
     /// A plugin that is tried takes too long before anything can be tried.
-    #[error("the plugin does not say what it serves within {seconds} s")]
+    #[error("the plugin did not report its resource types within {seconds} s")]
     Overdue { seconds: u64 },
     /// There is nothing to deploy scenarios with.
     #[error(transparent)]
@@ -95,7 +95,7 @@ impl PluginError {
         let hint = match self {
             Self::Unknown { near: Some(near), .. } => return Some(format!("did you mean `{near}`?")),
             Self::SchemaDiff(SchemaDiffError::Unknown { versions, .. }) => {
-                return Some(format!("there are {}", versions.join(", ")));
+                return Some(format!("available versions: {}", versions.join(", ")));
             }
             Self::UnknownVersion { installed, .. } => {
                 return Some(format!("installed: {}", installed.join(", ")));
@@ -109,13 +109,13 @@ impl PluginError {
                 "set `FORMWORK_PLUGIN_DIR` to that directory to remove it, or `\"enabled\": false` in `plugins.json`"
             }
             Self::NotInstalled { .. } => {
-                "`formwork plugin verify-schema` checks its files; `--no-verify` installs it as it is"
+                "check its files with `formwork plugin verify-schema`, or pass `--no-verify` to install it anyway"
             }
             Self::SdkOccupied(_) => "name a new directory, or remove this one first",
-            Self::NoVersions => "`--path` names the directory of a plugin's source",
-            Self::SeveralVersioned(_) => "name one with `--plugin`",
-            Self::Unknown { near: None, .. } => "`formwork plugin list` lists those that are",
-            Self::Occupied(_) => "`--output-dir` names another directory",
+            Self::NoVersions => "pass the directory of a plugin's source with `--path`",
+            Self::SeveralVersioned(_) => "choose one with `--plugin`",
+            Self::Unknown { near: None, .. } => "to see the installed plugins, run `formwork plugin list`",
+            Self::Occupied(_) => "choose another directory with `--output-dir`",
             Self::Stage(StageError::NoProgram { .. }) => {
                 "build it with `cargo build` or `go build -o bin/NAME`, or name it with `--program`"
             }
@@ -123,11 +123,11 @@ impl PluginError {
                 "name the directory of the plugin, and its program with `--program`"
             }
             Self::NoScenarios(_) => {
-                "a scenario is a formation template, `NAME.yaml`, with `NAME-update.yaml` and `NAME-replace.yaml` beside it; \
-                 an installed plugin comes without: `--scenarios` names the directory where its source has them"
+                "a scenario is a formation template, `NAME.yaml`, with `NAME-update.yaml` and `NAME-replace.yaml` beside it. \
+                 Installed plugins have none: pass the directory in the plugin's source with `--scenarios`"
             }
             Self::Faulty { .. } | Self::Idle { .. } => {
-                "`formwork plugin verify-schema` tells all that is wrong with its files"
+                "to check its files, run `formwork plugin verify-schema`"
             }
             _ => return None,
         };

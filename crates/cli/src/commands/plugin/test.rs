@@ -49,7 +49,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     };
     plugins.stop().await;
     let Some(outcome) = outcome else {
-        say(format_args!("interrupted: what the plugin made by then may still be there"));
+        say(format_args!("interrupted: objects that the plugin created may still exist"));
         return Ok(Exit::Interrupted);
     };
     let report = outcome?;
@@ -106,9 +106,9 @@ async fn load(
     for name in &arguments.environment {
         let refused = |why| PluginError::Variable { name: name.clone(), why };
         if is_private_variable(name) {
-            return Err(refused("it is one of Formwork's own").into());
+            return Err(refused("it is reserved for Formwork").into());
         }
-        let value = environment.secret(name).ok_or_else(|| refused("it is not set, or no text"))?;
+        let value = environment.secret(name).ok_or_else(|| refused("it is not set, or is not UTF-8"))?;
         variables.insert(name.clone(), value);
     }
     let data_dir = DataDir::locate(&environment)?;
@@ -166,8 +166,7 @@ fn page(staged: &Staged, report: &TrialReport) -> String {
     let _ = writeln!(page, "{report}");
     if report.scenarios.is_empty() {
         page.push_str(
-            "without scenarios no type was tried: `--scenarios DIR` names a directory of them, such as that of the \
-             plugin's source\n",
+            "no resource type was tested, because there are no scenarios: pass their directory with `--scenarios DIR`\n",
         );
     }
     let contracts = report.contracts.findings.iter().map(|finding| &finding.verdict);
@@ -178,7 +177,7 @@ fn page(staged: &Staged, report: &TrialReport) -> String {
     if let Some(limit) = report.overdue {
         let _ = writeln!(
             page,
-            "not over within {} s: what the plugin made by then may still be there",
+            "timed out after {} s: objects that the plugin created may still exist",
             limit.as_secs()
         );
     }

@@ -250,10 +250,10 @@ impl Progress {
         match ending {
             Ending::Over { end, next } => self.over(end, *next),
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
-                "left: operation {operation} is interrupted; the next command that changes something recovers it"
+                "exiting: operation {operation} is interrupted; the next command that changes something recovers it"
             ))),
             Ending::Detached { operation, program } => {
-                self.say(&Line::plain(format!("detached: operation {operation} goes on in the agent")));
+                self.say(&Line::plain(format!("detached: operation {operation} continues in the agent")));
                 self.say(&Line::plain(format!("  follow it:  {program} watch-operation {operation}")));
                 self.say(&Line::plain(format!("  stop it:    {program} cancel-operation {operation}")));
             }

@@ -25,7 +25,8 @@ fn a_second_operation_is_refused_with_the_name_of_the_first() {
         assert!(ran.stderr.contains("OPERATION_IN_PROGRESS"), "{}", ran.stderr);
         assert!(ran.stderr.contains(&operation), "{}", ran.stderr);
         assert!(
-            ran.stderr.ends_with(&format!("hint: `formwork watch-operation {operation}` follows it\n")),
+            ran.stderr
+                .ends_with(&format!("hint: to follow it, run `formwork watch-operation {operation}`\n")),
             "{}",
             ran.stderr
         );

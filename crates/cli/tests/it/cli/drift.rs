@@ -15,7 +15,7 @@ fn what_was_changed_by_hand_is_shown_until_a_deploy_heals_it() {
     let id = text(&home.deploy("s", "a.yaml", &[]), "id").to_owned();
     let drift = ["drift", "--formation-id", &id, "--detailed-exitcode"];
     let clean = home.run(&drift).ok();
-    assert_eq!(clean.stderr, "Drift   none (of 2 looked at)\n");
+    assert_eq!(clean.stderr, "Drift   none (of 2 checked)\n");
 
     let memory = text(&home.all(&["list-memories"])[0], "id").to_owned();
     home.run(&["update-memory", &memory, "--name", "by hand"]).ok();
@@ -55,7 +55,7 @@ fn a_source_that_does_not_fit_is_refused() {
     let home = Home::new();
     home.write("a.yaml", "resources: [");
     for (arguments, code, said) in [
-        (&["form_1"][..], 2, "its template"),
+        (&["form_1"][..], 2, "is a template, not a forma"),
         (&["--file", "a.yaml"], 2, "the formation's id"),
         (&["form_1", "--file", "-"], 2, "must name a file"),
         (&["form_1", "--file", "a.yaml"], 1, "not YAML"),

@@ -50,15 +50,15 @@ fn a_pipe_is_not_waited_for_and_a_file_is_not_overwritten_unasked() {
     assert!(made.success());
     for path in ["pipe", "."] {
         let refused = home.run(&["upload-file", "--path", path]).exits(1);
-        assert!(refused.stderr.contains(&format!("`{path}` is no regular file")), "{}", refused.stderr);
+        assert!(refused.stderr.contains(&format!("`{path}` is not a regular file")), "{}", refused.stderr);
     }
     home.write("small.bin", "new");
     let file = home.json(&["upload-file", "--path", "small.bin"]);
     home.write("mine.bin", "mine, and longer");
     let download = ["download-file", text(&file, "id"), "--output"];
     let refused = home.run(&[&download[..], &["mine.bin"]].concat()).exits(1);
-    assert!(refused.stderr.contains("`mine.bin` is there already"), "{}", refused.stderr);
-    assert!(refused.stderr.contains("hint: `--force` overwrites it"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("`mine.bin` already exists"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("hint: to overwrite it, pass `--force`"), "{}", refused.stderr);
     let kept = || std::fs::read_to_string(home.path().join("mine.bin")).expect("a file");
     assert_eq!(kept(), "mine, and longer");
     home.run(&[&download[..], &["mine.bin", "--force"]].concat()).ok();

@@ -13,8 +13,8 @@ fn a_lost_key_is_not_replaced_and_a_found_one_works_again() {
     let key = fs::read(&path).expect("a key");
     fs::remove_file(&path).expect("removed");
     let ran = home.run(&["list-secrets"]).exits(1);
-    assert!(ran.stderr.contains("instance.key` is gone"), "{}", ran.stderr);
-    assert!(ran.stderr.contains("hint: put the file back from your backup"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("instance.key` is missing"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("hint: restore the file from your backup"), "{}", ran.stderr);
     assert!(!path.exists(), "no other key takes its place");
     fs::write(&path, key).expect("written");
     rustix::fs::chmod(&path, rustix::fs::Mode::from_bits_truncate(0o600)).expect("made private");
@@ -27,7 +27,7 @@ fn another_key_is_refused_wherever_it_comes_from() {
     home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
     let ran = home.run_with(&["list-secrets"], &[("FORMWORK_INSTANCE_KEY", OTHER)]).exits(1);
     assert!(
-        ran.stderr.contains("the variable `FORMWORK_INSTANCE_KEY` holds another instance key"),
+        ran.stderr.contains("the variable `FORMWORK_INSTANCE_KEY` holds a different instance key"),
         "{}",
         ran.stderr
     );
@@ -35,6 +35,6 @@ fn another_key_is_refused_wherever_it_comes_from() {
     let path = home.data().join("instance.key");
     fs::write(&path, format!("{OTHER}\n")).expect("written");
     let ran = home.run(&["list-secrets"]).exits(1);
-    assert!(ran.stderr.contains("instance.key` holds another instance key"), "{}", ran.stderr);
-    assert!(ran.stderr.contains("every process of one store needs the same key"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("instance.key` holds a different instance key"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("all processes that share a store need the same key"), "{}", ran.stderr);
 }

@@ -33,8 +33,12 @@ fn the_first_ctrl_c_cancels_and_everything_is_rolled_back() {
     let child = begun(&home, 10);
     signal(&child, Signal::INT);
     let ran = ended(&home, child).exits(130);
-    for part in ["canceling: nothing new starts", "✓ rollback memory Memory0", "canceled after", "CANCELED: "]
-    {
+    for part in [
+        "canceling: waiting for the running steps",
+        "✓ rollback memory Memory0",
+        "canceled after",
+        "CANCELED: ",
+    ] {
         assert!(ran.stderr.contains(part), "no `{part}` in {}", ran.stderr);
     }
     assert_eq!(ran.json()["status"], "failed");
@@ -55,7 +59,7 @@ fn the_second_ctrl_c_leaves_now_and_the_next_command_recovers() {
         let pid = i32::try_from(child.id()).ok().and_then(rustix::process::Pid::from_raw).expect("a pid");
         let _ = rustix::process::kill_process(pid, Signal::INT);
         let ran = ended(&home, child).exits(130);
-        let Some((_, rest)) = ran.stderr.split_once("left: operation ") else { continue };
+        let Some((_, rest)) = ran.stderr.split_once("exiting: operation ") else { continue };
         assert_eq!(ran.stdout, "");
         let operation = rest.split(' ').next().expect("an id").to_owned();
         assert!(rest.contains("the next command that changes something recovers it"), "{rest}");

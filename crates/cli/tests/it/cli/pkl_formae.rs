@@ -57,7 +57,7 @@ fn the_mirror_is_told_of_and_can_be_turned_off() {
     let told = home.run(&[&line[..], &["-v"]].concat()).ok().stderr;
     assert_eq!(
         told,
-        "pkl: package `package://formwork.invalid/pkl/formae@0.89.0` is answered by a mirror, unchecked\n"
+        "pkl: package `package://formwork.invalid/pkl/formae@0.89.0` is served from a mirror, without verification\n"
     );
     let ran = home.run(&[&line[..], &["--no-mirror"]].concat()).exits(1);
     assert!(ran.stderr.contains("formae@0.89.0"), "it isn't resolved: {}", ran.stderr);
@@ -99,7 +99,7 @@ fn a_vendored_copy_is_answered_for_with_a_warning() {
     let text = fs::read_to_string(home.path().join("vendored/formae.pkl")).expect("read");
     home.write("vendored/formae.pkl", "none of it");
     let ran = home.run(&line).ok();
-    assert_eq!(ran.stderr, "pkl: a mirror answers for the local dependency `formae`\n");
+    assert_eq!(ran.stderr, "pkl: the local dependency `formae` is served from a mirror\n");
     assert_eq!(serde_json::from_str::<Value>(&ran.stdout).expect("JSON"), remote);
     let ran = home.run(&[&line[..], &["--no-mirror"]].concat()).exits(1);
     assert!(ran.stderr.contains("formae@0.89.0#/formae.pkl, line 1"), "{}", ran.stderr);

@@ -14,7 +14,7 @@ fn two() -> Option<[Home; 2]> {
     let [first, second] = &mut homes;
     first.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
     let refused = second.run(&["list-secrets"]).exits(1);
-    assert!(refused.stderr.contains("instance.key` is gone"), "{}", refused.stderr);
+    assert!(refused.stderr.contains("instance.key` is missing"), "{}", refused.stderr);
     let key = fs::read_to_string(first.data().join("instance.key")).expect("a key");
     second.set("FORMWORK_INSTANCE_KEY", key.trim());
     Some(homes)

@@ -119,7 +119,7 @@ fn closed_and_full_streams_are_no_panic() {
     assert_eq!(shell(&home, closed).stdout, "0\n");
     let full = shell(&home, "formwork list-formations >/dev/full; echo $?");
     assert_eq!(full.stdout, "1\n");
-    assert!(full.stderr.starts_with("error: cannot write the answer\n  caused by: "), "{}", full.stderr);
+    assert!(full.stderr.starts_with("error: cannot write the output\n  caused by: "), "{}", full.stderr);
     let full = shell(&home, "formwork plan-formation --template-file a.yaml 2>/dev/full >/dev/null; echo $?");
     assert_eq!(full.stdout, "0\n");
     let full = shell(&home, "formwork get-formation nope 2>/dev/full; echo $?");

@@ -32,7 +32,7 @@ fn a_new_plugin_takes_nobodys_place() {
     fs::create_dir(home.path().join("empty")).expect("made");
     home.run(&["plugin", "init", "one", "--output-dir", "empty"]).ok();
     let again = home.run(&["plugin", "init", "two", "--output-dir", "empty"]).exits(1);
-    assert!(again.stderr.contains("`empty` is there already, and not empty"), "{}", again.stderr);
+    assert!(again.stderr.contains("`empty` already exists and is not empty"), "{}", again.stderr);
     assert!(again.stderr.contains("--output-dir"), "{}", again.stderr);
     assert!(
         fs::read_to_string(home.path().join("empty/formae-plugin.pkl")).expect("there").contains("\"one\"")
@@ -43,7 +43,7 @@ fn a_new_plugin_takes_nobodys_place() {
     for (arguments, told) in [
         (&["Two"][..], "small letters"),
         (&["two", "--namespace", "two"], "a namespace has letters and digits"),
-        (&["two", "--checkout", "empty"], "`empty` is no checkout of Formwork"),
+        (&["two", "--checkout", "empty"], "`empty` is not a checkout of Formwork"),
     ] {
         let ran = home.run(&[&["plugin", "init"], arguments].concat()).exits(1);
         assert!(ran.stderr.contains(told), "{}", ran.stderr);
@@ -137,19 +137,15 @@ fn versions_of_a_schema_are_compared() {
     );
     let told = diff(&["v1.10", "v1.9", "--json"]).ok().json();
     assert_eq!(told["changed"][0]["renamed"], json!([{ "from": "processor", "to": "cpu" }]));
-    assert_eq!(diff(&["v1.9", "v1.9"]).ok().stdout, "nothing is otherwise\n");
+    assert_eq!(diff(&["v1.9", "v1.9"]).ok().stdout, "no differences\n");
     let others = diff(&["v1.9", "v1.10", "--types", "FAKE::Other::*,OTHER::*"]).ok();
-    assert_eq!(others.stdout, "nothing is otherwise in these types\n");
+    assert_eq!(others.stdout, "no differences in these types\n");
     let unknown = diff(&["v1.9", "v2"]).exits(1);
-    for part in ["no version `v2`", "there are v1.9, v1.10"] {
+    for part in ["no version `v2`", "available versions: v1.9, v1.10"] {
         assert!(unknown.stderr.contains(part), "{part}\n{}", unknown.stderr);
     }
     let none = home.run(&["schema", "diff", "v1", "v2"]).exits(1);
-    assert!(
-        none.stderr.contains("no plugin that is installed has a schema with versions"),
-        "{}",
-        none.stderr
-    );
+    assert!(none.stderr.contains("no installed plugin has a schema with versions"), "{}", none.stderr);
 
     // What makes trouble to those who write formae with it.
     fs::write(place.join("schema/pkl/pod.pkl"), "module fake.root\n").expect("written");

@@ -204,7 +204,7 @@ fn a_program_reads_one_document_also_when_a_command_fails() {
 fn there_is_no_command_before_the_first() {
     let (home, _cloud) = project();
     let ran = home.run(&["command", "status"]).exits(1);
-    assert!(ran.stderr.contains("no command of yours"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("you have not run any command yet"), "{}", ran.stderr);
     assert_eq!(home.run(&["command", "list"]).ok().stdout, "no commands\n");
     let ran = home.run(&["cancel"]).exits(1);
     assert!(ran.stderr.contains("No command of yours is in progress"), "{}", ran.stderr);

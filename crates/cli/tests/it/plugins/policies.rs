@@ -33,7 +33,7 @@ fn change(world: &World, name: &str, property: &str, value: &str) {
 
 fn wait_for_a_refusal(world: &World) {
     let log = || std::fs::read_to_string(world.home.path().join("agent.log")).unwrap_or_default();
-    wait_for("a policy to be refused", || log().contains("a policy cannot act"));
+    wait_for("a policy to be refused", || log().contains("a stack policy failed"));
 }
 
 /// Who began the newest operation of a project.
@@ -70,7 +70,7 @@ fn drift_of_a_stack_is_shown_and_changes_nothing() {
     world.apply("net.pkl", &[]).ok();
     let drift = |more: &[&str]| world.home.run(&[&["drift", "--stack", "net"], more].concat());
     let none = drift(&["--detailed-exitcode"]).ok();
-    assert!(none.stderr.contains("none (of 2 looked at)"), "{}", none.stderr);
+    assert!(none.stderr.contains("none (of 2 checked)"), "{}", none.stderr);
     edit(&world, "one", "by hand");
     let two = world.id("a", "two");
     assert!(world.cloud("a").remove(&two).expect("it can be removed"));

@@ -251,7 +251,7 @@ fn a_plan_shows_what_is_there_and_what_looks_renamed() {
     fs::write(root.join("index.html"), "theirs").expect("written");
     let planned = apply(&["--simulate"]).ok().stderr;
     assert!(planned.contains("content  \"theirs\" → \"ours\""), "{planned}");
-    assert!(planned.contains("would be refused, with exit code 3"), "{planned}");
+    assert!(planned.contains("would fail with exit code 3"), "{planned}");
     let forced = apply(&["--simulate", "--force"]).ok().stderr;
     assert!(forced.contains("\"theirs\" → \"ours\"") && !forced.contains("exit code 3"), "{forced}");
     apply(&["--yes", "--force"]).ok();

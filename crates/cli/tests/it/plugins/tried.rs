@@ -213,7 +213,7 @@ fn a_trial_that_is_stopped_leaves_no_directories() {
         );
         signal(&child, stop);
         let ran = finish(child).exits(130);
-        assert!(ran.stderr.contains("interrupted: what the plugin made by then"), "{}", ran.stderr);
+        assert!(ran.stderr.contains("interrupted: objects that the plugin created"), "{}", ran.stderr);
         assert_eq!(scratch(&home), Vec::<String>::new(), "{stop:?}");
     }
 }
@@ -242,6 +242,6 @@ fn what_cannot_be_tried_is_told() {
     assert!(!private.stderr.is_empty());
     fs::remove_dir_all(home.path().join("source/scenarios")).expect("removed");
     let ran = try_source(&home, &["--scenarios", "source/scenarios"]).exits(1);
-    assert!(ran.stderr.contains("there are no scenarios"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("cannot find the plugin's scenarios"), "{}", ran.stderr);
     home.run(&["plugin", "test", "source", "--timeout", "0"]).exits(2);
 }

@@ -46,7 +46,7 @@ fn counted(operation: Operation, outcome: Outcome) -> Script {
 fn what_was_done_behind_our_back_is_seen_and_nothing_is_done_about_it() {
     let world = world();
     let none = world.home.run(&["sync", "--detailed-exitcode"]).ok();
-    assert!(none.stderr.contains("Sync   3 as left\n"), "{}", none.stderr);
+    assert!(none.stderr.contains("Sync   3 unchanged\n"), "{}", none.stderr);
     edit(&world, "one", "by hand");
     let two = world.id("a", "two");
     assert!(world.cloud("a").remove(&two).expect("it can be removed"));
@@ -55,7 +55,7 @@ fn what_was_done_behind_our_back_is_seen_and_nothing_is_done_about_it() {
     let planned = world.home.run(&simulate).ok().stderr;
 
     let found = world.home.run(&["sync", "--detailed-exitcode"]).exits(10);
-    assert!(found.stderr.contains("1 as left · 1 changed · 1 gone"), "{}", found.stderr);
+    assert!(found.stderr.contains("1 unchanged · 1 changed · 1 gone"), "{}", found.stderr);
     assert!(found.stderr.contains("\"mine\" → \"by hand\""), "{}", found.stderr);
     let again = synced(&world, &["--query", "label:one label:three"]);
     assert_eq!([&again["checked"], &again["changed"], &again["gone"]], [&json!(2), &json!(1), &json!(0)]);
@@ -112,7 +112,7 @@ fn an_agent_looks_by_itself_as_often_as_it_is_told() {
     edit(&world, "one", "by hand");
     let looks = || {
         let log = fs::read_to_string(world.home.path().join("agent.log")).unwrap_or_default();
-        log.matches("an object is not as it was left").count()
+        log.matches("an object has drifted").count()
     };
     let told = |interval| [("FORMWORK_SYNC_INTERVAL", interval), ("FORMWORK_LOG", "info")];
     let off = world.home.agent_with(&[], &told("off"));
