@@ -15,6 +15,8 @@ mod pkl;
 mod plugin;
 mod project;
 mod properties;
+#[cfg(test)]
+mod reference;
 mod resource;
 mod spelling;
 mod state;
