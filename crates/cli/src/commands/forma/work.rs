@@ -182,7 +182,7 @@ impl Work<'_> {
         let drifted = !planned.drift.is_empty();
         if drifted && self.simulate && self.verb == "apply" && !request.force {
             say(format_args!(
-                "apply: would be refused, with exit code 3: take the changes into the source, or overwrite them with `--force`"
+                "apply: would fail with exit code 3 because of drift: update the source, or pass `--force` to overwrite the changes"
             ));
         }
         Ok(changed)

@@ -30,7 +30,7 @@ pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
     let shown = directory.display().to_string();
     let quoted = shell_word(&shown);
     json::print_text(&text::lines(&format!(
-        "made the plugin `{}` with the types of `{}` in {}\n\n  cd {quoted}\n  formwork plugin verify-schema .\n  \
+        "created the plugin `{}` with the namespace `{}` in {}\n\n  cd {quoted}\n  formwork plugin verify-schema .\n  \
          {build}\n  formwork plugin test .\n",
         name.as_str(),
         name.namespace(),

@@ -55,8 +55,8 @@ fn page(verified: &Verified) -> String {
         count => format!("; {}", counted(count, "warning")),
     };
     let _ = match verified.mistakes.len() {
-        0 => writeln!(page, "no mistakes in {types}{warned}"),
-        count => writeln!(page, "{} in {types}{warned}", counted(count, "mistake")),
+        0 => writeln!(page, "no errors in {types}{warned}"),
+        count => writeln!(page, "{} in {types}{warned}", counted(count, "error")),
     };
     page
 }

@@ -20,7 +20,7 @@ fn a_new_plugin_has_a_source_whose_schema_has_no_mistakes() {
         fs::read_to_string(made.join("scenarios/notes.yaml")).expect("there").contains("MyCloud::Book::Note")
     );
     let verified = home.run(&["plugin", "verify-schema", "made here"]).ok();
-    assert_eq!(verified.stdout, "no mistakes in 1 type\n");
+    assert_eq!(verified.stdout, "no errors in 1 type\n");
     let left: Vec<_> =
         fs::read_dir(home.path()).expect("there").map(|it| it.expect("there").file_name()).collect();
     assert_eq!(left, ["made here"], "nothing else is made");
