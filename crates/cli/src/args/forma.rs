@@ -153,7 +153,7 @@ enum Mode {
 enum AfterFailure {
     /// Continue with the steps that do not depend on it
     Continue,
-    /// Delete the resources that this apply created in the failed stack; updates and deletes are not undone
+    /// Stop, and delete the resources that this apply created; updates, moves and deletes are not undone
     Rollback,
 }
 
