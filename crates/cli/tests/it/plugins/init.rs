@@ -176,7 +176,7 @@ fn drift_is_absorbed_in_a_directory_with_spaces_and_accents() {
     edit(&home, main, "\\(properties.greeting)", "before");
     home.run(&["apply", main, "--yes"]).ok();
     home.write("café %41/files/hello.txt", "after");
-    let absorbed = told(&home, &home.run(&["drift", main, "--absorb", "--yes"]).ok());
+    let absorbed = told(&home, &home.run(&["drift", "--file", main, "--absorb", "--yes"]).ok());
     assert!(absorbed.contains(main) && !absorbed.contains("%20"), "{absorbed}");
     assert!(read(&home, main).contains("content = \"after\""));
 }
