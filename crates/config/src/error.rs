@@ -126,6 +126,8 @@ pub enum ConfigError {
         line: usize,
         /// Where, from 1.
         column: usize,
+        /// The cause, if it is a common one.
+        mistake: Option<&'static str>,
     },
     /// A file of profiles or plugins has another shape.
     #[error("`{path}`: {place} must be {expected}")]
@@ -169,6 +171,7 @@ impl ConfigError {
     /// What the person who sees the error can do, to print after `hint:`.
     pub fn hint(&self) -> Option<String> {
         match self {
+            Self::MalformedProfiles { mistake, .. } => mistake.map(str::to_owned),
             Self::UnknownDatabase { .. } => {
                 Some("use `postgres://user@host/database`, or the path of a SQLite file".to_owned())
             }

@@ -16,6 +16,7 @@ mod discovery;
 mod environment;
 mod error;
 mod intervals;
+mod json_file;
 mod plugins;
 mod profile;
 mod reference;

@@ -3,13 +3,12 @@
 //! The file is `{"<name>": {"enabled": …, "environment": ["VARIABLE", …], "rateLimit": …, …}}`. A plugin's process has
 //! the variables that are named for it, and a few that every program needs; never one of Formwork's own.
 
-use crate::{ConfigError, DataDir, Environment, VARIABLES, discovery, name};
+use crate::{ConfigError, DataDir, Environment, VARIABLES, discovery, json_file, name};
 use formwork_model::Suggest;
 use formwork_plugin::{LabelConfig, MatchFilter};
 use formwork_secret::Secret;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -94,7 +93,7 @@ impl PluginSettings {
         let named = environment.path(name::PLUGIN_CONFIG);
         let is_named = named.is_some();
         let Some(path) = named.or_else(|| usual_file(environment)) else { return Ok(settings) };
-        match fs::read_to_string(&path) {
+        match formwork_diagnostics::text::read(&path) {
             Ok(text) => settings.plugins = parse(&path, &text, environment)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound && !is_named => {}
             Err(source) => return Err(ConfigError::Io { action: "read", path, source }),
@@ -114,11 +113,7 @@ fn parse(
     text: &str,
     environment: &Environment,
 ) -> Result<BTreeMap<String, PluginEntry>, ConfigError> {
-    let document: Value = serde_json::from_str(text).map_err(|error| ConfigError::MalformedProfiles {
-        path: path.to_owned(),
-        line: error.line(),
-        column: error.column(),
-    })?;
+    let document = json_file::parse(path, text)?;
     let Value::Object(entries) = document else {
         return Err(invalid(path, "the file".to_owned(), "an object of plugins by name"));
     };
@@ -210,7 +205,7 @@ mod tests {
     fn settings(text: &str) -> Result<PluginSettings, ConfigError> {
         let home = tempfile::tempdir().expect("a directory");
         let file = home.path().join("plugins.json");
-        fs::write(&file, text).expect("written");
+        std::fs::write(&file, text).expect("written");
         let environment = Environment::from_iter([
             ("HOME", home.path().as_os_str()),
             ("PATH", "/bin".as_ref()),

@@ -1,11 +1,10 @@
 //! Profiles: servers and tokens by name, in files that other tools of the same API share.
 
-use crate::{ConfigError, Environment, name};
+use crate::{ConfigError, Environment, json_file, name};
 use formwork_model::Suggest;
 use formwork_secret::Secret;
 use serde_json::Value;
 use std::collections::BTreeMap;
-use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -49,7 +48,7 @@ impl Profiles {
     pub fn read(environment: &Environment) -> Result<Self, ConfigError> {
         let mut profiles = Self::default();
         for path in Self::files(environment) {
-            match fs::read_to_string(&path) {
+            match formwork_diagnostics::text::read(&path) {
                 Ok(text) => profiles.add(&path, &text)?,
                 Err(error) if is_absent(&error) => profiles.files.push(path),
                 Err(source) => return Err(ConfigError::Io { action: "read", path, source }),
@@ -65,11 +64,7 @@ impl Profiles {
     /// [`ConfigError::MalformedProfiles`], [`ConfigError::InvalidProfiles`],
     /// [`ConfigError::UnknownProfileKey`].
     pub fn add(&mut self, path: &Path, text: &str) -> Result<(), ConfigError> {
-        let document: Value = serde_json::from_str(text).map_err(|error| ConfigError::MalformedProfiles {
-            path: path.to_owned(),
-            line: error.line(),
-            column: error.column(),
-        })?;
+        let document = json_file::parse(path, text)?;
         let Value::Object(entries) = document else {
             return Err(invalid(path, "the file".to_owned(), "an object of profiles by name"));
         };
@@ -198,8 +193,8 @@ mod tests {
             profiles.looked_into(),
             [home.path().join(".config/formwork/config.json"), home.path().join(".soat/config.json")]
         );
-        fs::create_dir(home.path().join(".soat")).expect("made");
-        fs::write(home.path().join(".soat/config.json"), r#"{"p": {"baseUrl": "http://h"}}"#)
+        std::fs::create_dir(home.path().join(".soat")).expect("made");
+        std::fs::write(home.path().join(".soat/config.json"), r#"{"p": {"baseUrl": "http://h"}}"#)
             .expect("written");
         assert!(Profiles::read(&environment).expect("valid").get("p").is_some());
     }

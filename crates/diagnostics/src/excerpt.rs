@@ -1,6 +1,6 @@
 //! The part of a source line that a diagnostic shows.
 
-use crate::text::push_visible;
+use crate::terminal::push_visible;
 use formwork_model::Place;
 
 /// The maximum number of characters shown from one line.

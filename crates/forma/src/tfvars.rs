@@ -46,7 +46,7 @@ impl TfvarsReader {
         if fs::metadata(&real).map_err(failed)?.len() > LONGEST {
             return Err(refused(path, &format!("it is longer than {LONGEST} bytes")));
         }
-        fs::read_to_string(real).map_err(failed)
+        formwork_diagnostics::text::read(real).map_err(failed)
     }
 }
 
@@ -92,6 +92,8 @@ fn refused(path: &Path, reason: &str) -> ReadError {
 /// # Errors
 /// The text is not well formed, or a value is not a literal. A syntax error quotes its line.
 pub fn variables(text: &str) -> Result<Map<String, Value>, String> {
+    // A heredoc must not depend on the line ends of the checkout.
+    let text = &text.replace("\r\n", "\n").replace('\r', "\n");
     if is_too_deep(text) {
         return Err(format!("values are nested more than {DEEPEST} levels deep"));
     }
@@ -217,6 +219,13 @@ mod tests {
             })
         );
         assert_eq!(read(""), json!({}));
+    }
+
+    #[test]
+    fn line_ends_do_not_change_a_heredoc() {
+        for end in ["\n", "\r\n", "\r"] {
+            assert_eq!(read(&"a = <<EOT\nb\nEOT\n".replace('\n', end)), json!({ "a": "b\n" }), "{end:?}");
+        }
     }
 
     #[test]

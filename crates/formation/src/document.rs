@@ -74,7 +74,10 @@ fn decode<'b>(name: &str, bytes: &'b [u8]) -> Result<&'b str, Diagnostics> {
     let bytes = without_mark(bytes);
     let text = std::str::from_utf8(bytes).map_err(|error| {
         let at = error.valid_up_to();
-        let message = format!("The byte 0x{:02X} is not UTF-8", bytes.get(at).copied().unwrap_or_default());
+        let message = format!(
+            "The byte 0x{:02X} is not UTF-8 (it may be Latin-1 or Windows-1252); save the file as UTF-8",
+            bytes.get(at).copied().unwrap_or_default()
+        );
         at_byte(name, bytes, at, message)
     })?;
     match text.find('\0') {

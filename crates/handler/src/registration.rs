@@ -36,8 +36,10 @@ pub enum RegistrationError {
         reason: std::io::Error,
     },
     /// It is not JSON.
-    #[error("Could not parse formation resource type config ({}): {reason}", file.display())]
+    #[error("Could not parse formation resource type config ({}): {reason}{}", file.display(), mistake.map(|it| format!("; {it}")).unwrap_or_default())]
     Unparsable {
+        /// The cause, if it is a common one.
+        mistake: Option<&'static str>,
         /// The file.
         file: PathBuf,
         /// What is wrong, with line and column.
@@ -108,7 +110,7 @@ impl CustomTypes {
     /// # Errors
     /// Everything that is wrong with it, at once.
     pub fn load(file: &Path, surroundings: &Surroundings<'_>) -> Result<Self, RegistrationError> {
-        let text = std::fs::read_to_string(file)
+        let text = formwork_diagnostics::text::read(file)
             .map_err(|reason| RegistrationError::Unreadable { file: file.to_owned(), reason })?;
         Self::parse(file, &text, surroundings)
     }
@@ -122,8 +124,10 @@ impl CustomTypes {
         text: &str,
         surroundings: &Surroundings<'_>,
     ) -> Result<Self, RegistrationError> {
-        let value: Json = serde_json::from_str(text)
-            .map_err(|reason| RegistrationError::Unparsable { file: file.to_owned(), reason })?;
+        let value: Json = serde_json::from_str(text).map_err(|reason| {
+            let mistake = formwork_diagnostics::json_mistake(text, reason.line(), reason.column());
+            RegistrationError::Unparsable { mistake, file: file.to_owned(), reason }
+        })?;
         let mut reading = Reading { surroundings, entry: None, problems: Vec::new() };
         let types = reading.file(value);
         if reading.problems.is_empty() {
@@ -151,6 +155,7 @@ impl Reading<'_> {
             self.problem("must be a JSON object");
             return Vec::new();
         };
+        members.retain(|key, _| key != "$schema");
         self.known_keys("", &members, &FILE_KEYS);
         let Some(Json::Array(entries)) = members.remove("resource_types") else {
             self.problem("`resource_types` must be an array");

@@ -99,8 +99,9 @@ pub fn scenarios(
 }
 
 fn template(path: &Path, name: &str, values: &BTreeMap<String, String>) -> Result<Json, ScenarioError> {
-    let bytes =
-        std::fs::read(path).map_err(|source| ScenarioError::Unreadable { path: path.to_owned(), source })?;
+    let bytes = formwork_diagnostics::text::read(path)
+        .map_err(|source| ScenarioError::Unreadable { path: path.to_owned(), source })?
+        .into_bytes();
     let shown = path.display().to_string();
     let document = parse(&shown, &bytes, &Limits::default()).map_err(|found| {
         let source = text_only(&shown, &bytes);

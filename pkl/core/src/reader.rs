@@ -1,6 +1,7 @@
 //! Where modules and resources are found: URIs, the readers of a host, and what it allows.
 
 mod builtin;
+mod encoding;
 mod glob;
 mod uri;
 

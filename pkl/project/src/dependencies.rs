@@ -112,7 +112,11 @@ impl ProjectDependencies {
             read => read,
         };
         let uri = format!("file://{}", path.display());
-        let lockfile = lockfile_error::read(&path, &uri, text.map(|text| Lockfile::parse(&text)))?;
+        let lockfile = lockfile_error::read(
+            &path,
+            &uri,
+            text.map(|text| Lockfile::parse(text.trim_start_matches('\u{feff}'))),
+        )?;
         let mut declared = project.dependencies.iter();
         match declared.try_for_each(|(name, declared)| self.check(project, name, declared, &lockfile)) {
             Err(_) if self.resolves => self.resolve(project, &lockfile),

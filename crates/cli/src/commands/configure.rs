@@ -7,9 +7,10 @@ use crate::session::SessionError;
 use crate::ui::json;
 use formwork_api::ServerUrl;
 use formwork_config::{ConfigError, Environment, Profiles, name};
+use formwork_diagnostics::text;
 use serde_json::{Map, Value, json};
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 
@@ -64,11 +65,9 @@ fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandErro
     } else if let Some(token) = environment.text(name::TOKEN)? {
         token.to_owned()
     } else {
-        let mut text = String::new();
-        io::stdin().lock().take(MAX_TOKEN).read_to_string(&mut text).map_err(|error| {
-            CommandError::Argument(format!("cannot read the token from standard input: {}", error.kind()))
-        })?;
-        text
+        text::read_from(io::stdin().lock(), MAX_TOKEN).map_err(|error| {
+            CommandError::Argument(format!("cannot read the token from standard input: {error}"))
+        })?
     };
     let token = token.trim();
     if token.is_empty() || token.contains(|letter: char| letter.is_control() || letter.is_whitespace()) {
@@ -80,7 +79,7 @@ fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandErro
 
 /// The profiles that are there, checked: a file that commands could not read is not written over.
 fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
-    let text = match fs::read_to_string(path) {
+    let text = match text::read(path) {
         Ok(text) => text,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Map::new()),
         Err(source) => return Err(ConfigError::Io { action: "read", path: path.to_owned(), source }.into()),

@@ -1,10 +1,8 @@
 //! A project's id, in `formwork.json` beside its `PklProject`. A stack remembers the id of the project that applied it.
 
 use super::{CommandError, request};
-use crate::parameters::json_problem;
 use formwork_api::json;
 use formwork_control::Origin;
-use std::fs::File;
 use std::path::{Path, PathBuf};
 
 /// The file that holds the id.
@@ -56,13 +54,14 @@ fn resolved(directory: &Path) -> Result<PathBuf, CommandError> {
 fn find(directory: &Path) -> Result<Option<(&Path, String)>, CommandError> {
     let Some(root) = directory.ancestors().find(|at| super::project::is_project(at)) else { return Ok(None) };
     let path = root.join(FILE);
-    let bytes = match File::open(&path) {
-        Ok(file) => request::read(file, &path, MAX_BYTES)?,
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
-        Err(source) => return Err(CommandError::Read { path, source }),
+    let text = match request::read_text(&path, MAX_BYTES) {
+        Err(CommandError::Read { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {
+            return Ok(None);
+        }
+        read => read?,
     };
     let invalid = |problem: String| CommandError::ProjectId { path: path.clone(), problem };
-    let document = json::parse(&bytes, json::REQUEST_DEPTH).map_err(|error| invalid(json_problem(&error)))?;
+    let document = request::json_text(&text, json::REQUEST_DEPTH).map_err(invalid)?;
     let id = document["id"].as_str().ok_or_else(|| invalid("it has no string `id`".to_owned()))?;
     match Origin::id_problem(id) {
         Some(problem) => Err(invalid(format!("`id` {problem}"))),

@@ -6,6 +6,8 @@ use crate::args::{ParameterArgs, TemplateArgs};
 use crate::env_file::EnvFile;
 use crate::parameters::{Variables, json_problem, parameters};
 use formwork_api::json;
+use formwork_diagnostics::json_mistake;
+use formwork_diagnostics::text::decode;
 use formwork_formation::drawable;
 use formwork_model::{SourceFile, SourceMap};
 use formwork_platform::Platform;
@@ -34,7 +36,7 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
         let file = File::open(path).map_err(|source| CommandError::Read { path: path.clone(), source })?;
         (path.display().to_string(), read(file, path, MAX_TEMPLATE)?)
     };
-    let text = String::from_utf8(bytes).map_err(|error| unreadable(&name, error.as_bytes()))?;
+    let text = decode(&bytes).map_err(|_| unreadable(&name, &bytes))?;
     if text.contains('\0') {
         return Err(unreadable(&name, text.as_bytes()));
     }
@@ -51,6 +53,29 @@ pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, C
 pub(crate) fn required_template(arguments: &TemplateArgs) -> Result<SourceText, CommandError> {
     template(arguments)?.ok_or_else(|| {
         CommandError::Argument("no template was given: pass `--template-file` or `--template`".to_owned())
+    })
+}
+
+/// Reads a text file of at most `limit` bytes.
+///
+/// # Errors
+/// The file cannot be read, is too large, or is neither UTF-8 nor UTF-16.
+pub(super) fn read_text(path: &Path, limit: u64) -> Result<String, CommandError> {
+    let failed = |source: io::Error| CommandError::Read { path: path.to_owned(), source };
+    let bytes = read(File::open(path).map_err(failed)?, path, limit)?;
+    decode(&bytes).map_err(|error| failed(error.into()))
+}
+
+/// Parses the text of a JSON file.
+///
+/// # Errors
+/// A description with the position and the cause, and without any of the text.
+pub(super) fn json_text(text: &str, depth: usize) -> Result<Value, String> {
+    json::parse(text.as_bytes(), depth).map_err(|error| match json_mistake(text, error.line, error.column) {
+        Some(mistake) if matches!(error.problem, json::JsonProblem::Syntax(_)) => {
+            format!("{}: {mistake}", json_problem(&error))
+        }
+        _ => json_problem(&error),
     })
 }
 
@@ -89,13 +114,7 @@ pub(crate) fn parameter_bag(arguments: &ParameterArgs) -> Result<Option<Map<Stri
     let file = match &arguments.env_file {
         None => EnvFile::default(),
         Some(path) => {
-            let opened =
-                File::open(path).map_err(|source| CommandError::Read { path: path.clone(), source })?;
-            let text = String::from_utf8(read(opened, path, MAX_ENV_FILE)?).map_err(|_| {
-                // The bytes may be a secret: neither they nor their place is told.
-                let source = io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8");
-                CommandError::Read { path: path.clone(), source }
-            })?;
+            let text = read_text(path, MAX_ENV_FILE)?;
             EnvFile::parse(&text).map_err(|reason| CommandError::EnvFile { path: path.clone(), reason })?
         }
     };

@@ -7,7 +7,7 @@ use crate::exit::Exit;
 use crate::session::Session;
 use formwork_api::{Client, HttpMethod};
 use serde_json::{Value, json};
-use std::io::{self, Read as _};
+use std::io;
 
 /// The most bytes of a password on standard input.
 const MAX_PASSWORD: u64 = 64 << 10;
@@ -52,9 +52,8 @@ fn body(arguments: &Credentials) -> Result<Value, CommandError> {
 
 /// The password of standard input, without the line break at its end.
 fn from_stdin() -> Result<String, CommandError> {
-    let mut text = String::new();
-    io::stdin().lock().take(MAX_PASSWORD).read_to_string(&mut text).map_err(|error| {
-        CommandError::Argument(format!("cannot read the password from standard input: {}", error.kind()))
+    let text = formwork_diagnostics::text::read_from(io::stdin().lock(), MAX_PASSWORD).map_err(|error| {
+        CommandError::Argument(format!("cannot read the password from standard input: {error}"))
     })?;
     let password = text.strip_suffix('\n').unwrap_or(&text);
     let password = password.strip_suffix('\r').unwrap_or(password);

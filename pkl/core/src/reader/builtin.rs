@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
+use super::encoding::module_text;
 use crate::host::{Listed, ModuleReader, ReadError, Resource, ResourceReader};
 use crate::stdlib;
 
@@ -159,10 +160,11 @@ impl ModuleReader for FileReader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
-        fs::read_to_string(self.path(uri)?).map_err(|error| match error.kind() {
+        let bytes = fs::read(self.path(uri)?).map_err(|error| match error.kind() {
             ErrorKind::IsADirectory => ReadError::Failed("IOException: Is a directory".to_owned()),
             _ => io_error(&error),
-        })
+        })?;
+        module_text(bytes)
     }
 
     fn list(&self, uri: &str) -> Result<Vec<Listed>, ReadError> {
@@ -231,7 +233,7 @@ impl ModuleReader for ModulePathReader {
     }
 
     fn read(&self, uri: &str) -> Result<String, ReadError> {
-        fs::read_to_string(self.find(uri)?).map_err(|error| io_error(&error))
+        module_text(fs::read(self.find(uri)?).map_err(|error| io_error(&error))?)
     }
 }
 

@@ -11,6 +11,7 @@ use crate::ui::{absorb as shown, error, plan, say};
 use formwork_absorb::{Drifted, EditedFile};
 use formwork_api::view::{Plan, decode};
 use formwork_api::{PlanChange, PlanResult};
+use formwork_diagnostics::text;
 use formwork_model::Severity;
 use serde_json::Value;
 use std::path::PathBuf;
@@ -82,21 +83,23 @@ fn agreed(arguments: &Drift) -> Result<bool, CommandError> {
 
 /// Writes each file at once, and none if one is read-only or was changed while the person thought about it.
 fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
-    let check = |path: &PathBuf, file: &EditedFile| {
+    let encode = |path: &PathBuf, file: &EditedFile| {
         if fs::metadata(path)?.permissions().readonly() {
             return Err(io::Error::other("it is read-only"));
         }
-        if fs::read(path)? != file.before.as_bytes() {
+        let original = fs::read(path)?;
+        if text::decode(&original)? != file.before {
             return Err(io::Error::other("it has changed since it was read"));
         }
-        Ok(())
+        Ok(text::encode_like(&file.after, &original))
     };
+    let mut encoded = Vec::with_capacity(files.len());
     for (path, file) in files {
-        check(path, file).map_err(|source| CommandError::Write { path: path.clone(), source })?;
+        encoded
+            .push(encode(path, file).map_err(|source| CommandError::Write { path: path.clone(), source })?);
     }
-    for (path, file) in files {
-        replace(path, file.after.as_bytes())
-            .map_err(|source| CommandError::Write { path: path.clone(), source })?;
+    for ((path, _), bytes) in files.iter().zip(encoded) {
+        replace(path, &bytes).map_err(|source| CommandError::Write { path: path.clone(), source })?;
     }
     Ok(())
 }

@@ -3,13 +3,11 @@
 use super::with_cause;
 use crate::args::Assignment;
 use crate::commands::{CommandError, request};
-use crate::parameters::json_problem;
 use formwork_api::json;
 use formwork_forma::{Forma, wire};
 use formwork_formation::Limits;
 use formwork_model::ProjectId;
 use std::collections::HashSet;
-use std::fs::File;
 use std::path::Path;
 
 /// The most bytes of the file; the server accepts no larger forma.
@@ -29,15 +27,13 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Comm
             "cannot set the property `{property}`: `{name}` is already evaluated. Use the Pkl module instead"
         )));
     }
-    let file = File::open(path).map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
-    let bytes = request::read(file, path, MAX_BYTES.into())?;
-    if bytes.trim_ascii().is_empty() {
+    let text = request::read_text(path, MAX_BYTES.into())?;
+    if text.trim().is_empty() {
         return Err(CommandError::Empty { path: path.to_owned() });
     }
     let invalid = |problem: String| CommandError::JsonForma { path: path.to_owned(), problem };
     // The line of a syntax error is not drawn, because nothing says yet which of its values are secrets.
-    let value =
-        json::parse(&bytes, json::REQUEST_DEPTH - 1).map_err(|error| invalid(json_problem(&error)))?;
+    let value = request::json_text(&text, json::REQUEST_DEPTH - 1).map_err(invalid)?;
     if !DECLARING.iter().any(|member| value.get(member).is_some()) {
         let template = value
             .get("resources")
@@ -54,7 +50,7 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Comm
     }
     let limits = Limits { max_bytes: MAX_BYTES as usize, ..Limits::default() };
     // A forma beyond the limits of this parser is still valid; its errors lack line numbers.
-    if let Ok(document) = formwork_formation::parse(&name, &bytes, &limits) {
+    if let Ok(document) = formwork_formation::parse(&name, text.as_bytes(), &limits) {
         forma.source_map = document.source;
     }
     forma.guard_credentials(formwork_platform::Platform::catalog);

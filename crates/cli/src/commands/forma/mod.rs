@@ -56,7 +56,7 @@ fn evaluated(
     command: &str,
     mode: &str,
 ) -> Result<Evaluated, CommandError> {
-    if file.extension().is_some_and(|extension| extension == "json") {
+    if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
         if !files.paths.is_empty() {
             let name = file.display();
             return Err(CommandError::Argument(format!(
@@ -84,7 +84,7 @@ pub(super) fn evaluated_by(host: &FormaHost, property: &[Assignment]) -> Result<
 pub(super) fn failed(host: &FormaHost, error: FormaError) -> CommandError {
     match error {
         FormaError::Evaluate(error) => {
-            let text = |uri: &str| std::fs::read_to_string(file_path(uri)?).ok();
+            let text = |uri: &str| formwork_diagnostics::text::read(file_path(uri)?).ok();
             let stopped = Invalid::stopped(&error, FormaHost::base().as_deref(), text);
             stopped.map_or_else(|| host.linked(*error).into(), refused)
         }

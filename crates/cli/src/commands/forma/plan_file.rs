@@ -2,8 +2,8 @@
 
 use crate::commands::CommandError;
 use crate::commands::request;
-use std::fs::{self, File};
-use std::io::{self, Write as _};
+use std::fs;
+use std::io::Write as _;
 use std::path::Path;
 
 /// The largest file; the server takes no larger request.
@@ -32,7 +32,5 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     if !fs::metadata(path).map_err(unread)?.is_file() {
         return Err(CommandError::NoFile { path: path.to_owned() });
     }
-    let bytes = request::read(File::open(path).map_err(unread)?, path, LIMIT)?;
-    let text = String::from_utf8(bytes);
-    text.map_err(|_| unread(io::Error::new(io::ErrorKind::InvalidData, "it is not UTF-8")))
+    request::read_text(path, LIMIT)
 }

@@ -87,12 +87,12 @@ impl From<PklError> for FormatError {
 
 /// Formats a file. Answers whether it differed.
 fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatError> {
-    let source = if path.as_os_str() == STDIN { stdin_text()? } else { read(path)? };
+    let (source, is_plain) = if path.as_os_str() == STDIN { (stdin_text()?, true) } else { read(path)? };
     let formatted = match pkl_format::format(&source) {
         Ok(formatted) => formatted,
         Err(diagnostics) => return Err(FormatError::Syntax { source, diagnostics }),
     };
-    let differs = formatted != source;
+    let differs = formatted != source || !is_plain;
     if differs && write {
         replace(path, formatted.as_bytes())
             .map_err(|source| PklError::Write { path: path.to_owned(), source })?;
@@ -106,8 +106,12 @@ fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatErro
     Ok(differs)
 }
 
-fn read(path: &Path) -> Result<String, PklError> {
-    fs::read_to_string(path).map_err(|source| unreadable(path, source))
+/// A file's text, and whether the file is UTF-8 without a byte order mark, which is all that the official tools read.
+fn read(path: &Path) -> Result<(String, bool), PklError> {
+    let bytes = fs::read(path).map_err(|source| unreadable(path, source))?;
+    let text = formwork_diagnostics::text::decode(&bytes).map_err(|error| unreadable(path, error.into()))?;
+    let is_plain = text.as_bytes() == bytes;
+    Ok((text, is_plain))
 }
 
 fn unreadable(path: &Path, source: io::Error) -> PklError {

@@ -128,7 +128,7 @@ fn text_of(input: impl Read, limit: u64) -> Result<String, PklError> {
     if length as u64 > limit {
         return Err(PklError::TooLong { limit });
     }
-    String::from_utf8(bytes).map_err(|error| failed(io::Error::new(io::ErrorKind::InvalidData, error)))
+    formwork_diagnostics::text::decode(&bytes).map_err(|error| failed(error.into()))
 }
 
 #[cfg(test)]

@@ -106,7 +106,7 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
 }
 
 fn read_if_there(path: &Path) -> Result<Option<String>, PklError> {
-    match fs::read_to_string(path) {
+    match formwork_diagnostics::text::read(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(source) => Err(PklError::Read { name: path.display().to_string(), source }),

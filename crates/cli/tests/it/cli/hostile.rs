@@ -39,7 +39,8 @@ fn bomb() -> String {
 fn each_hostile_template_is_refused_with_its_place() {
     let home = Home::new();
     let deep = 100_000;
-    let utf16: Vec<u8> = "\u{feff}resources: {}\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
+    let utf32: Vec<u8> =
+        "\u{feff}resources: {}\n".chars().map(u32::from).flat_map(u32::to_le_bytes).collect();
     let templates: [(&str, Vec<u8>); 14] = [
         ("deep.json", format!("{{\"resources\": {}", "[".repeat(deep)).into_bytes()),
         ("deep-objects.json", format!("{{\"resources\": {}", "{\"a\":".repeat(deep)).into_bytes()),
@@ -49,7 +50,7 @@ fn each_hostile_template_is_refused_with_its_place() {
         ("ring.yaml", b"resources: {}\nmetadata: &a { b: *a }\n".to_vec()),
         ("twice.json", b"{\"resources\": {}, \"resources\": {}}".to_vec()),
         ("nul.yaml", b"resources:\n  A: { type: mem\0ory }\n".to_vec()),
-        ("utf16.yaml", utf16),
+        ("utf32.yaml", utf32),
         ("latin1.yaml", b"resources:\n  A: { type: memory, properties: { name: caf\xe9 } }\n".to_vec()),
         (
             "credential.yaml",

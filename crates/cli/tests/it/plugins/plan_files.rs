@@ -165,7 +165,7 @@ fn a_plan_that_was_edited_or_damaged_is_refused() {
         let refused = carry_out(&home).exits(1);
         assert!(refused.stderr.contains("The plan file can't be used"), "{what}: {}", refused.stderr);
     }
-    home.write("the.plan", [0xff, 0xfe]);
+    home.write("the.plan", [0xff, 0xfe, 0x7b]);
     assert!(carry_out(&home).exits(1).stderr.contains("UTF-8"));
     let missing = home.run(&["apply", "--plan", "no.plan", "--yes"]).exits(1);
     assert!(missing.stderr.contains("cannot read `no.plan`"), "{}", missing.stderr);
