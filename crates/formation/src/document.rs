@@ -113,13 +113,24 @@ fn one(diagnostic: Diagnostic) -> Diagnostics {
 }
 
 pub(crate) fn looks_like_json(text: &str) -> bool {
-    let text = text.trim_start();
+    let text = after_comments(text);
     if text.starts_with('[') {
         return true;
     }
     let Some(inside) = text.strip_prefix('{') else { return false };
     let inside = inside.trim_start();
     inside.is_empty() || inside.starts_with(['"', '}', ',', '/', '{', '['])
+}
+
+/// The text after leading white space and comments in the style of JavaScript.
+fn after_comments(mut text: &str) -> &str {
+    loop {
+        text = text.trim_start();
+        let line = text.strip_prefix("//").and_then(|rest| rest.split_once('\n'));
+        let comment = line.or_else(|| text.strip_prefix("/*")?.split_once("*/"));
+        let Some((_, rest)) = comment else { return text };
+        text = rest;
+    }
 }
 
 /// The first resource beyond the limit.

@@ -21,6 +21,7 @@ mod fill;
 mod item;
 mod json;
 mod limits;
+mod lost_digits;
 mod lower;
 mod metadata;
 mod number;
@@ -40,6 +41,7 @@ pub use expression::{expression_kind, literal};
 pub use fill::fill_references;
 pub use formwork_diagnostics::{Color, clean, render_human, width};
 pub use limits::Limits;
+pub use lost_digits::lost_digits;
 pub use lower::{LowerRequest, lower};
 pub use metadata::check_static_metadata;
 pub use parameters::{

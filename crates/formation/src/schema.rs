@@ -22,6 +22,7 @@ pub fn template_schema(catalog: &dyn Catalog) -> Json {
         "required": ["resources"],
         "additionalProperties": false,
         "properties": {
+            "$schema": { "description": "The location of this schema, for editors. Formwork ignores it.", "type": "string" },
             "parameters": {
                 "description": "Values that are given when the template is deployed.",
                 "type": "object",

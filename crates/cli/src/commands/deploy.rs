@@ -28,7 +28,7 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
         .with("name", Some(arguments.name.as_str()))
         .with("template", Some(source.text.as_str()))
         .with("metadata", metadata)
-        .with("parameters", parameter_bag(&arguments.parameters)?)
+        .with("parameters", parameter_bag(&arguments.parameters, Some(&source))?)
         .with("plan_hash", arguments.plan_hash.as_deref())
         .with("on_failure", arguments.on_failure.get())
         .build();
@@ -45,7 +45,7 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
     let body = Body::default()
         .with("template", source.as_ref().map(|source| source.text.as_str()))
         .with("metadata", metadata)
-        .with("parameters", parameter_bag(&arguments.parameters)?)
+        .with("parameters", parameter_bag(&arguments.parameters, source.as_ref())?)
         .with("plan_hash", arguments.plan_hash.as_deref())
         .with("on_failure", arguments.on_failure.get())
         .with("revision", arguments.revision)

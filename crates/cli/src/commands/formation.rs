@@ -15,7 +15,7 @@ use serde_json::Value;
 /// Validates; an invalid template is an answer, not a failure of the command, but for its exit code.
 pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;
-    let parameters = parameter_bag(&arguments.parameters)?;
+    let parameters = parameter_bag(&arguments.parameters, Some(&source))?;
     let body =
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let answer = session.client().request(HttpMethod::Post, "/formations/validate", &[], Some(&body)).await;
@@ -32,7 +32,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
         .with("project_id", arguments.project_id.as_deref())
         .with("formation_id", arguments.formation_id.as_deref())
         .with("template", source.as_ref().map(|source| source.text.as_str()))
-        .with("parameters", parameter_bag(&arguments.parameters)?)
+        .with("parameters", parameter_bag(&arguments.parameters, source.as_ref())?)
         .with("revision", arguments.revision)
         .with("observe", arguments.no_refresh.then_some("off"))
         .with("on_failure", arguments.on_failure.get())

@@ -19,6 +19,7 @@ mod graph;
 mod language;
 mod machine;
 mod nearby;
+mod parameter_warnings;
 pub(crate) mod pkl;
 mod plugin;
 mod project;

@@ -8,7 +8,7 @@ use crate::parameters::{Variables, json_problem, parameters};
 use formwork_api::json;
 use formwork_diagnostics::json_mistake;
 use formwork_diagnostics::text::decode;
-use formwork_formation::drawable;
+use formwork_formation::{drawable, lost_digits};
 use formwork_model::{SourceFile, SourceMap};
 use formwork_platform::Platform;
 use serde_json::{Map, Value};
@@ -26,6 +26,19 @@ const MAX_ENV_FILE: u64 = 1 << 20;
 /// # Errors
 /// The file can't be read, or is empty.
 pub(crate) fn template(arguments: &TemplateArgs) -> Result<Option<SourceText>, CommandError> {
+    let source = read_template(arguments)?;
+    if let Some(SourceText { name, text }) = &source {
+        let catalog = Platform::catalog();
+        let warnings = lost_digits(name, text, &*catalog);
+        if warnings.iter().next().is_some() {
+            let files = vec![SourceFile::new(name.as_str(), drawable(text, &*catalog))];
+            crate::ui::error::print_diagnostics(&warnings, &SourceMap { files, ..SourceMap::default() });
+        }
+    }
+    Ok(source)
+}
+
+fn read_template(arguments: &TemplateArgs) -> Result<Option<SourceText>, CommandError> {
     if let Some(text) = &arguments.template {
         return Ok(Some(SourceText { name: "--template".to_owned(), text: text.clone() }));
     }
@@ -110,7 +123,10 @@ pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
 ///
 /// # Errors
 /// A parameter or the env file can't be used.
-pub(crate) fn parameter_bag(arguments: &ParameterArgs) -> Result<Option<Map<String, Value>>, CommandError> {
+pub(crate) fn parameter_bag(
+    arguments: &ParameterArgs,
+    template: Option<&SourceText>,
+) -> Result<Option<Map<String, Value>>, CommandError> {
     let file = match &arguments.env_file {
         None => EnvFile::default(),
         Some(path) => {
@@ -124,7 +140,9 @@ pub(crate) fn parameter_bag(arguments: &ParameterArgs) -> Result<Option<Map<Stri
     let variables = Variables { file: &file, process: &process };
     let given: Vec<&str> = arguments.parameter.iter().map(|given| given.expose().as_str()).collect();
     let all = arguments.parameters.as_ref().map(|given| given.expose().as_str());
-    Ok(parameters(&given, all, &variables)?)
+    let resolved = parameters(&given, all, &variables)?;
+    super::parameter_warnings::print(arguments, &file, resolved.as_ref(), template);
+    Ok(resolved)
 }
 
 /// A flag whose text is JSON.

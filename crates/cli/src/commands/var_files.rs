@@ -52,7 +52,7 @@ pub(super) fn template_parameters(
     (files, property): (&VarFiles, &[Assignment]),
     flags: &ParameterArgs,
 ) -> Result<Option<Map<String, Value>>, CommandError> {
-    let from_flags = parameter_bag(flags)?;
+    let from_flags = parameter_bag(flags, Some(template))?;
     if files.paths.is_empty() && property.is_empty() {
         return Ok(from_flags);
     }

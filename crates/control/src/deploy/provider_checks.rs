@@ -5,7 +5,7 @@ use crate::{ControlError, Principal};
 use formwork_handler::Known;
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Path,
-    ResourceDesired, Schema, Secret, WireCode,
+    ResourceDesired, Schema, Secret, Segment, SourceMap, WireCode,
 };
 use formwork_plugin::{PluginError, PropertyProblem, ResourcePlugin, ValidateRequest};
 use formwork_secret::Redactor;
@@ -65,7 +65,7 @@ impl Deployer {
         let mut answers = stream::iter(answers).buffered(PARALLEL);
         let mut questions = questions.iter();
         while let (Some(answer), Some(question)) = (answers.next().await, questions.next()) {
-            all.extend(question.diagnostics(answer)?);
+            all.extend(question.diagnostics(answer, &desired.source_map)?);
         }
         all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
         Ok(all)
@@ -86,7 +86,8 @@ impl Deployer {
             properties,
             secret_paths,
         };
-        Some((Validation { resource, left_out, redactor }, Call { plugin, request }))
+        let schema = Arc::clone(rules.schema());
+        Some((Validation { resource, schema, left_out, redactor }, Call { plugin, request }))
     }
 }
 
@@ -102,6 +103,7 @@ type Answer = Pin<Box<dyn Future<Output = Result<Vec<PropertyProblem>, PluginErr
 /// What is needed to turn the response to a `validate` call into diagnostics.
 struct Validation<'r> {
     resource: &'r ResourceDesired,
+    schema: Arc<Schema>,
     /// What it was not told, since it is not known yet.
     left_out: Vec<Path>,
     redactor: Redactor,
@@ -111,21 +113,51 @@ impl Validation<'_> {
     fn diagnostics(
         &self,
         answer: Result<Vec<PropertyProblem>, PluginError>,
+        source: &SourceMap,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let Self { resource, left_out, redactor } = self;
+        let Self { resource, left_out, redactor, .. } = self;
         let problems = answer.map_err(|error| failed(error, resource, redactor))?;
         // What a handler says of something it was not told says nothing.
         let told = |problem: &PropertyProblem| {
             !left_out.iter().any(|path| !path.is_root() && path.contains(&problem.path))
         };
         let told = problems.into_iter().filter(told);
-        Ok(told.map(|problem| diagnostic(resource, &problem, redactor)).collect())
+        Ok(told.map(|problem| self.diagnostic(&problem, source)).collect())
     }
-}
 
-fn diagnostic(resource: &ResourceDesired, problem: &PropertyProblem, redactor: &Redactor) -> Diagnostic {
-    let path = resource.properties_path.join(&problem.path);
-    Diagnostic::error(DiagnosticCode::InvalidValue, path, shown(&problem.message, redactor))
+    fn diagnostic(&self, problem: &PropertyProblem, source: &SourceMap) -> Diagnostic {
+        let path = self.resource.properties_path.join(&problem.path);
+        // Plugins leave out the subject. The messages of custom types are passed on unchanged.
+        let lacks_subject = self.resource.target.is_some()
+            && !problem.path.is_root()
+            && ["must ", "is "].iter().any(|verb| problem.message.starts_with(verb));
+        let subject = if lacks_subject { format!("`{}` ", problem.path) } else { String::new() };
+        let message = shown(&format!("{subject}{}", problem.message), &self.redactor);
+        let hint = self.quoting_hint(problem, &path, source);
+        Diagnostic { hint, ..Diagnostic::error(DiagnosticCode::InvalidValue, path, message) }
+    }
+
+    /// The hint for a number or Boolean where a string is required. Clients mask the values of types that they do
+    /// not know, so the hint shows the value as it is written, if the schema says that it is not a secret.
+    fn quoting_hint(&self, problem: &PropertyProblem, path: &Path, source: &SourceMap) -> Option<String> {
+        let value = self.resource.properties.at(&problem.path)?;
+        if !problem.message.ends_with("must be a string")
+            || !matches!(value, Expr::Plain(Json::Number(_) | Json::Bool(_)))
+        {
+            return None;
+        }
+        let is_public = matches!(problem.path.segments(), [Segment::Key(name)]
+            if self.schema.property(name).is_some_and(|it| !it.hint.write_only && !it.hint.opaque));
+        let written = source.node(path).filter(|_| is_public).and_then(|node| {
+            source
+                .files
+                .get(usize::from(node.span.file))?
+                .text
+                .get(node.span.start as usize..node.span.end as usize)
+        });
+        let literal = written.filter(|text| text.parse::<f64>().is_ok() || text.parse::<bool>().is_ok());
+        Some(literal.map_or_else(|| "quote it".to_owned(), |text| format!("quote it: \"{text}\"")))
+    }
 }
 
 fn failed(error: PluginError, resource: &ResourceDesired, redactor: &Redactor) -> ControlError {

@@ -11,7 +11,8 @@ use crate::{Control, ControlError, Parameters, Principal, TemplateInput, access}
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;
 use formwork_model::{
-    Diagnostic, DiagnosticCode, OnFailure, OperationKind, Plan, PlanHash, ProjectId, StackId, StackKey,
+    Diagnostic, DiagnosticCode, OnFailure, OperationKind, Plan, PlanHash, ProjectId, Severity, StackId,
+    StackKey,
 };
 use formwork_planner::{PlanRequest, plan};
 use std::collections::{BTreeMap, BTreeSet};
@@ -230,6 +231,7 @@ impl Control {
         let (moves, observed) = self.observe_formation(plan_input, &mut desired, &rows).await?;
         let imports = self.deployer.imports(plan_input.principal, &desired, &rows).await?;
         let kind = if plan_input.existing.is_some() { OperationKind::Update } else { OperationKind::Create };
+        let missing = missing_parameters(&checked.template, plan_input.supplied);
         let planning = plan(&PlanRequest {
             kind,
             desired: &desired,
@@ -241,12 +243,15 @@ impl Control {
             imports: &imports,
             catalog: &*self.catalog,
             key: &self.key,
-            incomplete: !plan_input.strict
-                && !missing_parameters(&checked.template, plan_input.supplied).is_empty(),
+            incomplete: !plan_input.strict && !missing.is_empty(),
         });
         let output = planning.map_err(|found| ControlError::invalid_template(&found))?;
         self.demand_portable_from(&checked.template, &desired, &output.plan, &rows)?;
         let mut prepared = self.deployer.prepare(output, rows, observed).await?;
+        checked.warnings.extend(missing.into_iter().map(|error| {
+            Diagnostic { severity: Severity::Warning, ..error }
+                .hint("give it a value: this plan leaves it out, and a deploy without it fails")
+        }));
         prepared.warnings.splice(..0, checked.warnings.drain(..));
         Ok(prepared)
     }

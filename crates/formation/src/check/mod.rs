@@ -128,6 +128,8 @@ impl Checker<'_> {
         for (name, member) in item.members().into_iter().flatten() {
             match keys.iter().position(|key| *key == name.as_str()) {
                 Some(index) => sections[index] = Some(member),
+                // Editors use it to find the JSON Schema.
+                None if path.is_root() && name.as_str() == "$schema" && member.value.is_string() => {}
                 None => self.unknown_key(what, name, member, path, keys),
             }
         }

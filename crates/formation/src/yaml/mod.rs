@@ -1,10 +1,11 @@
 //! Reads YAML 1.2 (core schema) from the parser's events, without recursion.
 //!
 //! Anchors, aliases and merge keys are expanded within the limits; tags beyond the core schema,
-//! several documents and keys that are no text are refused.
+//! several documents with content and keys that are no text are refused.
 
 mod place;
 mod scalar;
+mod tabs;
 
 use crate::Limits;
 use crate::builder::{Builder, Built, Closed, NUL, Problem, TooLarge};
@@ -29,9 +30,11 @@ pub(crate) fn read(text: &str, limits: &Limits, report: &mut Report<'_>) -> Opti
         anchored_nodes: 0,
         limits: *limits,
         document: None,
-        ended: false,
+        document_start: Span::default(),
+        has_content: false,
     };
-    let mut parser = Parser::new_from_str(text);
+    let spaced = tabs::spaced(text);
+    let mut parser = Parser::new_from_str(&spaced);
     while let Some(next) = parser.next_event() {
         let done = match next {
             Ok((event, span)) => reader.event(event, span),
@@ -56,7 +59,9 @@ struct Reader<'t, 'r, 's> {
     anchored_nodes: usize,
     limits: Limits,
     document: Option<Built>,
-    ended: bool,
+    document_start: Span,
+    /// Whether a document that is not empty has begun.
+    has_content: bool,
 }
 
 struct Open {
@@ -68,15 +73,29 @@ struct Open {
 impl Reader<'_, '_, '_> {
     fn event(&mut self, event: Event<'_>, span: saphyr_parser::Span) -> Result<(), Stop> {
         let span = self.positions.span(span);
-        match event {
-            Event::DocumentStart(_) if self.ended => {
-                Err(self.unsupported(span, "A template is one YAML document; a second one begins here"))
+        let is_node = matches!(
+            event,
+            Event::Alias(_) | Event::Scalar(..) | Event::SequenceStart(..) | Event::MappingStart(..)
+        );
+        if is_node && self.builder.is_root() {
+            let is_empty = matches!(&event, Event::Scalar(text, ScalarStyle::Plain, 0, None) if matches!(&**text, "" | "~"));
+            match (self.has_content, is_empty) {
+                (true, true) => return Ok(()),
+                (true, false) => {
+                    return Err(self.unsupported(
+                        self.document_start,
+                        "A template is one YAML document; a second one begins here",
+                    ));
+                }
+                (false, _) => self.has_content = !is_empty,
             }
-            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentStart(_) => Ok(()),
-            Event::DocumentEnd => {
-                self.ended = true;
+        }
+        match event {
+            Event::DocumentStart(_) => {
+                self.document_start = span;
                 Ok(())
             }
+            Event::Nothing | Event::StreamStart | Event::StreamEnd | Event::DocumentEnd => Ok(()),
             Event::Alias(anchor) => self.alias(anchor, span),
             Event::Scalar(text, style, anchor, tag) => {
                 self.scalar(&text, style, anchor, tag.as_deref(), span)

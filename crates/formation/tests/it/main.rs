@@ -1,5 +1,6 @@
 //! The integration tests of this crate, linked as one program.
 
+mod as_saved;
 mod cases;
 mod common;
 mod constraints;

@@ -1,0 +1,92 @@
+//! Warns of unquoted YAML values that look like text but are read as numbers: `01234`, `1.10`, `+4930123`.
+
+use crate::document::looks_like_json;
+use crate::item::Item;
+use crate::{Limits, parse};
+use formwork_model::{Catalog, Diagnostic, DiagnosticCode, Diagnostics, Json, Kind, Path, SourceMap};
+use std::collections::HashSet;
+
+/// Returns a warning for each unquoted number whose spelling is lost, unless a property's type already decides
+/// whether it is a number. `name` is the file's name in source locations. The messages quote no value.
+pub fn lost_digits(name: &str, text: &str, catalog: &dyn Catalog) -> Diagnostics {
+    let mut words = text.split(|letter: char| letter.is_whitespace() || ",[]{}".contains(letter));
+    if looks_like_json(text) || !words.any(|word| loss(word).is_some()) {
+        return Diagnostics::default();
+    }
+    let Ok(document) = parse(name, text.as_bytes(), &Limits::default()) else {
+        return Diagnostics::default();
+    };
+    let mut search = Search { source: &document.source, seen: HashSet::new(), found: Diagnostics::default() };
+    let root = Item { value: &document.value, node: Some(&document.source.root) };
+    for (label, resource) in root.get("resources").and_then(Item::members).into_iter().flatten() {
+        let type_name = resource.get("type").and_then(|it| it.value.as_str()).unwrap_or_default();
+        let rules = catalog.get(&type_name.into());
+        for (property, item) in resource.get("properties").and_then(Item::members).into_iter().flatten() {
+            let kind = rules.as_ref().and_then(|it| Some(it.schema().property(property.as_str())?.kind));
+            if !matches!(kind, Some(Kind::String | Kind::Integer | Kind::Number)) {
+                search.value(item, &Path::of(["resources", label.as_str(), "properties", property.as_str()]));
+            }
+        }
+        if let Some(item) = resource.get("metadata") {
+            search.value(item, &Path::of(["resources", label.as_str(), "metadata"]));
+        }
+    }
+    for section in ["outputs", "metadata"] {
+        if let Some(item) = root.get(section) {
+            search.value(item, &Path::of([section]));
+        }
+    }
+    search.found
+}
+
+struct Search<'s> {
+    source: &'s SourceMap,
+    /// The starts of the numbers that were reported: an alias repeats a number, but not its warning.
+    seen: HashSet<u32>,
+    found: Diagnostics,
+}
+
+impl Search<'_> {
+    /// The depth of the recursion is bounded by the parser's limit.
+    fn value(&mut self, item: Item<'_>, path: &Path) {
+        match item.value {
+            Json::Number(_) => self.number(item, path),
+            Json::Array(values) => {
+                for (index, value) in values.iter().enumerate() {
+                    self.value(item.element(index, value), &path.index(index));
+                }
+            }
+            _ => {
+                for (name, member) in item.members().into_iter().flatten() {
+                    self.value(member, &path.key(name.to_arc()));
+                }
+            }
+        }
+    }
+
+    fn number(&mut self, item: Item<'_>, path: &Path) {
+        let span = item.span();
+        let written =
+            self.source.files.first().and_then(|it| it.text.get(span.start as usize..span.end as usize));
+        let Some(lost) = written.and_then(loss).filter(|_| self.seen.insert(span.start)) else { return };
+        let message = format!("This value is read as a decimal number, and loses its {lost}");
+        let warning = Diagnostic::warning(DiagnosticCode::WrongType, path.clone(), message);
+        let hint = format!("quote it to keep it as text, or remove the {lost}");
+        self.found.push(warning.hint(hint).at(self.source.resolve(span)));
+    }
+}
+
+/// The part of a decimal number's spelling that its value does not keep. `1.0` stays `1.0`.
+fn loss(word: &str) -> Option<&'static str> {
+    let unsigned = word.strip_prefix(['+', '-']).unwrap_or(word);
+    let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
+    if whole.is_empty() || !whole.bytes().chain(fraction.bytes()).all(|byte| byte.is_ascii_digit()) {
+        None
+    } else if word.starts_with('+') {
+        Some("plus sign")
+    } else if whole.len() > 1 && whole.starts_with('0') {
+        Some("leading zero")
+    } else {
+        (fraction.len() > 1 && fraction.ends_with('0')).then_some("trailing zero")
+    }
+}
