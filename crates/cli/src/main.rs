@@ -23,6 +23,7 @@ fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {
         return exit;
     }
+    commands::pkl::limits::choose(args::scan_eval_limits(std::env::args_os()));
     let invocation = match args::parse(std::env::args_os(), commands::forma::parameters) {
         Ok(invocation) => invocation,
         Err(error) => return exit::usage(&error),

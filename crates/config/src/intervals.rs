@@ -56,7 +56,7 @@ pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, ConfigError> {
 
 /// `off`, or a whole number of seconds, minutes, hours or days, at most a year.
 #[expect(clippy::option_option, reason = "outside: whether it could be read; inside: whether it is on")]
-fn interval(text: &str) -> Option<Option<Duration>> {
+pub(crate) fn interval(text: &str) -> Option<Option<Duration>> {
     if text.eq_ignore_ascii_case("off") {
         return Some(None);
     }

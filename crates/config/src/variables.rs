@@ -88,6 +88,10 @@ variables! {
         "How often the agent reads each object to detect drift: a duration or `off`, optionally followed by overrides per type, as in `5m, POSTGRES::Database::*=1h, LOCAL::FS::File=off`. Units are `s`, `m`, `h` and `d`.";
     DISCOVERY_INTERVAL = "FORMWORK_DISCOVERY_INTERVAL", default "`10m`", Public,
         "How often the agent scans targets for unmanaged objects: a duration or `off`.";
+    EVAL_TIMEOUT = "FORMWORK_EVAL_TIMEOUT", default "`10m`", Public,
+        "The time limit for evaluating a forma, such as `30s` or `2h`. `--eval-timeout` overrides it.";
+    EVAL_MEMORY = "FORMWORK_EVAL_MEMORY", default "`4GiB`", Public,
+        "The memory limit for evaluating a forma, from `64MiB` to `4GiB`. `--eval-memory` overrides it.";
     HTTPS_PROXY = "HTTPS_PROXY", default "`ALL_PROXY`", Public,
         "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. For this and the next three, the lowercase name is also read and takes precedence.";
     HTTP_PROXY = "HTTP_PROXY", default "`ALL_PROXY`", Public,

@@ -2,6 +2,7 @@
 
 mod command;
 mod drift;
+mod eval_limits;
 mod family;
 mod files;
 mod forma;
@@ -31,6 +32,7 @@ pub(crate) use command::{
     Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
 };
 pub(crate) use drift::Drift;
+pub(crate) use eval_limits::scan_eval_limits;
 pub(crate) use family::called_as_soat;
 pub(crate) use files::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 pub(crate) use forma::{
@@ -108,6 +110,8 @@ pub(crate) struct Global {
         help_heading = "Global options"
     )]
     pub(crate) color: When,
+    #[arg(skip)]
+    pub(crate) eval_limits: formwork_config::EvalLimits,
 }
 
 /// How progress is shown.
@@ -479,7 +483,7 @@ pub(crate) struct Completions {
 
 /// The whole command tree.
 pub(crate) fn command_tree() -> clap::Command {
-    resource::add_commands(Cli::command())
+    resource::add_commands(eval_limits::add_flags(Cli::command()))
 }
 
 /// The name that a person calls this binary by, for commands to copy.
@@ -529,6 +533,7 @@ pub(crate) fn parse(
         return Ok(Invocation { global, command: Command::Resource(call) });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
+    cli.global.eval_limits = eval_limits::parsed(&matches);
     properties::take(&mut cli.command, &matches, &parameters);
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));

@@ -191,6 +191,9 @@ pub(crate) struct PklHost {
     /// The time limit for each module, in seconds
     #[arg(short, long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) timeout: Option<u64>,
+    /// The limits that the user has set, if the module is evaluated as a forma.
+    #[arg(skip)]
+    pub(crate) forma_limits: Option<formwork_config::EvalLimits>,
     /// The cache directory for packages [default: `~/.pkl/cache`]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) cache_dir: Option<PathBuf>,

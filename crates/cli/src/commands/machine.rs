@@ -65,7 +65,12 @@ fn detail(error: &CommandError) -> ErrorDetail {
         | CommandError::JsonForma { .. }
         | CommandError::ProjectId { .. }
         | CommandError::Parameter(_)
-        | CommandError::Pkl(PklError::Evaluation(_) | PklError::Project(_)) => of(WireCode::ValidationFailed),
+        | CommandError::Pkl(
+            PklError::Evaluation(_)
+            | PklError::Project(_)
+            | PklError::TimedOut { .. }
+            | PklError::OutOfMemory { .. },
+        ) => of(WireCode::ValidationFailed),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),
         CommandError::Read { source, .. } | CommandError::Pkl(PklError::Read { source, .. })
             if source.kind() == io::ErrorKind::NotFound =>

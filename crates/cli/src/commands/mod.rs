@@ -38,13 +38,26 @@ use crate::exit::Exit;
 use crate::session::{Need, Session};
 use crate::ui::style;
 
+/// The format of the error document on stdout, if the command has machine output.
+static ERROR_FORMAT: std::sync::OnceLock<Option<crate::args::Machine>> = std::sync::OnceLock::new();
+
+/// Reports an error and ends the process, for a command that cannot be interrupted in any other way.
+fn abort(error: &CommandError) -> ! {
+    if let Some(Some(format)) = ERROR_FORMAT.get() {
+        machine::tell(error, *format);
+    }
+    crate::ui::error::print(error);
+    std::process::exit(error.exit().number(crate::args::called_as_soat()).into())
+}
+
 /// Runs a command.
 ///
 /// # Errors
 /// What the command fails with; it is printed by the caller.
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
-    let format = machine::format(&invocation.command);
+    pkl::limits::choose(invocation.global.eval_limits);
+    let format = *ERROR_FORMAT.get_or_init(|| machine::format(&invocation.command));
     let outcome = carried_out(invocation);
     if let (Err(error), Some(format)) = (&outcome, format) {
         machine::tell(error, format);

@@ -9,6 +9,15 @@ pub(crate) enum PklError {
     /// A module can't be evaluated.
     #[error("{0}")]
     Evaluation(#[from] Box<pkl_core::Error>),
+    /// An evaluation had to be stopped at its time limit.
+    #[error("the evaluation timed out after {} second(s)", limit.as_secs_f64())]
+    TimedOut { limit: std::time::Duration },
+    /// An evaluation had to be stopped at its memory limit.
+    #[error("the evaluation needs more than {mebibytes} MiB of memory")]
+    OutOfMemory { mebibytes: usize },
+    /// An environment variable that sets a limit is invalid.
+    #[error(transparent)]
+    Config(Box<formwork_config::ConfigError>),
     /// A project can't be loaded.
     #[error("{0}")]
     Project(pkl_project::LoadError),
@@ -108,6 +117,8 @@ impl PklError {
         match self {
             Self::Unsupported { hint, .. } => *hint,
             Self::Schemas(error) => error.hint(),
+            Self::TimedOut { .. } => Some(super::limits::TIME_HINT),
+            Self::OutOfMemory { .. } => Some(super::limits::MEMORY_HINT),
             Self::IsDirectory { .. } => Some(
                 "to write the files of `output.files` into a directory, pass `--multiple-file-output-path`",
             ),

@@ -1,7 +1,7 @@
 //! Formae, evaluated where the command line is.
 
-use super::PklError;
 use super::host::{Host, nearest_project, working_directory};
+use super::{PklError, limits};
 use crate::args::{Assignment, PklHost, PklProject};
 use formwork_absorb::{Absorbed, Drifted};
 use formwork_forma::{Editable, Forma, FormaError, FormaRequest, evaluate};
@@ -38,7 +38,8 @@ impl FormaHost {
         property.extend([known("$cmd", command), known("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
         let project = PklProject { no_project: project_dir.is_none(), project_dir, ..PklProject::default() };
-        let host = Host::resolving(&PklHost { property, ..PklHost::default() }, &project)?;
+        let flags = PklHost { property, forma_limits: Some(limits::chosen()?), ..PklHost::default() };
+        let host = Host::resolving(&flags, &project)?;
         Ok(Self { host, module })
     }
 
@@ -54,7 +55,10 @@ impl FormaHost {
             project,
             drawn: Some(&self.host.drawn),
         };
-        let evaluated = evaluate(&self.host.evaluator, &request);
+        let mut evaluated = limits::watched(&self.host.limits, || evaluate(&self.host.evaluator, &request));
+        if let Err(FormaError::Evaluate(error)) = &mut evaluated {
+            limits::add_hint(error);
+        }
         self.host.keep_trees();
         let (mut forma, warnings) = evaluated?;
         forma.guard_credentials(formwork_platform::Platform::catalog);
@@ -82,7 +86,7 @@ impl FormaHost {
     /// # Errors
     /// They can't be evaluated.
     pub(crate) fn properties(&self) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
-        formwork_forma::properties(&self.host.evaluator, &self.module)
+        limits::watched(&self.host.limits, || formwork_forma::properties(&self.host.evaluator, &self.module))
     }
 
     /// The top-level properties of a module that holds plain values.

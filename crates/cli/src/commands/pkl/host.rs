@@ -22,6 +22,7 @@ use std::sync::Arc;
 /// Where a command works, and with what.
 pub(super) struct Host {
     pub(super) evaluator: Evaluator,
+    pub(super) limits: Limits,
     pub(super) directory: PathBuf,
     pub(super) packages: Arc<Packages>,
     /// The project that modules are evaluated in.
@@ -138,6 +139,10 @@ impl Host {
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
         let (asked, drafts) = (Asked::default(), Drafts::default());
         let resources = settings.allowed_resources.as_deref();
+        let limits = match host.forma_limits {
+            Some(chosen) => super::limits::for_forma(chosen, settings.timeout),
+            None => Limits { time: settings.timeout, ..Limits::default() },
+        };
         let builder = readers::add_to(Evaluator::builder(), settings)
             .module_reader(drafts.over(files.clone()))
             .resource_reader(files.clone())
@@ -147,7 +152,7 @@ impl Host {
             .environment(settings.environment.clone().unwrap_or_else(environment::texts))
             .allowed_modules(allowed::modules(settings.allowed_modules.as_deref())?)
             .allowed_resources(allowed::resources(resources, settings.resource_readers.keys())?)
-            .limits(Limits { time: settings.timeout, ..Limits::default() })
+            .limits(limits.clone())
             .trace_mode(settings.trace_mode)
             .trace(Arc::new(|line: &str| {
                 crate::ui::say(format_args!("pkl: {}", crate::ui::text::lines(line)));
@@ -166,6 +171,7 @@ impl Host {
         let evaluator = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files).build();
         Ok(Self {
             evaluator,
+            limits,
             directory,
             packages,
             project,

@@ -12,6 +12,7 @@ pub(crate) mod forma;
 mod format;
 mod host;
 mod imports;
+pub(crate) mod limits;
 mod module;
 mod output;
 mod package;

@@ -1,0 +1,120 @@
+//! The time and memory limits of a forma's evaluation.
+//!
+//! The evaluator enforces both, with a source location. It cannot interrupt a blocked read and counts only the memory
+//! of Pkl values, so a watchdog ends the process if an evaluation goes well past a limit.
+
+use super::PklError;
+use formwork_config::{Environment, EvalLimits};
+use pkl_core::{ErrorCode, Limits};
+use rustix::process::{Resource, getrlimit};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::{Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+pub(super) const TIME_HINT: &str =
+    "look for a loop or a read that never ends, or raise `--eval-timeout` or `FORMWORK_EVAL_TIMEOUT`";
+pub(super) const MEMORY_HINT: &str =
+    "look for a value that keeps growing, or raise `--eval-memory` or `FORMWORK_EVAL_MEMORY` (at most 4GiB)";
+
+/// How often the watchdog checks.
+const INTERVAL: Duration = Duration::from_millis(20);
+/// How long after the time limit the watchdog waits for the evaluator's own error.
+const GRACE: Duration = Duration::from_secs(2);
+
+/// The limits that the command line sets.
+static FLAGS: Mutex<EvalLimits> = Mutex::new(EvalLimits { time: None, memory: None });
+
+/// Records the limits that the command line sets, for every evaluation in this process.
+pub(crate) fn choose(flags: EvalLimits) {
+    *FLAGS.lock().unwrap_or_else(PoisonError::into_inner) = flags;
+}
+
+/// The limits that the command line sets, or else the environment.
+pub(super) fn chosen() -> Result<EvalLimits, PklError> {
+    let flags = *FLAGS.lock().unwrap_or_else(PoisonError::into_inner);
+    flags.or_from(&Environment::from_process()).map_err(|error| PklError::Config(Box::new(error)))
+}
+
+/// The evaluator's limits for a forma. `project_time` is the `timeout` of its `PklProject`.
+pub(super) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> Limits {
+    // Under `ulimit -v`, the evaluator's stacks and the copies of growing values must fit too.
+    let available = getrlimit(Resource::As).current.map_or(u64::MAX, |bytes| bytes / 4);
+    let memory = chosen.memory.unwrap_or(available.clamp(EvalLimits::MIN_MEMORY, EvalLimits::MAX_MEMORY));
+    Limits {
+        time: Some(chosen.time.or(project_time).unwrap_or(EvalLimits::DEFAULT_TIME)),
+        memory: usize::try_from(memory).unwrap_or(usize::MAX),
+        ..Limits::default()
+    }
+}
+
+/// Adds the way to raise the limit to an error of the evaluator that reports one.
+pub(super) fn add_hint(error: &mut pkl_core::Error) {
+    if error.code != ErrorCode::LimitExceeded {
+        return;
+    }
+    if error.message.contains("timed out") {
+        error.hint = Some(TIME_HINT.to_owned());
+    } else if error.message.contains("of memory") {
+        error.hint = Some(MEMORY_HINT.to_owned());
+    }
+}
+
+/// Runs an evaluation under the watchdog. No operation is running yet, so ending the process loses nothing.
+pub(super) fn watched<T>(limits: &Limits, evaluate: impl FnOnce() -> T) -> T {
+    let (started, before) = (Instant::now(), resident_bytes());
+    let (done, wait) = mpsc::channel::<()>();
+    let watch = move || {
+        while wait.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            if let Some(error) = exceeded(limits, started.elapsed(), resident_bytes().saturating_sub(before))
+            {
+                crate::commands::abort(&error.into());
+            }
+        }
+    };
+    thread::scope(|scope| {
+        // If no thread can be started, the evaluator fails to start its own and reports that.
+        let _watchdog = thread::Builder::new().name("watchdog".to_owned()).spawn_scoped(scope, watch);
+        let _done = done;
+        evaluate()
+    })
+}
+
+/// The error for an evaluation that is past a limit by more than the margin in which the evaluator reports it.
+fn exceeded(limits: &Limits, elapsed: Duration, grown: usize) -> Option<PklError> {
+    if grown > limits.memory.saturating_add(limits.memory / 2) {
+        return Some(PklError::OutOfMemory { mebibytes: limits.memory >> 20 });
+    }
+    limits.time.filter(|time| elapsed > time.saturating_add(GRACE)).map(|limit| PklError::TimedOut { limit })
+}
+
+/// The process's resident memory, without mapped files; 0 on systems without `/proc`.
+fn resident_bytes() -> usize {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let line = status.lines().find_map(|line| line.strip_prefix("RssAnon:"));
+    let kibibytes: Option<usize> = line.and_then(|line| line.split_whitespace().next()?.parse().ok());
+    kibibytes.unwrap_or(0).saturating_mul(1024)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_user_wins_over_the_project_and_the_project_over_the_default() {
+        let [one, two] = [1, 2].map(|seconds| Some(Duration::from_secs(seconds)));
+        assert_eq!(for_forma(EvalLimits { time: one, memory: None }, two).time, one);
+        assert_eq!(for_forma(EvalLimits::default(), two).time, two);
+        assert_eq!(for_forma(EvalLimits::default(), None).time, Some(Duration::from_secs(600)));
+    }
+
+    #[test]
+    fn the_watchdog_leaves_a_margin_for_the_evaluator() {
+        let limits = Limits { time: Some(Duration::from_secs(10)), memory: 100 << 20, ..Limits::default() };
+        let check =
+            |seconds, mebibytes: usize| exceeded(&limits, Duration::from_secs(seconds), mebibytes << 20);
+        assert!(check(11, 140).is_none());
+        assert!(matches!(check(13, 0), Some(PklError::TimedOut { .. })));
+        assert!(matches!(check(0, 151), Some(PklError::OutOfMemory { mebibytes: 100 })));
+    }
+}
