@@ -291,7 +291,19 @@ impl Reader<'_, '_, '_> {
         } else {
             (DiagnosticCode::SyntaxError, format!("This is not YAML: {}", error.info()))
         };
-        self.report.push(span, Diagnostic::error(code, Path::root(), message));
+        let hint = self.positions.before(span).and_then(pasted_text_hint);
+        self.report.push(span, Diagnostic { hint, ..Diagnostic::error(code, Path::root(), message) });
         Stop
     }
+}
+
+/// Names what copying from a web page or a chat left in the text up to a syntax error.
+fn pasted_text_hint(text: &str) -> Option<String> {
+    if text.trim_start().starts_with('`') {
+        return Some("remove the Markdown code fence".to_owned());
+    }
+    let has_no_break_space =
+        |line: &str| line.contains(":\u{a0}") || line.trim_start_matches(' ').starts_with('\u{a0}');
+    let line = text.lines().position(has_no_break_space)? + 1;
+    Some(format!("line {line} has a no-break space (U+00A0); replace it with a normal space"))
 }

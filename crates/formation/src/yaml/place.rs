@@ -43,6 +43,11 @@ impl<'t> Positions<'t> {
         to_span(start, start + width)
     }
 
+    /// The text up to the end of a span.
+    pub(super) fn before(&self, span: Span) -> Option<&'t str> {
+        self.text.get(..span.end as usize)
+    }
+
     /// Where a value begins after its anchor and tag.
     pub(super) fn after_properties(&self, span: Span) -> Span {
         let start = self.skip_properties(span.start as usize);

@@ -75,3 +75,16 @@ fn a_typed_property_or_a_json_number_gets_no_warning() {
         assert_eq!(warnings(&lost_digits("t", text, &catalog())), [], "{text}");
     }
 }
+
+#[test]
+fn a_syntax_error_names_what_pasting_left_behind() {
+    for (text, cause) in
+        [("```yaml\na: 1\n```", "Markdown"), ("a:\n  b:\u{a0}c\n  d: e\n", "line 2 has a no-break space")]
+    {
+        let found = parse("t", text.as_bytes(), &Limits::default()).expect_err(text);
+        assert!(
+            found.errors().any(|it| it.hint.as_ref().is_some_and(|hint| hint.contains(cause))),
+            "{found:?}"
+        );
+    }
+}
