@@ -175,9 +175,7 @@ fn read_file(path: &Path) -> Result<Map<String, Value>, CommandError> {
 
 /// The text of a file.
 pub(super) fn text(path: &Path) -> Result<String, CommandError> {
-    let text = std::fs::read_to_string(path)
-        .map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    super::request::read_text(path, formwork_diagnostics::text::MAX_BYTES)
 }
 
 pub(super) fn invalid(path: &Path, problem: String) -> CommandError {
@@ -199,6 +197,7 @@ fn from_yaml(text: &str) -> Result<Map<String, Value>, String> {
     let Value::Object(mut members) = document.value else {
         return Err("it must be a mapping from names to values".to_owned());
     };
+    members.retain(|name, _| name != "$schema");
     for (name, value) in members.iter_mut().filter(|(_, value)| value.is_number()) {
         let span = document.source.root.child(&Segment::Key(name.as_str().into())).map(|node| node.span);
         let written = span.and_then(|span| text.get(span.start as usize..span.end as usize));
@@ -223,6 +222,9 @@ fn from_tfvars(text: &str) -> Result<Map<String, Value>, String> {
 
 fn from_env(text: &str) -> Result<Map<String, Value>, String> {
     let file = EnvFile::parse(text).map_err(|error| error.to_string())?;
+    for warning in file.warnings(|_| true) {
+        say(format_args!("warning: `--var-file`, {}", clean(&warning)));
+    }
     Ok(file.variables().map(|(name, value)| (name.to_owned(), value.into())).collect())
 }
 

@@ -94,7 +94,8 @@ impl FormaHost {
     /// # Errors
     /// It cannot be evaluated, or its values are not data.
     pub(crate) fn values(&self, file: &Path) -> Result<serde_json::Map<String, Json>, PklError> {
-        let tree = self.host.evaluator.evaluate_module(&self.module).map_err(|error| self.linked(error))?;
+        let tree = limits::watched(&self.host.limits, || self.host.evaluator.evaluate_module(&self.module));
+        let tree = tree.map_err(|error| self.linked(error))?;
         pkl_core::from_tree(&tree).map_err(|error| PklError::Read {
             name: file.display().to_string(),
             source: std::io::Error::new(std::io::ErrorKind::InvalidData, error.to_string()),

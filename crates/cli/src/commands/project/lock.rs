@@ -4,8 +4,8 @@ use super::SchemaError;
 use crate::commands::pkl;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::Path;
-use std::{fs, io};
 
 /// The name of the file, beside `PklProject`.
 pub(super) const FILE: &str = "formwork.lock";
@@ -35,13 +35,11 @@ impl Lock {
     /// The file cannot be read or parsed.
     pub(super) fn read(root: &Path) -> Result<Option<Self>, SchemaError> {
         let path = root.join(FILE);
-        let text = match fs::read_to_string(&path) {
+        let text = match formwork_diagnostics::text::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             read => read.map_err(SchemaError::reading(&path))?,
         };
-        serde_json::from_str(text.trim_start_matches('\u{feff}'))
-            .map(Some)
-            .map_err(|source| SchemaError::InvalidLock { path, source })
+        serde_json::from_str(&text).map(Some).map_err(|source| SchemaError::InvalidLock { path, source })
     }
 
     /// Writes the lock of the project in `root`.
@@ -63,6 +61,7 @@ impl Lock {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[test]
     fn a_lock_is_read_back_as_editors_save_it() {

@@ -146,7 +146,7 @@ fn define(directory: &Path, included: &[Included]) -> Result<(), CommandError> {
 /// Adds plugins to a project, restores its schemas and updates its lock files. Returns the message for the user.
 fn update(directory: &Path, included: &[Included], upgrade: bool) -> Result<String, CommandError> {
     let path = directory.join(PROJECT_FILE);
-    let before = fs::read_to_string(&path).map_err(SchemaError::reading(&path))?;
+    let before = formwork_diagnostics::text::read(&path).map_err(SchemaError::reading(&path))?;
     let (text, advice) = add_plugins(directory, &before, included)?;
     let names = definition::imported_copies(&text);
     if names.is_empty() {

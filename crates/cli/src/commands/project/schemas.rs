@@ -40,7 +40,7 @@ type Files = BTreeMap<PathBuf, Vec<u8>>;
 /// A plugin is not installed in the locked version, or a file cannot be read or written.
 pub(crate) fn restore(root: &Path) -> Result<(), SchemaError> {
     // Loading the project reports a `PklProject` that cannot be read.
-    let Ok(text) = fs::read_to_string(root.join(PROJECT_FILE)) else { return Ok(()) };
+    let Ok(text) = formwork_diagnostics::text::read(root.join(PROJECT_FILE)) else { return Ok(()) };
     let names = definition::imported_copies(&text);
     if names.is_empty() {
         return Ok(());
