@@ -6,32 +6,6 @@ use std::collections::BTreeMap;
 /// How long a policy that could not act waits at first, and at most, in milliseconds.
 const FIRST_PAUSE: u64 = 5_000;
 const LONGEST_PAUSE: u64 = 300_000;
-/// Moments before 2000-01-01 are mistakes, in milliseconds since 1970.
-const EARLIEST: i64 = 946_684_800_000;
-
-/// When and how a TTL policy destroys a stack.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Expiry {
-    /// When.
-    pub(crate) at: Timestamp,
-    /// Whether what depends on it in other stacks goes along.
-    pub(crate) cascade: bool,
-}
-
-/// When a stack ends: the earliest of what its TTL policies say. A time to live counts from the stack's first moment,
-/// so that applying it again never lengthens it.
-pub(super) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
-    let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
-        let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
-            (Some(seconds), _) => created_at.plus(seconds.saturating_mul(1000)),
-            (None, Some(text)) => moment(text)?,
-            (None, None) => return None,
-        };
-        Some(Expiry { at, cascade: policy["OnDependents"] == "cascade" })
-    });
-    // Of two for the same moment, the one that takes less with it.
-    ends.min_by_key(|end| (end.at, end.cascade))
-}
 
 /// How often a stack is to be made as it was declared again, in milliseconds: the shortest that a policy says, and not
 /// below a second.
@@ -39,11 +13,6 @@ pub(super) fn interval(policies: &[&Json]) -> Option<u64> {
     let intervals = policies.iter().filter(|policy| policy["Type"] == "auto-reconcile");
     let seconds = intervals.filter_map(|policy| policy["IntervalSeconds"].as_u64()).min()?;
     Some(seconds.max(1).saturating_mul(1000))
-}
-
-fn moment(text: &str) -> Option<Timestamp> {
-    let millis = text.parse::<jiff::Timestamp>().ok()?.as_millisecond();
-    (millis >= EARLIEST).then_some(Timestamp(millis))
 }
 
 /// What an agent remembers of policies between two looks at them. A new one begins with nothing, which makes it look
@@ -93,6 +62,7 @@ impl PolicyTimers {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::forma::expiry::{Expiry, end};
     use crate::forma::policies::effective;
     use serde_json::json;
 

@@ -1,10 +1,11 @@
 //! Runs TTL and auto-reconcile policies that are due. Each run is an ordinary operation with its own actor.
 
-use super::policy_schedule::{PolicyTimers, end, interval};
+use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::authorise::Permits;
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
 use crate::forma::cascade::{RequestScope, demand_asked_for};
+use crate::forma::expiry::end;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::policies::effective;
 use crate::forma::stacks::StackRecord;

@@ -6,6 +6,7 @@
 //! | detect moves and replaced targets | `relocation.rs`, `target_replacement.rs` |
 //! | read the live state and the imports | `observe.rs`, `import.rs` |
 //! | complete the planner's output, check the approved hash | `prepared.rs` |
+//! | find resources that would be lost with their container | `containment.rs` |
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | start the operation | `start.rs` |
@@ -15,6 +16,7 @@
 
 mod authorise;
 mod changes;
+mod containment;
 mod conventions;
 mod decisions;
 mod details;

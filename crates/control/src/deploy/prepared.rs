@@ -22,8 +22,7 @@ pub(crate) struct PreparedPlan {
 }
 
 impl PreparedPlan {
-    /// Wraps the output of the planner for a plan that sends no stored secret, such as a destroy.
-    pub(crate) fn new(output: PlanOutput, rows: Vec<Row>, observed: BTreeMap<RowId, Observation>) -> Self {
+    fn new(output: PlanOutput, rows: Vec<Row>, observed: BTreeMap<RowId, Observation>) -> Self {
         let PlanOutput { plan, secrets, warnings } = output;
         let (hash, warnings) = (plan.hash(), warnings.iter().cloned().collect());
         Self { plan: plan.into(), hash, secrets, rows, observed, warnings }
@@ -34,7 +33,7 @@ impl Deployer {
     /// Completes the output of the planner with the stored secrets that the plan sends again.
     ///
     /// # Errors
-    /// `SECRET_NOT_DECRYPTABLE`.
+    /// `SECRET_NOT_DECRYPTABLE`; `VALIDATION_FAILED` if it deletes the container of a protected or retained resource.
     pub(crate) async fn prepare(
         &self,
         mut output: PlanOutput,
@@ -42,7 +41,9 @@ impl Deployer {
         observed: BTreeMap<RowId, Observation>,
     ) -> Result<PreparedPlan, ControlError> {
         self.add_row_secrets(&output.plan, &rows, &mut output.secrets).await?;
-        Ok(PreparedPlan::new(output, rows, observed))
+        let mut prepared = PreparedPlan::new(output, rows, observed);
+        self.check_contents(&mut prepared).await?;
+        Ok(prepared)
     }
 
     /// Rejects a plan other than the approved one. If the approved plan was saved, the error names the first

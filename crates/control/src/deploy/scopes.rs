@@ -88,6 +88,22 @@ impl<'a> Scopes<'a> {
         Ok(!first.is_empty() && !second.is_empty() && first.is_disjoint(&second))
     }
 
+    /// Whether two locations are known to be the same place.
+    pub(crate) async fn coincide(
+        &mut self,
+        one: Location<'_>,
+        other: Location<'_>,
+    ) -> Result<bool, ControlError> {
+        let (Some(first), Some(second)) = (self.target(one).await?, self.target(other).await?) else {
+            return Ok(false);
+        };
+        if first.id == second.id {
+            return Ok(true);
+        }
+        let scopes = self.scopes(one.project, &first).await?;
+        Ok(!scopes.is_disjoint(&self.scopes(other.project, &second).await?))
+    }
+
     /// The recorded scope of a target and, if plugins are asked, its present one. They differ once the server behind an
     /// address has been rebuilt.
     pub(crate) async fn scopes(

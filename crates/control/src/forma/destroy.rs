@@ -323,7 +323,7 @@ impl Control {
             incomplete: false,
         });
         let output = planning.map_err(|found| super::safeguards::unplannable(&found))?;
-        Ok(PreparedPlan::new(output, rows, BTreeMap::new()))
+        self.deployer.prepare(output, rows, BTreeMap::new()).await
     }
 }
 

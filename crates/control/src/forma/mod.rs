@@ -9,6 +9,7 @@ mod apply;
 pub(crate) mod cascade;
 mod destroy;
 mod drift;
+pub(crate) mod expiry;
 pub(crate) mod from_rows;
 mod moves;
 mod origin;

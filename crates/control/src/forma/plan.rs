@@ -230,6 +230,7 @@ impl Control {
         let FormaPlanInput { rows, observed, .. } = input;
         let RecordChanges { writes: records, settings } =
             self.records_for(project, request, &stacks, &planning.plan).await?;
+        kept.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         settings::attach(&mut planning.plan, settings);
         kept.extend(self.emptied_stacks(request, &stacks, &planning.plan).await?);
         let mut prepared = self.deployer.prepare(planning, rows, observed).await?;

@@ -115,7 +115,7 @@ impl Control {
             incomplete: false,
         });
         let output = planning.map_err(|found| refused(existing, &rows, &found))?;
-        Ok(PreparedPlan::new(output, rows, BTreeMap::new()))
+        self.deployer.prepare(output, rows, BTreeMap::new()).await
     }
 
     async fn preflight(

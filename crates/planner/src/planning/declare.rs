@@ -115,9 +115,15 @@ impl<'a> Draft<'_, 'a> {
                     self.move_object(&case, row, object);
                 }
                 _ if super::requested::is_requested(&case.resource().handling) => {
-                    self.replace_on_request(&case, row, object);
+                    self.replace_regardless(&case, row, object, "is replaced on request");
                 }
-                _ => self.compare(&case, row, object),
+                _ => match self.recreated_parent(&case) {
+                    Some(parent) => {
+                        let why = format!("is inside `{parent}`, which is replaced");
+                        self.replace_regardless(&case, row, object, &why);
+                    }
+                    None => self.compare(&case, row, object),
+                },
             },
             (Some(row), None) if is_tombstone(row) => self.create(&case, "is declared again", None),
             _ => self.create(&case, "is new", None),

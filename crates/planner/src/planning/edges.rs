@@ -93,7 +93,7 @@ fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListPara
 }
 
 /// The path of a property that is named with dots.
-fn dotted(name: &str) -> Path {
+pub(super) fn dotted(name: &str) -> Path {
     name.split('.').map(|name| Segment::Key(name.into())).collect()
 }
 

@@ -28,6 +28,7 @@ pub(crate) fn make(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics>
     draft.clear_the_way();
     draft.add_leaving();
     draft.warn_of_renames();
+    draft.warn_of_unused_aliases();
     draft.warn_of_other_addresses();
     let Draft { steps, mut bases, mut slots, types, .. } = draft;
     let steps = referrers_first(&world, steps, &mut bases, &mut found);

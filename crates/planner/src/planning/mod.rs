@@ -5,6 +5,7 @@ mod adopt;
 mod amend;
 mod cause;
 mod cleanup;
+mod containment;
 mod declare;
 mod delete_order;
 mod draft;

@@ -1,5 +1,6 @@
 //! Resources that go and whose name another one is to have: most likely they were renamed.
 
+use super::cause::declaration_place;
 use super::draft::Draft;
 use formwork_model::{Action, Diagnostic, DiagnosticCode, Json, Path, RowRef, Step, StepId, Tree};
 use rustc_hash::FxHashMap;
@@ -39,6 +40,28 @@ impl Draft<'_, '_> {
                 Diagnostic::warning(DiagnosticCode::LooksRenamed, path, message).at(made.place.clone());
             let hint = format!("if this is a rename, set `alias = \"{}\"`", gone.label);
             self.found.push(warning.hint(hint));
+        }
+    }
+
+    /// Warns of an alias that matches nothing, where the plan deletes a resource of the same type that it may have meant.
+    pub(crate) fn warn_of_unused_aliases(&mut self) {
+        let mut deleted: FxHashMap<&str, &Step> = FxHashMap::default();
+        for step in self.steps.iter().filter(|step| step.action == Action::Delete { replacing: false }) {
+            deleted.entry(step.type_name.as_str()).or_insert(step);
+        }
+        let new = self.world.nodes.iter().filter(|node| node.row.is_none()).map(|node| node.resource);
+        for resource in new {
+            let Some((alias, gone)) = resource.alias.as_ref().zip(deleted.get(resource.type_name.as_str()))
+            else {
+                continue;
+            };
+            let message = format!(
+                "`{}` is created, because its alias `{alias}` matches no resource, and `{}` is deleted",
+                resource.label, gone.label
+            );
+            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message);
+            let hint = format!("if this is a rename, set `alias = \"{}\"`", gone.label);
+            self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
         }
     }
 

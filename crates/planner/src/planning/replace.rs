@@ -1,6 +1,7 @@
 //! Replacing an object: a new one first and the old one deleted at the end, or the other way round.
 
 use super::cause::{declaration_place, link};
+use super::containment::has_natural_key;
 use super::declare::{Case, Change, disposal, existing, kept_paths, settled_patch};
 use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::edges::held_by;
@@ -316,10 +317,10 @@ impl<'a> Draft<'_, 'a> {
         let handling = &case.resource().handling;
         let is_forced = if super::requested::is_requested(handling) {
             // The new object would have the id of the old one.
-            handling.order.is_none() && matches!(case.capabilities.lookup, LookupRule::ByNativeId(_))
+            handling.order.is_none() && has_natural_key(case.capabilities)
         } else {
             !handling.fixed.is_empty()
-        };
+        } || self.recreated_parent(case).is_some();
         let stays = case.node.row.is_none_or(|at| self.world.new_target(at).is_none());
         if is_forced || stays && self.world.becomes_another(case.node.stack, &object.target.name) {
             return true;

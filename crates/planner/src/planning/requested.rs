@@ -17,7 +17,14 @@ pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
 }
 
 impl<'a> Draft<'_, 'a> {
-    pub(crate) fn replace_on_request(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
+    /// Replaces an object even if it is as declared. `why` continues a sentence that begins with its label.
+    pub(crate) fn replace_regardless(
+        &mut self,
+        case: &Case<'_, 'a>,
+        row: &'a Row,
+        object: &'a Object,
+        why: &str,
+    ) {
         self.refuse_lacking(case, Some(&object.sent));
         let (bag, inputs) = self.resolved(case, Some(&object.sent), Keeping::Anew);
         let subject = Subject {
@@ -34,7 +41,7 @@ impl<'a> Draft<'_, 'a> {
             | Verdict::Replace { patch, .. }
             | Verdict::Undetermined { patch, .. } => patch,
         };
-        let why = format!("`{}` is replaced on request", case.resource().label);
+        let why = format!("`{}` {why}", case.resource().label);
         self.replace(case, Change { row, object, bag, inputs }, patch, Condition::Always, Some(why));
     }
 }

@@ -7,6 +7,7 @@ mod author;
 mod becoming;
 mod built_in;
 mod commands;
+mod containment;
 mod deployed;
 mod drift;
 mod extract;

@@ -248,3 +248,19 @@ fn the_state_of_a_formation_is_not_edited() {
         says(&home.run(&[&["state"], words, &["--yes"]].concat()).exits(1), "`notes` is a formation");
     }
 }
+
+#[test]
+fn an_alias_that_matches_nothing_and_an_overdue_ttl_get_warnings() {
+    let (home, _cloud) = project();
+    applied(&home, &bucket("one", ""), &[]).ok();
+    let simulate = || home.run(&["apply", "main.pkl", "--mode", "reconcile", "--simulate"]).ok();
+    home.write("main.pkl", forma(&bucket("two", "alias = \"oen\"")));
+    says(&simulate(), "its alias `oen` matches no resource, and `one` is deleted");
+
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    for (ttl, is_overdue) in [("1.s", true), ("1.h", false)] {
+        let stack = format!("label = \"site\"; policies {{ new formae.TTLPolicy {{ ttl = {ttl} }} }}");
+        home.write("main.pkl", forma(&bucket("one", "")).replace("label = \"site\"", &stack));
+        assert_eq!(simulate().stderr.contains("has already run out"), is_overdue, "{ttl}");
+    }
+}

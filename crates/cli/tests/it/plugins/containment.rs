@@ -1,0 +1,102 @@
+//! Deleting or replacing a PostgreSQL database that holds managed tables.
+
+use crate::common::{Home, Ran};
+use crate::plugins::real::install;
+use formwork_store::testing::TestPostgres;
+
+const DATABASE: &str = r#"new server.Database { label = "db"; name = "contained" }"#;
+const BY_REFERENCE: &str = r#"(new server.DatabaseResolvable { label = "db" }).name"#;
+const BY_NAME: &str = r#""contained""#;
+
+fn table(database: &str, schema: &str, safeguard: &str) -> String {
+    format!(
+        "new database.Table {{ label = \"orders\"; database = {database}; schema = {schema}; name = \"orders\"\n\
+         columns {{ new {{ name = \"id\"; type = \"integer\" }} }}; formwork {{ {safeguard} }} }}"
+    )
+}
+
+struct Project {
+    home: Home,
+    server: TestPostgres,
+}
+
+impl Project {
+    fn new() -> Option<Self> {
+        let server = TestPostgres::start().inspect_err(|reason| eprintln!("skipped: {reason}")).ok()?;
+        let home = Home::new();
+        install(&home, "postgres");
+        home.run(&["project", "init", ".", "--include", "postgres", "--yes"]).ok();
+        Some(Self { home, server })
+    }
+
+    fn apply(&self, stack: &str, resources: &[&str], more: &[&str]) -> Ran {
+        let forma = format!(
+            "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"@postgres/database.pkl\"\n\
+             import \"@postgres/postgres.pkl\"\nimport \"@postgres/server.pkl\"\nforma {{\n\
+             new formae.Stack {{ label = \"{stack}\" }}\nnew formae.Target {{ label = \"pg\"\n\
+             config = new postgres.Config {{ host = \"{}\"; user = \"postgres\" }} }}\n{}\n}}\n",
+            self.server.directory().display(),
+            resources.join("\n")
+        );
+        let file = format!("{stack}.pkl");
+        self.home.write(&file, forma);
+        self.home.run(&[&["apply", &file, "--mode", "reconcile", "--yes"], more].concat())
+    }
+
+    fn rows(&self, schema: &str) -> String {
+        self.server.ask("contained", &format!("SELECT count(*)::text FROM {schema}.orders"))
+    }
+}
+
+fn assert_rejected(ran: Ran, safeguard: &str) {
+    let stderr = ran.exits(1).stderr;
+    assert!(stderr.contains("Cannot delete `db`: it contains `orders`"), "{stderr}");
+    assert!(stderr.contains(&format!("which is {safeguard}")), "{stderr}");
+}
+
+#[test]
+fn a_database_is_not_deleted_with_a_retained_or_protected_table_in_it() {
+    let Some(project) = Project::new() else { return };
+    let destroy = || project.home.run(&["destroy", "shop.pkl", "--yes"]);
+    project.apply("shop", &[DATABASE, &table(BY_REFERENCE, "\"public\"", "retain = true")], &[]).ok();
+    project.server.execute("contained", "INSERT INTO orders VALUES (1)");
+    assert_rejected(destroy(), "retained");
+
+    // The table moves to another stack, which names the database without a reference.
+    project.home.run(&["state", "rm", "orders", "--yes"]).ok();
+    project.apply("shop", &[DATABASE], &[]).ok();
+    let import = "importId = \"contained/public/orders\"";
+    project.apply("app", &[&table(BY_NAME, "\"public\"", &format!("protect = true; {import}"))], &[]).ok();
+    assert_rejected(destroy(), "protected");
+    assert_rejected(project.apply("shop", &[DATABASE], &["--replace", "db"]), "protected");
+    assert_eq!(project.rows("public"), "1");
+
+    project.apply("app", &[&table(BY_NAME, "\"public\"", "protect = false")], &[]).ok();
+    let stderr = destroy().ok().stderr;
+    assert!(stderr.contains("`db` contains `orders`"), "{stderr}");
+}
+
+#[test]
+fn the_contents_of_a_replaced_database_are_replaced_with_it() {
+    let Some(project) = Project::new() else { return };
+    let schema =
+        format!("new database.Schema {{ label = \"app\"; database = {BY_REFERENCE}; name = \"app\" }}");
+    let in_schema = r#"(new database.SchemaResolvable { label = "app" }).name"#;
+    let apply = |safeguard: &str, more: &[&str]| {
+        project.apply("shop", &[DATABASE, &schema, &table(BY_REFERENCE, in_schema, safeguard)], more)
+    };
+    apply("protect = true", &[]).ok();
+    project.server.execute("contained", "INSERT INTO app.orders VALUES (1)");
+    let stderr = apply("protect = true", &["--replace", "db"]).exits(1).stderr;
+    assert!(stderr.contains("protected-resource") && stderr.contains("`orders`"), "{stderr}");
+    assert_eq!(project.rows("app"), "1");
+
+    apply("", &[]).ok();
+    for (label, count) in [("orders", 1), ("app", 2), ("db", 3)] {
+        project.server.execute("contained", "INSERT INTO app.orders VALUES (2)");
+        let stderr = apply("", &["--replace", label]).ok().stderr;
+        assert!(stderr.contains(&format!("{count} to replace")), "{stderr}");
+        assert_eq!(project.rows("app"), "0");
+    }
+    apply("", &["--simulate", "--detailed-exitcode"]).ok();
+}
