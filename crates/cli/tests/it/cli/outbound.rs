@@ -91,7 +91,7 @@ fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
     assert_eq!(from(&answering(r#"{"from":"loopback"}"#).0), "loopback");
     assert_eq!(from("http://agent.invalid:5047"), "the proxy");
     assert_eq!(
-        Vec::from_iter(requests.try_iter()),
+        requests.try_iter().collect::<Vec<_>>(),
         ["GET http://agent.invalid:5047/api/v1/memories HTTP/1.1"]
     );
 }

@@ -1,4 +1,5 @@
 //! Our evaluator as the corpus knows evaluators.
+#![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use pkl_core::reader::FileReader;
 use pkl_core::{Error, Evaluator, ModuleSource};
