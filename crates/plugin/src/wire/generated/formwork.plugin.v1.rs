@@ -3,56 +3,56 @@
 /// own identity and types can repeat them in its `Announcement`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AnnounceRequest {
-    /// The version of this protocol that Formwork speaks.
+    /// The protocol version that Formwork uses.
     #[prost(uint32, tag = "1")]
     pub protocol: u32,
-    /// The version of Formwork, to be logged.
+    /// Formwork's version, for logging.
     #[prost(string, tag = "2")]
     pub host_version: ::prost::alloc::string::String,
 }
-/// What a plugin says of itself.
+/// A plugin's identity and types.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct Announcement {
-    /// The version of this protocol that the plugin speaks.
+    /// The protocol version that the plugin uses.
     #[prost(uint32, tag = "1")]
     pub protocol: u32,
-    /// The value of FORMWORK_PLUGIN_TOKEN: that the process is the one that was started.
+    /// The value of FORMWORK_PLUGIN_TOKEN. It proves that this is the process that Formwork started.
     #[prost(string, tag = "2")]
     pub token: ::prost::alloc::string::String,
     /// The first segment of the plugin's types, which share one rate limit.
     #[prost(string, tag = "3")]
     pub namespace: ::prost::alloc::string::String,
-    /// The plugin's name; empty if it doesn't say.
+    /// The plugin's name; may be empty.
     #[prost(string, tag = "4")]
     pub name: ::prost::alloc::string::String,
-    /// The plugin's version; empty if it doesn't say.
+    /// The plugin's version; may be empty.
     #[prost(string, tag = "5")]
     pub version: ::prost::alloc::string::String,
-    /// The types that it serves.
+    /// The types that the plugin provides.
     #[prost(message, repeated, tag = "6")]
     pub types: ::prost::alloc::vec::Vec<PluginType>,
-    /// How many calls per second the provider bears; not set is no limit.
+    /// The provider's rate limit; unset means no limit.
     #[prost(message, optional, tag = "7")]
     pub rate_limit: ::core::option::Option<RateLimit>,
-    /// Which found resources discovery passes over.
+    /// Filters for objects that discovery skips.
     #[prost(message, repeated, tag = "8")]
     pub discovery_filters: ::prost::alloc::vec::Vec<MatchFilter>,
-    /// How found resources get their labels.
+    /// How discovered objects are labeled.
     #[prost(message, optional, tag = "9")]
     pub label_config: ::core::option::Option<LabelConfig>,
 }
-/// A type that a plugin serves.
+/// A resource type that a plugin provides.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PluginType {
-    /// Its name: `NAMESPACE::Service::Resource`.
+    /// The type's name: `NAMESPACE::Service::Resource`.
     #[prost(string, tag = "1")]
     pub name: ::prost::alloc::string::String,
-    /// How it may be treated.
+    /// The type's capabilities.
     #[prost(message, optional, tag = "2")]
     pub capabilities: ::core::option::Option<TypeCapabilities>,
 }
-/// How a type may be treated. What is not set is as for most types: the default stands with each field.
+/// What a type supports and how Formwork treats it. The default of each field is in parentheses.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct TypeCapabilities {
     /// Whether an object can be read back (yes).
@@ -61,107 +61,107 @@ pub struct TypeCapabilities {
     /// Whether all native ids can be listed (yes).
     #[prost(bool, optional, tag = "2")]
     pub list: ::core::option::Option<bool>,
-    /// Whether failed calls may be repeated (by code).
+    /// Whether failed calls may be retried (by error code).
     #[prost(enumeration = "RetryRule", tag = "3")]
     pub retry: i32,
-    /// How an object is found whose create was never answered (it can't be).
+    /// How to find an object after a create with an unknown outcome (no lookup).
     #[prost(message, optional, tag = "4")]
     pub lookup: ::core::option::Option<LookupRule>,
-    /// How a replacement comes about (declared).
+    /// What triggers a replacement (declared).
     #[prost(enumeration = "Replacement", tag = "5")]
     pub replacement: i32,
-    /// What a plan does with a write-only property (compares digests).
+    /// How a plan treats a write-only property (compares digests).
     #[prost(enumeration = "WriteOnlyRule", tag = "6")]
     pub write_only: i32,
-    /// What a changed create-only property means (delete the old object, then create a new one).
+    /// The effect of changing a create-only property (delete the old object, then create a new one).
     #[prost(message, optional, tag = "7")]
     pub on_immutable: ::core::option::Option<ImmutableRule>,
     /// How long after a call's deadline its effect may still appear, in milliseconds (0).
     #[prost(uint64, optional, tag = "8")]
     pub settle_millis: ::core::option::Option<u64>,
-    /// How long one call may take, in milliseconds (60,000).
+    /// The timeout of one call, in milliseconds (60,000).
     #[prost(uint64, optional, tag = "9")]
     pub timeout_millis: ::core::option::Option<u64>,
     /// Whether declarations are also checked by `Validate` (no).
     #[prost(bool, optional, tag = "10")]
     pub validate: ::core::option::Option<bool>,
-    /// Whether `DeleteBlockers` can tell that a delete would be refused (no).
+    /// Whether `DeleteBlockers` can predict that a delete would fail (no).
     #[prost(bool, optional, tag = "11")]
     pub delete_blockers: ::core::option::Option<bool>,
-    /// Who keeps secrets that were sent (Formwork's ledger, sealed).
+    /// Where secrets are stored after they are sent (in Formwork's state, encrypted).
     #[prost(enumeration = "SecretKeeping", tag = "12")]
     pub secrets: i32,
-    /// Whether steps of one stack run side by side (yes).
+    /// Whether the steps of one stack run in parallel (yes).
     #[prost(enumeration = "Concurrency", tag = "13")]
     pub concurrency: i32,
     /// The named outputs that references may use.
     #[prost(string, repeated, tag = "14")]
     pub outputs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// The outputs that are credentials: never an output of a stack.
+    /// The outputs that are credentials. They cannot be outputs of a stack.
     #[prost(string, repeated, tag = "15")]
     pub credential_outputs: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
-/// Asks for the bounds on a type's calls.
+/// Requests the limits on a type's calls.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallLimitsRequest {
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "1")]
     pub resource_type: ::prost::alloc::string::String,
 }
-/// The bounds on a type's calls. The default of each field is in parentheses.
+/// The limits on a type's calls. The default of each field is in parentheses.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallLimits {
     /// How many times a call is attempted while it fails with a retriable code, at most 100 (6).
     #[prost(uint32, optional, tag = "1")]
     pub max_attempts: ::core::option::Option<u32>,
-    /// How long a call that answered `IN_PROGRESS` is polled, in milliseconds, at most 7 days (30 minutes). The pause
+    /// How long a call that returned `IN_PROGRESS` is polled, in milliseconds, at most 7 days (30 minutes). The pause
     /// between polls grows from 0.5 s to 20 s.
     #[prost(uint64, optional, tag = "2")]
     pub poll_limit_millis: ::core::option::Option<u64>,
     /// How long a call can still take effect after it was cut off, in milliseconds (until its deadline): after Formwork
-    /// or the plugin died, or after the plugin reported an unknown outcome. Recovery waits this long before it looks at
+    /// or the plugin died, or after the plugin reported an unknown outcome. Recovery waits this long before it reads from
     /// the provider.
     #[prost(uint64, optional, tag = "3")]
     pub orphan_millis: ::core::option::Option<u64>,
 }
-/// How an object is found whose create was never answered. Not set: it can't be; a person decides.
+/// How to find an object after a create with an unknown outcome. If unset, the user must decide.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LookupRule {
-    /// The ways.
+    /// The rule.
     #[prost(oneof = "lookup_rule::Rule", tags = "1, 2, 3")]
     pub rule: ::core::option::Option<lookup_rule::Rule>,
 }
 /// Nested message and enum types in `LookupRule`.
 pub mod lookup_rule {
-    /// The ways.
+    /// The rule.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Rule {
-        /// The provider knows client tokens: the same call again answers with the first outcome.
+        /// The provider supports client tokens: repeating the call returns the first call's result.
         #[prost(bool, tag = "1")]
         Token(bool),
-        /// The caller chose the native id; it stands at this path of what was sent.
+        /// The caller chooses the native id. It is at this path in the properties that were sent.
         #[prost(message, tag = "2")]
         ByNativeId(super::Path),
-        /// These properties together are unique: it is listed, below its parent if the type has one, and read. Where nobody
-        /// knows the parent, that nothing is listed proves nothing, and a person decides.
+        /// These properties together are unique. Formwork lists the objects, under the parent if the type has one, and reads
+        /// them. If the parent is unknown, an empty list proves nothing, and the user must decide.
         #[prost(message, tag = "3")]
         ByUnique(super::Paths),
     }
 }
-/// What a changed create-only property means. Not set: the old object is deleted, then a new one is created.
+/// The effect of changing a create-only property. If unset, the old object is deleted, then a new one is created.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ImmutableRule {
-    /// The ways.
+    /// The rule.
     #[prost(oneof = "immutable_rule::Rule", tags = "1, 2, 3")]
     pub rule: ::core::option::Option<immutable_rule::Rule>,
 }
 /// Nested message and enum types in `ImmutableRule`.
 pub mod immutable_rule {
-    /// The ways.
+    /// The rule.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Rule {
-        /// The deploy is refused with this text, in which `{field}`, `{native_id}`, `{current}` and `{declared}` are filled
-        /// in.
+        /// The change is rejected with this message. Formwork substitutes `{field}`, `{native_id}`, `{current}` and
+        /// `{declared}`.
         #[prost(string, tag = "1")]
         Refuse(::prost::alloc::string::String),
         /// A new object is created, then the old one is deleted.
@@ -172,20 +172,20 @@ pub mod immutable_rule {
         ReplaceDeleteFirst(bool),
     }
 }
-/// How many calls per second the provider bears.
+/// The provider's rate limit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RateLimit {
-    /// Over all types of the namespace; 0 is no limit.
+    /// The maximum calls per second across all types of the namespace; 0 means no limit.
     #[prost(uint32, tag = "1")]
     pub max_requests_per_second_for_namespace: u32,
 }
-/// Resources that match all conditions are passed over by discovery.
+/// Discovery skips objects that match all conditions.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct MatchFilter {
-    /// The types it is for.
+    /// The types that the filter applies to.
     #[prost(string, repeated, tag = "1")]
     pub resource_types: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// What must hold.
+    /// The conditions.
     #[prost(message, repeated, tag = "2")]
     pub conditions: ::prost::alloc::vec::Vec<FilterCondition>,
 }
@@ -195,33 +195,33 @@ pub struct FilterCondition {
     /// A JSONPath expression (RFC 9535).
     #[prost(string, tag = "1")]
     pub property_path: ::prost::alloc::string::String,
-    /// The expected value; empty asks only whether there is one.
+    /// The expected value. If empty, the condition checks only that a value exists.
     #[prost(string, tag = "2")]
     pub property_value: ::prost::alloc::string::String,
 }
-/// How found resources get their labels.
+/// How discovered objects are labeled.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct LabelConfig {
     /// A JSONPath expression for all types.
     #[prost(string, tag = "1")]
     pub default_query: ::prost::alloc::string::String,
-    /// Expressions for single types.
+    /// JSONPath expressions for individual types.
     #[prost(map = "string, string", tag = "2")]
     pub resource_overrides: ::std::collections::HashMap<
         ::prost::alloc::string::String,
         ::prost::alloc::string::String,
     >,
 }
-/// Who calls, for what. Nothing in it changes what a call does, but `token`.
+/// The caller and purpose of a call. Only `token` may affect what the call does.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallContext {
-    /// The project whose object it is.
+    /// The project that owns the object.
     #[prost(string, tag = "1")]
     pub project: ::prost::alloc::string::String,
-    /// Who asked.
+    /// The caller.
     #[prost(string, tag = "2")]
     pub actor: ::prost::alloc::string::String,
-    /// The operation, unless the call is an observation.
+    /// The operation's id; unset for an observation outside an operation.
     #[prost(string, optional, tag = "3")]
     pub operation: ::core::option::Option<::prost::alloc::string::String>,
     /// The step of the operation.
@@ -230,73 +230,73 @@ pub struct CallContext {
     /// The stack.
     #[prost(string, optional, tag = "5")]
     pub stack: ::core::option::Option<::prost::alloc::string::String>,
-    /// The ledger's row.
+    /// The id of the resource's state entry.
     #[prost(string, optional, tag = "6")]
     pub row: ::core::option::Option<::prost::alloc::string::String>,
-    /// The author's name for the resource.
+    /// The resource's label or logical id.
     #[prost(string, optional, tag = "7")]
     pub label: ::core::option::Option<::prost::alloc::string::String>,
-    /// What makes a repeated call the same call: hexadecimal digits. Not set on reads.
+    /// The idempotency token, in hexadecimal. Retries of a call have the same token. Unset on reads.
     #[prost(string, optional, tag = "8")]
     pub token: ::core::option::Option<::prost::alloc::string::String>,
-    /// The attempt, from 1.
+    /// The attempt number, starting at 1.
     #[prost(uint32, tag = "9")]
     pub attempt: u32,
-    /// When the caller gives up, in milliseconds since 1970-01-01T00:00:00Z.
+    /// The call's deadline, in milliseconds since 1970-01-01T00:00:00Z.
     #[prost(int64, tag = "10")]
     pub deadline_millis: i64,
 }
-/// Where in a value: from its root, member by member.
+/// A path into a JSON value, from its root.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Path {
-    /// The steps.
+    /// The path's segments.
     #[prost(message, repeated, tag = "1")]
     pub segments: ::prost::alloc::vec::Vec<Segment>,
 }
-/// Some paths.
+/// A list of paths.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Paths {
     /// The paths.
     #[prost(message, repeated, tag = "1")]
     pub paths: ::prost::alloc::vec::Vec<Path>,
 }
-/// One step of a path.
+/// One segment of a path.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Segment {
-    /// The kinds of steps.
+    /// The kind of segment.
     #[prost(oneof = "segment::Step", tags = "1, 2")]
     pub step: ::core::option::Option<segment::Step>,
 }
 /// Nested message and enum types in `Segment`.
 pub mod segment {
-    /// The kinds of steps.
+    /// The kind of segment.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Step {
         /// A member of an object.
         #[prost(string, tag = "1")]
         Key(::prost::alloc::string::String),
-        /// An element of an array, from 0.
+        /// An array index, starting at 0.
         #[prost(uint64, tag = "2")]
         Index(u64),
     }
 }
-/// Makes an object.
+/// Creates an object.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct CreateRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
-    /// The desired properties, as the text of a JSON object.
+    /// The desired properties, as a serialized JSON object.
     #[prost(bytes = "vec", tag = "3")]
     pub properties: ::prost::alloc::vec::Vec<u8>,
-    /// Credentials and endpoint, as the text of a JSON object.
+    /// Credentials and endpoint, as a serialized JSON object.
     #[prost(bytes = "vec", tag = "4")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
-    /// Where in the properties secrets stand.
+    /// The paths of the secrets in the properties.
     #[prost(message, repeated, tag = "5")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
 }
@@ -304,42 +304,42 @@ pub struct CreateRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ReadRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
-    /// Which object.
+    /// The object's id.
     #[prost(string, tag = "3")]
     pub native_id: ::prost::alloc::string::String,
     /// Credentials and endpoint, as JSON.
     #[prost(bytes = "vec", tag = "4")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
-    /// Whether to leave sensitive properties out of the result.
+    /// Whether to omit sensitive properties from the result.
     #[prost(bool, tag = "5")]
     pub redact_sensitive: bool,
-    /// The caller's last-known model, as JSON; not set if it has none.
+    /// The last known properties, as JSON; unset if there are none.
     #[prost(bytes = "vec", optional, tag = "6")]
     pub prior_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
-/// Changes an object in place.
+/// Updates an object in place.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct UpdateRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
-    /// Which object.
+    /// The object's id.
     #[prost(string, tag = "3")]
     pub native_id: ::prost::alloc::string::String,
-    /// What it was, as JSON, secrets left out.
+    /// The previous properties, as JSON, without secrets.
     #[prost(bytes = "vec", tag = "4")]
     pub prior_properties: ::prost::alloc::vec::Vec<u8>,
-    /// What it should be, as JSON.
+    /// The desired properties, as JSON.
     #[prost(bytes = "vec", tag = "5")]
     pub desired_properties: ::prost::alloc::vec::Vec<u8>,
     /// The change, as a JSON Patch (RFC 6902).
@@ -348,10 +348,10 @@ pub struct UpdateRequest {
     /// Credentials and endpoint, as JSON.
     #[prost(bytes = "vec", tag = "7")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
-    /// Where in the desired properties secrets stand.
+    /// The paths of the secrets in the desired properties.
     #[prost(message, repeated, tag = "8")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
-    /// Where the provider keeps its own copy, which is not in the desired properties.
+    /// The paths of secrets that the desired properties omit. The provider must keep its own copy of them.
     #[prost(message, repeated, tag = "9")]
     pub kept_paths: ::prost::alloc::vec::Vec<Path>,
 }
@@ -359,13 +359,13 @@ pub struct UpdateRequest {
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct DeleteRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
-    /// Which object.
+    /// The object's id.
     #[prost(string, tag = "3")]
     pub native_id: ::prost::alloc::string::String,
     /// Credentials and endpoint, as JSON.
@@ -377,10 +377,10 @@ pub struct DeleteRequest {
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ReviewRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// What would happen to the object.
+    /// The kind of change.
     #[prost(enumeration = "ChangeKind", tag = "2")]
     pub kind: i32,
     /// The object's type.
@@ -405,22 +405,22 @@ pub struct ReviewRequest {
     #[prost(message, repeated, tag = "9")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
 }
-/// The answer to `ReviewChange`.
+/// The response to `ReviewChange`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReviewResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "review_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<review_response::Outcome>,
 }
 /// Nested message and enum types in `ReviewResponse`.
 pub mod review_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
         /// The verdict.
         #[prost(message, tag = "1")]
         Result(super::Review),
-        /// The unexpected. The plan then warns that the change could not be checked.
+        /// An unexpected failure. The plan then warns that the change could not be checked.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
@@ -435,111 +435,111 @@ pub struct Review {
     #[prost(message, repeated, tag = "2")]
     pub rejections: ::prost::alloc::vec::Vec<PropertyProblem>,
 }
-/// Asks how an unfinished call goes.
+/// Polls an unfinished call.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct StatusRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
-    /// What the unfinished call answered.
+    /// The request id that the unfinished call returned.
     #[prost(string, tag = "3")]
     pub request_id: ::prost::alloc::string::String,
-    /// The object that the call is about, if it is known.
+    /// The object's id, if it is known.
     #[prost(string, optional, tag = "4")]
     pub native_id: ::core::option::Option<::prost::alloc::string::String>,
     /// Credentials and endpoint, as JSON.
     #[prost(bytes = "vec", tag = "5")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
 }
-/// Lists a type's objects. One that has a parent may list nothing where it isn't told of which; Formwork tells it
-/// wherever it knows.
+/// Lists a type's objects. For a type with a parent, the plugin may return nothing if `list_parameters` does not
+/// identify the parent. Formwork passes the parent whenever it is known.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ListRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "2")]
     pub resource_type: ::prost::alloc::string::String,
     /// Credentials and endpoint, as JSON.
     #[prost(bytes = "vec", tag = "3")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
-    /// Where the last page ended.
+    /// The previous page's `next_page_token`.
     #[prost(string, optional, tag = "4")]
     pub page_token: ::core::option::Option<::prost::alloc::string::String>,
-    /// How many to answer, about; 0 is the plugin's usual size.
+    /// The approximate page size; 0 means the plugin's default.
     #[prost(uint32, tag = "5")]
     pub page_size: u32,
-    /// What the parent's properties say of its children, as JSON by parameter.
+    /// Values from the parent's properties that select its children, as JSON by parameter name.
     #[prost(map = "string, bytes", tag = "6")]
     pub list_parameters: ::std::collections::HashMap<
         ::prost::alloc::string::String,
         ::prost::alloc::vec::Vec<u8>,
     >,
 }
-/// Asks why deleting objects would be refused.
+/// Requests the reasons why deleting objects would fail.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteBlockersRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
     /// The objects.
     #[prost(message, repeated, tag = "2")]
     pub objects: ::prost::alloc::vec::Vec<ObjectRef>,
 }
-/// An object.
+/// Identifies an object.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ObjectRef {
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "1")]
     pub resource_type: ::prost::alloc::string::String,
-    /// Which object.
+    /// The object's id.
     #[prost(string, tag = "2")]
     pub native_id: ::prost::alloc::string::String,
 }
-/// Asks whether declared properties would be accepted, as far as they are known.
+/// Validates declared properties, as far as their values are known.
 #[derive(Clone, PartialEq, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ValidateRequest {
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "1")]
     pub resource_type: ::prost::alloc::string::String,
-    /// The author's name for the resource.
+    /// The resource's label or logical id.
     #[prost(string, tag = "2")]
     pub label: ::prost::alloc::string::String,
-    /// The properties that are known, as JSON.
+    /// The known properties, as JSON.
     #[prost(bytes = "vec", tag = "3")]
     pub properties: ::prost::alloc::vec::Vec<u8>,
-    /// Where in the properties secrets stand.
+    /// The paths of the secrets in the properties.
     #[prost(message, repeated, tag = "4")]
     pub secret_paths: ::prost::alloc::vec::Vec<Path>,
 }
-/// Asks for the scope of a target.
+/// Requests the scope of a target.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ScopeRequest {
-    /// Who calls, for what.
+    /// The caller and purpose of the call.
     #[prost(message, optional, tag = "1")]
     pub context: ::core::option::Option<CallContext>,
     /// Credentials and endpoint, as JSON.
     #[prost(bytes = "vec", tag = "2")]
     pub target_config: ::prost::alloc::vec::Vec<u8>,
 }
-/// The answer to `Scope`.
+/// The response to `Scope`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ScopeResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "scope_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<scope_response::Outcome>,
 }
 /// Nested message and enum types in `ScopeResponse`.
 pub mod scope_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Outcome {
         /// The scope.
@@ -558,116 +558,116 @@ pub struct ScopeResult {
     #[prost(string, tag = "1")]
     pub scope: ::prost::alloc::string::String,
 }
-/// The answer to a call that has an effect, or that asks about one.
+/// The response to `Create`, `Update`, `Delete` and `Status`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ProgressResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "progress_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<progress_response::Outcome>,
 }
 /// Nested message and enum types in `ProgressResponse`.
 pub mod progress_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Outcome {
-        /// The provider's answer.
+        /// The provider's result.
         #[prost(message, tag = "1")]
         Result(super::ProgressResult),
-        /// The unexpected.
+        /// An unexpected failure.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
 }
-/// How a call went.
+/// The result of a call.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ProgressResult {
-    /// Which operation.
+    /// The kind of call.
     #[prost(enumeration = "Operation", tag = "1")]
     pub operation: i32,
-    /// How far it is.
+    /// The call's status.
     #[prost(enumeration = "OperationStatus", tag = "2")]
     pub operation_status: i32,
-    /// What to ask for the status with, when it is in progress.
+    /// The id to pass to `Status` while the call is in progress.
     #[prost(string, optional, tag = "3")]
     pub request_id: ::core::option::Option<::prost::alloc::string::String>,
-    /// The object. A successful create may leave it out if the schema's `identifier` finds it in the properties. On a
-    /// failed create: the object that was left behind.
+    /// The object's id. A successful create may omit it if the schema's `identifier` finds it in the properties. After a
+    /// failed create, it is the id of the object that was left behind.
     #[prost(string, optional, tag = "4")]
     pub native_id: ::core::option::Option<::prost::alloc::string::String>,
-    /// The object's properties after the call, as JSON; secrets left out. If a successful create or update has none,
+    /// The object's properties after the call, as JSON, without secrets. If a successful create or update has none,
     /// Formwork reads the object.
     #[prost(bytes = "vec", optional, tag = "5")]
     pub resource_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
-    /// What went wrong.
+    /// The error code.
     #[prost(enumeration = "OperationErrorCode", optional, tag = "6")]
     pub error_code: ::core::option::Option<i32>,
-    /// What went wrong, in words.
+    /// The error message.
     #[prost(string, optional, tag = "7")]
     pub status_message: ::core::option::Option<::prost::alloc::string::String>,
-    /// The code to show a person instead of `error_code`.
+    /// A code to show the user instead of `error_code`.
     #[prost(string, optional, tag = "8")]
     pub failure_code: ::core::option::Option<::prost::alloc::string::String>,
-    /// Facts to show with the failure, as JSON.
+    /// Details to show with the failure, as JSON.
     #[prost(bytes = "vec", optional, tag = "9")]
     pub failure_meta: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
-/// The answer to `Read`.
+/// The response to `Read`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReadResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "read_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<read_response::Outcome>,
 }
 /// Nested message and enum types in `ReadResponse`.
 pub mod read_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum Outcome {
-        /// What was found.
+        /// The result of the read.
         #[prost(message, tag = "1")]
         Result(super::ReadResult),
-        /// The unexpected.
+        /// An unexpected failure.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
 }
-/// What a read found.
+/// The result of a read.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 #[prost(skip_debug)]
 pub struct ReadResult {
-    /// The type.
+    /// The resource type.
     #[prost(string, tag = "1")]
     pub resource_type: ::prost::alloc::string::String,
-    /// The object.
+    /// The object's id.
     #[prost(string, tag = "2")]
     pub native_id: ::prost::alloc::string::String,
-    /// Its properties, as JSON; secrets left out.
+    /// The object's properties, as JSON, without secrets.
     #[prost(bytes = "vec", optional, tag = "3")]
     pub resource_properties: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
-    /// `NOT_FOUND` if it is gone.
+    /// The error code: `NOT_FOUND` if the object does not exist.
     #[prost(enumeration = "OperationErrorCode", optional, tag = "4")]
     pub error_code: ::core::option::Option<i32>,
-    /// What went wrong, in words.
+    /// The error message.
     #[prost(string, optional, tag = "5")]
     pub status_message: ::core::option::Option<::prost::alloc::string::String>,
 }
-/// The answer to `List`.
+/// The response to `List`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ListResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "list_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<list_response::Outcome>,
 }
 /// Nested message and enum types in `ListResponse`.
 pub mod list_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
         /// A page.
         #[prost(message, tag = "1")]
         Result(super::ListResult),
-        /// The unexpected.
+        /// An unexpected failure.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
@@ -678,121 +678,121 @@ pub struct ListResult {
     /// The native ids.
     #[prost(string, repeated, tag = "1")]
     pub native_ids: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// Where the next page begins; not set on the last page.
+    /// The token for the next page; unset on the last page.
     #[prost(string, optional, tag = "2")]
     pub next_page_token: ::core::option::Option<::prost::alloc::string::String>,
-    /// What went wrong, if the type can't be listed now. The page counts for nothing then.
+    /// The error code, if the type cannot be listed now. The page is then ignored.
     #[prost(enumeration = "OperationErrorCode", optional, tag = "3")]
     pub error_code: ::core::option::Option<i32>,
-    /// What went wrong, in words.
+    /// The error message.
     #[prost(string, optional, tag = "4")]
     pub status_message: ::core::option::Option<::prost::alloc::string::String>,
-    /// What a read with `redact_sensitive` would answer, as JSON by native id, where the provider's list tells it.
+    /// The properties that a read with `redact_sensitive` would return, as JSON by native id, if the listing has them.
     #[prost(map = "string, bytes", tag = "5")]
     pub resource_properties: ::std::collections::HashMap<
         ::prost::alloc::string::String,
         ::prost::alloc::vec::Vec<u8>,
     >,
 }
-/// The answer to `DeleteBlockers`.
+/// The response to `DeleteBlockers`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteBlockersResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "delete_blockers_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<delete_blockers_response::Outcome>,
 }
 /// Nested message and enum types in `DeleteBlockersResponse`.
 pub mod delete_blockers_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
-        /// What blocks.
+        /// The blockers.
         #[prost(message, tag = "1")]
         Result(super::DeleteBlockerList),
-        /// The unexpected.
+        /// An unexpected failure.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
 }
-/// What blocks some deletes.
+/// The reasons why some deletes would fail.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DeleteBlockerList {
     /// The reasons.
     #[prost(message, repeated, tag = "1")]
     pub blockers: ::prost::alloc::vec::Vec<DeleteBlocker>,
 }
-/// Why a delete would be refused.
+/// A reason why a delete would fail.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct DeleteBlocker {
     /// The object.
     #[prost(message, optional, tag = "1")]
     pub object: ::core::option::Option<ObjectRef>,
-    /// Why, in words for a person.
+    /// The reason, as a message for the user.
     #[prost(string, tag = "2")]
     pub reason: ::prost::alloc::string::String,
 }
-/// The answer to `Validate`.
+/// The response to `Validate`.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ValidateResponse {
-    /// How it went.
+    /// The result or the failure.
     #[prost(oneof = "validate_response::Outcome", tags = "1, 2")]
     pub outcome: ::core::option::Option<validate_response::Outcome>,
 }
 /// Nested message and enum types in `ValidateResponse`.
 pub mod validate_response {
-    /// How it went.
+    /// The result or the failure.
     #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Outcome {
-        /// What is wrong.
+        /// The validation errors.
         #[prost(message, tag = "1")]
         Result(super::PropertyProblemList),
-        /// The unexpected.
+        /// An unexpected failure.
         #[prost(message, tag = "2")]
         Failure(super::CallFailure),
     }
 }
-/// What is wrong with declared properties.
+/// The validation errors in declared properties.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PropertyProblemList {
-    /// The problems; none if all is well.
+    /// The errors; empty if the properties are valid.
     #[prost(message, repeated, tag = "1")]
     pub problems: ::prost::alloc::vec::Vec<PropertyProblem>,
 }
-/// Something that is wrong with declared properties.
+/// An error in declared properties.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PropertyProblem {
-    /// Where, from the properties.
+    /// The path of the invalid value within the properties.
     #[prost(message, optional, tag = "1")]
     pub path: ::core::option::Option<Path>,
-    /// What is wrong, in words for a person.
+    /// The error message for the user.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
 }
-/// The unexpected: but for `UNAVAILABLE`, whether the call had an effect is not known.
+/// An unexpected failure. Unless its kind is `UNAVAILABLE`, the call's outcome is unknown.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallFailure {
-    /// What kind it is.
+    /// The kind of failure.
     #[prost(enumeration = "CallFailureKind", tag = "1")]
     pub kind: i32,
-    /// What happened, in words.
+    /// The error message.
     #[prost(string, tag = "2")]
     pub message: ::prost::alloc::string::String,
-    /// With `FAILED`: the code to show a person.
+    /// With `FAILED`: the code to show the user.
     #[prost(string, tag = "3")]
     pub code: ::prost::alloc::string::String,
-    /// With `FAILED`: facts to show with it, as JSON.
+    /// With `FAILED`: details to show with the failure, as JSON.
     #[prost(bytes = "vec", optional, tag = "4")]
     pub meta: ::core::option::Option<::prost::alloc::vec::Vec<u8>>,
 }
-/// Whether failed calls may be repeated.
+/// Whether failed calls may be retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum RetryRule {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// As the error code allows.
+    /// Retry if the error code allows it.
     ByCode = 1,
-    /// Never.
+    /// Never retry.
     Never = 2,
 }
 impl RetryRule {
@@ -817,15 +817,15 @@ impl RetryRule {
         }
     }
 }
-/// How a replacement comes about.
+/// What triggers a replacement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Replacement {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
     /// A create-only property changed.
     Declared = 1,
-    /// An update answers with another native id.
+    /// An update returns a different native id.
     Discovered = 2,
 }
 impl Replacement {
@@ -850,15 +850,15 @@ impl Replacement {
         }
     }
 }
-/// What a plan does with a write-only property.
+/// How a plan treats a write-only property.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum WriteOnlyRule {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// Compares keyed digests: unchanged is no change.
+    /// Compare keyed digests, so an unchanged value is not a change.
     Digest = 1,
-    /// Always sends it, and says so.
+    /// Always send the value, and show that in the plan.
     AlwaysSend = 2,
 }
 impl WriteOnlyRule {
@@ -883,15 +883,15 @@ impl WriteOnlyRule {
         }
     }
 }
-/// Who keeps secrets that were sent.
+/// Where secrets are stored after they are sent.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum SecretKeeping {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// The provider has its own copy and can be told to keep it (`UpdateRequest.kept_paths`).
+    /// The provider has its own copy, and an update can ask it to keep that (`UpdateRequest.kept_paths`).
     Provider = 1,
-    /// Formwork's ledger, sealed: an update sends them again.
+    /// Formwork stores them in its state, encrypted, and sends them again with each update.
     Ledger = 2,
 }
 impl SecretKeeping {
@@ -916,15 +916,15 @@ impl SecretKeeping {
         }
     }
 }
-/// Whether steps of one stack run side by side.
+/// Whether the steps of one stack run in parallel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Concurrency {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// One at a time, in the order of the plan.
+    /// One at a time, in plan order.
     Serial = 1,
-    /// As dependencies and limits allow.
+    /// In parallel, as far as dependencies and limits allow.
     Parallel = 2,
 }
 impl Concurrency {
@@ -986,11 +986,11 @@ impl ChangeKind {
         }
     }
 }
-/// An operation.
+/// The kind of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum Operation {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
     /// Create.
     Create = 1,
@@ -1031,19 +1031,19 @@ impl Operation {
         }
     }
 }
-/// How far an operation is.
+/// The status of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum OperationStatus {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// Done.
+    /// Succeeded.
     Success = 1,
     /// Failed.
     Failure = 2,
-    /// Going on.
+    /// In progress.
     InProgress = 3,
-    /// Accepted, not begun.
+    /// Accepted, but not started.
     Pending = 4,
 }
 impl OperationStatus {
@@ -1072,28 +1072,28 @@ impl OperationStatus {
         }
     }
 }
-/// What a provider says went wrong. The code decides whether a call is repeated.
+/// A provider's error code. It determines whether a call is retried.
 ///
 /// `THROTTLING`, `SERVICE_UNAVAILABLE` and `NOT_STABILIZED` are retried, for creates and updates too, with pauses that
 /// double from 0.2 s to 20 s, up to `CallLimits.max_attempts`. A type with `RETRY_RULE_NEVER` is not retried. Only
 /// `THROTTLING` also slows the other calls of the namespace.
 ///
-/// When `Create` answers one of these three codes without a native id, the plugin promises that nothing was created.
+/// When `Create` returns one of these three codes without a native id, the plugin promises that nothing was created.
 /// Formwork still uses the type's lookup or token first. A plugin that cannot be sure, as after a time-out or a broken
-/// connection, must answer `INTERNAL_FAILURE` or a `CallFailure`. Such a create has an unknown outcome, like one that
-/// was never answered, and is sent again only under a token or after a lookup found nothing.
+/// connection, must return `INTERNAL_FAILURE` or a `CallFailure`. Such a create has an unknown outcome, like one that
+/// got no response, and is sent again only under a token or after a lookup found nothing.
 ///
 /// From `Status`, `THROTTLING` and `SERVICE_UNAVAILABLE` may concern the poll, so the poll is repeated. An accepted
 /// create that ends in `SERVICE_UNAVAILABLE` or `NOT_STABILIZED` and never named an object has an unknown outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum OperationErrorCode {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
     /// The resource does not exist.
     NotFound = 1,
-    /// The resource already exists (create). A native id in this or an earlier answer does not make it ours. After an
-    /// attempt of unknown outcome, only a token or a lookup can; otherwise the outcome stays unknown.
+    /// The resource already exists (create). Formwork does not take ownership of it, even if a response had its native id.
+    /// After an attempt with an unknown outcome, only a token or a lookup proves ownership; otherwise it stays unknown.
     AlreadyExists = 2,
     /// The parameters are invalid.
     InvalidRequest = 3,
@@ -1101,11 +1101,11 @@ pub enum OperationErrorCode {
     AccessDenied = 4,
     /// Rate limited by the provider. The call had no effect.
     Throttling = 5,
-    /// A temporary outage of the provider. A create without a native id made nothing.
+    /// A temporary outage of the provider. A create without a native id created nothing.
     ServiceUnavailable = 6,
-    /// Unexpected. Whether the call had an effect is not known.
+    /// An unexpected failure. The call's outcome is unknown.
     InternalFailure = 7,
-    /// The resource is not yet ready, or busy with another change. A create without a native id made nothing.
+    /// The resource is not yet ready, or busy with another change. A create without a native id created nothing.
     NotStabilized = 8,
 }
 impl OperationErrorCode {
@@ -1142,21 +1142,21 @@ impl OperationErrorCode {
         }
     }
 }
-/// The kinds of the unexpected.
+/// The kind of an unexpected failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
 #[repr(i32)]
 pub enum CallFailureKind {
-    /// Not said.
+    /// Not set.
     Unspecified = 0,
-    /// The plugin says what failed.
+    /// The plugin reports an error.
     Failed = 1,
-    /// What does the work is gone.
+    /// The process or service that handles the call was lost.
     Lost = 2,
-    /// What does the work did not answer in time.
+    /// It did not respond before the deadline.
     Deadline = 3,
-    /// What does the work gave an answer that makes no sense.
+    /// It returned an invalid response.
     Nonsense = 4,
-    /// What does the work can't be reached. The call certainly had no effect.
+    /// It could not be reached. The call certainly had no effect.
     Unavailable = 5,
 }
 impl CallFailureKind {
@@ -1200,9 +1200,9 @@ pub mod plugin_client {
     use tonic::codegen::http::Uri;
     /// A plugin.
     ///
-    /// Every call but `Announce` has a deadline (`grpc-timeout`), after which nobody waits for its answer, and may have a
-    /// W3C `traceparent`. Refusals and failures of the provider are answers; a gRPC status other than OK means that nobody
-    /// knows whether the call had an effect.
+    /// Every call except `Announce` has a deadline (`grpc-timeout`), after which Formwork stops waiting, and may have a W3C
+    /// `traceparent`. Report the provider's rejections and failures in the response message. A gRPC status other than OK
+    /// means that the call's outcome is unknown.
     #[derive(Debug, Clone)]
     pub struct PluginClient<T> {
         inner: tonic::client::Grpc<T>,
@@ -1272,7 +1272,7 @@ pub mod plugin_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Says what the plugin is. The first call, made once.
+        /// Returns the plugin's identity and types. It is the first call and is made once.
         pub async fn announce(
             &mut self,
             request: impl tonic::IntoRequest<super::AnnounceRequest>,
@@ -1294,7 +1294,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Announce"));
             self.inner.unary(req, path, codec).await
         }
-        /// Returns the bounds on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
+        /// Returns the limits on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
         pub async fn get_call_limits(
             &mut self,
             request: impl tonic::IntoRequest<super::CallLimitsRequest>,
@@ -1316,7 +1316,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "GetCallLimits"));
             self.inner.unary(req, path, codec).await
         }
-        /// Makes an object. A repeated `CallContext.token` is the same call again.
+        /// Creates an object. A call with the same `CallContext.token` is a retry of the same create.
         pub async fn create(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateRequest>,
@@ -1363,7 +1363,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Read"));
             self.inner.unary(req, path, codec).await
         }
-        /// Changes an object in place.
+        /// Updates an object in place.
         pub async fn update(
             &mut self,
             request: impl tonic::IntoRequest<super::UpdateRequest>,
@@ -1388,7 +1388,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Update"));
             self.inner.unary(req, path, codec).await
         }
-        /// Deletes an object. One that is not there counts as deleted.
+        /// Deletes an object. An object that does not exist counts as deleted.
         pub async fn delete(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteRequest>,
@@ -1436,7 +1436,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "ReviewChange"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks how a call goes that answered `IN_PROGRESS`.
+        /// Polls a call that returned `IN_PROGRESS`.
         pub async fn status(
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
@@ -1461,7 +1461,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "Status"));
             self.inner.unary(req, path, codec).await
         }
-        /// Lists the native ids of a type, a page at a time.
+        /// Lists the native ids of a type, one page at a time.
         pub async fn list(
             &mut self,
             request: impl tonic::IntoRequest<super::ListRequest>,
@@ -1483,7 +1483,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "List"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks why deleting some objects would be refused. Only called if a type's capabilities say `delete_blockers`.
+        /// Returns the reasons why deleting some objects would fail. Called only for types with `delete_blockers`.
         pub async fn delete_blockers(
             &mut self,
             request: impl tonic::IntoRequest<super::DeleteBlockersRequest>,
@@ -1508,7 +1508,7 @@ pub mod plugin_client {
                 .insert(GrpcMethod::new("formwork.plugin.v1.Plugin", "DeleteBlockers"));
             self.inner.unary(req, path, codec).await
         }
-        /// Asks what is wrong with declared properties. Only called if the type's capabilities say `validate`.
+        /// Validates declared properties. Called only for types with the capability `validate`.
         pub async fn validate(
             &mut self,
             request: impl tonic::IntoRequest<super::ValidateRequest>,
@@ -1570,21 +1570,21 @@ pub mod plugin_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PluginServer.
     #[async_trait]
     pub trait Plugin: std::marker::Send + std::marker::Sync + 'static {
-        /// Says what the plugin is. The first call, made once.
+        /// Returns the plugin's identity and types. It is the first call and is made once.
         async fn announce(
             &self,
             request: tonic::Request<super::AnnounceRequest>,
         ) -> std::result::Result<tonic::Response<super::Announcement>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Returns the bounds on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
+        /// Returns the limits on a type's retries, polls and recovery. Optional: the status `UNIMPLEMENTED` means the defaults.
         async fn get_call_limits(
             &self,
             request: tonic::Request<super::CallLimitsRequest>,
         ) -> std::result::Result<tonic::Response<super::CallLimits>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Makes an object. A repeated `CallContext.token` is the same call again.
+        /// Creates an object. A call with the same `CallContext.token` is a retry of the same create.
         async fn create(
             &self,
             request: tonic::Request<super::CreateRequest>,
@@ -1601,7 +1601,7 @@ pub mod plugin_server {
         ) -> std::result::Result<tonic::Response<super::ReadResponse>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Changes an object in place.
+        /// Updates an object in place.
         async fn update(
             &self,
             request: tonic::Request<super::UpdateRequest>,
@@ -1611,7 +1611,7 @@ pub mod plugin_server {
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Deletes an object. One that is not there counts as deleted.
+        /// Deletes an object. An object that does not exist counts as deleted.
         async fn delete(
             &self,
             request: tonic::Request<super::DeleteRequest>,
@@ -1629,7 +1629,7 @@ pub mod plugin_server {
         ) -> std::result::Result<tonic::Response<super::ReviewResponse>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Asks how a call goes that answered `IN_PROGRESS`.
+        /// Polls a call that returned `IN_PROGRESS`.
         async fn status(
             &self,
             request: tonic::Request<super::StatusRequest>,
@@ -1639,14 +1639,14 @@ pub mod plugin_server {
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Lists the native ids of a type, a page at a time.
+        /// Lists the native ids of a type, one page at a time.
         async fn list(
             &self,
             request: tonic::Request<super::ListRequest>,
         ) -> std::result::Result<tonic::Response<super::ListResponse>, tonic::Status> {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Asks why deleting some objects would be refused. Only called if a type's capabilities say `delete_blockers`.
+        /// Returns the reasons why deleting some objects would fail. Called only for types with `delete_blockers`.
         async fn delete_blockers(
             &self,
             request: tonic::Request<super::DeleteBlockersRequest>,
@@ -1656,7 +1656,7 @@ pub mod plugin_server {
         > {
             Err(tonic::Status::unimplemented("Not yet implemented"))
         }
-        /// Asks what is wrong with declared properties. Only called if the type's capabilities say `validate`.
+        /// Validates declared properties. Called only for types with the capability `validate`.
         async fn validate(
             &self,
             request: tonic::Request<super::ValidateRequest>,
@@ -1676,9 +1676,9 @@ pub mod plugin_server {
     }
     /// A plugin.
     ///
-    /// Every call but `Announce` has a deadline (`grpc-timeout`), after which nobody waits for its answer, and may have a
-    /// W3C `traceparent`. Refusals and failures of the provider are answers; a gRPC status other than OK means that nobody
-    /// knows whether the call had an effect.
+    /// Every call except `Announce` has a deadline (`grpc-timeout`), after which Formwork stops waiting, and may have a W3C
+    /// `traceparent`. Report the provider's rejections and failures in the response message. A gRPC status other than OK
+    /// means that the call's outcome is unknown.
     #[derive(Debug)]
     pub struct PluginServer<T> {
         inner: Arc<T>,
