@@ -192,7 +192,7 @@ mod tests {
             });
             let body = axum::body::to_bytes(answer.await.into_body(), 10_000).await.expect("a body");
             let text = String::from_utf8_lossy(&body);
-            assert_eq!(text.contains("may still take effect"), goes_on, "{method}: {text}");
+            assert_eq!(text.contains("may take effect"), goes_on, "{method}: {text}");
             assert!(text.contains("REQUEST_TIMEOUT"), "{text}");
         }
     }

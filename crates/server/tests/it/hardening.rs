@@ -132,7 +132,7 @@ async fn names_that_nobody_could_read_are_refused() {
         (String::new(), "must not be empty"),
         (" ".to_owned(), "must not be empty"),
         ("a\u{7}".to_owned(), "must not have control or invisible characters (U+0007, character 2)"),
-        ("a".repeat(256), "can have 255 characters at most"),
+        ("a".repeat(256), "can have at most 255 characters"),
     ] {
         for (section, what, member) in [
             ("resources", "a resource", memory.clone()),
