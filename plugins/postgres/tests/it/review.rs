@@ -49,7 +49,10 @@ async fn an_update_that_would_fail_is_rejected() {
         (edit(2, json!({ "name": "total", "type": "int" }), false), "from `bigint` to `integer`"),
         (edit(1, json!({ "name": "email", "type": "int" }), true), "cannot convert"),
         (edit(3, json!({ "name": "other", "type": "text" }), true), "the view `app.v`"),
-        (edit(4, json!({ "name": "twice", "type": "int", "generated": "id*3" }), true), "generation expression"),
+        (
+            edit(4, json!({ "name": "twice", "type": "int", "generated": "id*3" }), true),
+            "generation expression",
+        ),
         (edit(1, json!({ "name": "email", "type": "text", "nullable": false }), false), "contains nulls"),
         (edit(5, json!({ "name": "new", "type": "text", "nullable": false }), false), "Give it a `default`"),
         (edit(5, json!({ "name": "new", "type": "text", "default": "1; 2" }), false), "semicolon"),

@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 fn with_label(label: &str) -> Home {
     let home = Home::new();
-    let header = "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"";
+    let header = "amends \"formae:/forma.pkl\"\nimport \"formae:/formae.pkl\"";
     home.write("main.pkl", format!("{header}\nforma {{ new formae.Stack {{ label = {label} }} }}\n"));
     home
 }
