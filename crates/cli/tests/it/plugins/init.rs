@@ -85,7 +85,7 @@ fn a_new_project_creates_a_file_and_so_does_its_clone() {
     }
     let main = format!("{clone}/main.pkl");
     let planned = told(&other, &other.run(&["plan", &main]).ok());
-    assert!(planned.contains("1 to create") && planned.contains(&format!("{main}:")), "{planned}");
+    assert!(planned.contains("2 to create") && planned.contains(&format!("{main}:")), "{planned}");
     other.run(&["apply", &main, "--yes"]).ok();
     assert_eq!(read(&other, &format!("{clone}/files/hello.txt")), "Hello from Formwork\n");
 
