@@ -117,7 +117,7 @@ impl Life<'_> {
         self.remember(&answers);
         match self.caller.read_as(&unknown, &"conformance".into()).await {
             Ok(ReadResult { error_code: None, .. }) => {
-                self.broken(contract, "it reads an object of that type")
+                self.broken(contract, "it reads an object of that type");
             }
             Ok(_) => self.refused(contract, answers),
             Err(instead) => self.broken(contract, instead),

@@ -14,6 +14,8 @@ pub(super) const FILES_GITIGNORE: &str = "\
 # This file keeps the directory in every clone, since a target's root must exist.
 # Formwork creates the files below, and never overwrites one that a clone brought along.
 /hello.txt
+# Generated passwords and keys, unencrypted. Back them up: they cannot be restored.
+/.formwork/
 ";
 
 /// The parts of a forma that differ between the two starters.
