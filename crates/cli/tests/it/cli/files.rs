@@ -33,7 +33,11 @@ fn what_is_no_file_or_too_much_of_one_is_told() {
     assert!(missing.stderr.contains("cannot read `nowhere.bin`"), "{}", missing.stderr);
     home.write("large.bin", vec![0_u8; (5 << 20) + 1]);
     let large = home.run(&["upload-file", "--path", "large.bin"]).exits(1);
-    assert!(large.stderr.contains("`large.bin` is larger than 5242880 bytes"), "{}", large.stderr);
+    assert!(
+        large.stderr.contains("`large.bin` is larger than the limit of 5242880 bytes"),
+        "{}",
+        large.stderr
+    );
     let unknown = home.run(&["download-file", "file_missing"]).exits(1);
     assert!(unknown.stderr.contains("RESOURCE_NOT_FOUND"), "{}", unknown.stderr);
     home.write("small.bin", "x");

@@ -85,7 +85,7 @@ fn a_file_of_50_mb_is_refused_before_it_is_read_whole() {
     assert!(ran.stderr.contains("larger than"), "{}", ran.stderr);
     let ran =
         bounded(&home, "validate-formation --template '{}' --env-file /dev/zero --parameter A").exits(1);
-    assert!(ran.stderr.contains("larger than 1048576 bytes"), "{}", ran.stderr);
+    assert!(ran.stderr.contains("larger than the limit of 1048576 bytes"), "{}", ran.stderr);
 }
 
 #[test]

@@ -229,7 +229,11 @@ fn a_string_of_several_lines_is_written_as_such_and_keeps_its_value() {
         "one line\n",
     ];
     for (number, text) in texts.into_iter().enumerate() {
-        world.add(&format!("t{number}"), "CLOUD::STORAGE::Thing1", json!({ "ThingName": text }));
+        world.add(
+            &format!("t{number}"),
+            "CLOUD::STORAGE::Thing1",
+            json!({ "ThingName": text, "Mode": "Enabled" }),
+        );
     }
     world.in_stack("main");
     world.comes_back(Split::None);
