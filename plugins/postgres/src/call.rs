@@ -261,7 +261,7 @@ pub(crate) async fn respell(
     match &outcome {
         Ok(()) => *found = spelled,
         Err(failure) => {
-            tracing::debug!(?failure, "cannot compare a declared value with the server's form of it")
+            tracing::debug!(?failure, "cannot compare a declared value with the server's form of it");
         }
     }
     Ok(outcome.is_ok())

@@ -75,6 +75,7 @@ impl OnFailureArgs {
 
 /// Names a formation.
 #[derive(Clone, Debug, Args)]
+#[expect(clippy::struct_field_names, reason = "the fields are named after their flags")]
 pub(crate) struct FormationId {
     /// The formation's name or id (`form_…`)
     #[arg(value_name = "FORMATION_ID", required_unless_present = "formation_id")]

@@ -142,6 +142,7 @@ pub(crate) enum When {
 
 /// Every command, those of the resource types among them.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub(crate) enum Command {
     Static(Static),
     Resource(ResourceCall),

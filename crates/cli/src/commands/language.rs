@@ -31,6 +31,7 @@ impl Language {
     }
 
     fn of_json(text: &str) -> Option<Self> {
+        #[expect(clippy::zero_sized_map_values, reason = "a set would be read from an array")]
         let keys: HashMap<String, IgnoredAny> = serde_json::from_str(text).ok()?;
         if super::forma::DECLARING.iter().any(|key| keys.contains_key(*key)) {
             return Some(Self::Forma);

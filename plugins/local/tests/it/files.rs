@@ -205,8 +205,8 @@ async fn content_is_declared_in_one_way_and_within_bounds() {
     let site = Site::new();
     for (properties, says) in [
         (json!({ "path": "a" }), "`content` is required unless"),
-        (json!({ "path": "a", "content": "", "secretContent": "" }), "excludes"),
-        (json!({ "path": "a", "contentBase64": "YQ" }), "padding"),
+        (json!({ "path": "a", "content": "", "secretContent": "" }), "conflicts with"),
+        (json!({ "path": "a", "contentBase64": "YQ" }), "padded"),
         (json!({ "path": "a", "contentBase64": "YR==" }), "Base64"),
         (json!({ "path": "a", "contentBase64": "YQ==\n" }), "one line"),
         (json!({ "path": "a", "content": "x".repeat((2 << 20) + 1) }), "at most 2097152 bytes"),

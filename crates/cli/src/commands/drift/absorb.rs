@@ -38,10 +38,13 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     let remains = !drifted(&planned, arguments, source)?.is_empty();
     match (is_edited, remains) {
         (true, false) => {
-            say(format_args!("\ndrift: written; to record the changes, run `{}`", source.applying(arguments)))
+            say(format_args!(
+                "\ndrift: written; to record the changes, run `{}`",
+                source.applying(arguments)
+            ));
         }
         (true, true) => {
-            say(format_args!("\ndrift: written in part; make the remaining edits by hand before you apply"))
+            say(format_args!("\ndrift: written in part; make the remaining edits by hand before you apply"));
         }
         (false, _) => {}
     }

@@ -362,7 +362,7 @@ fn what_a_targets_version_has_not_is_refused_at_its_line() {
     at("v1.11");
     let unknown = apply(&home, &[]).exits(1);
     assert!(
-        unknown.stderr.contains("speaks v1.11 of FAKE, for which its package has no schema"),
+        unknown.stderr.contains("uses v1.11 of FAKE, for which its package has no schema"),
         "{}",
         unknown.stderr
     );

@@ -31,7 +31,7 @@ fn a_script_applies_watches_and_inspects() {
     ] {
         let shown = run(&home, line).ok().stdout;
         assert!(shown.contains("Success"), "{line}: {shown}");
-        assert_eq!(shown.contains("RESOURCELABEL"), is_detailed, "{line}: {shown}");
+        assert_eq!(shown.contains("OPERATION  TYPE"), is_detailed, "{line}: {shown}");
     }
     for (most, count) in [(0, 2), (1, 1), (2, 2)] {
         let listed =
@@ -94,13 +94,14 @@ fn an_evaluated_forma_is_applied_and_destroyed_from_json() {
         (twice.to_string().as_str(), "`one` twice"),
         ("{\n\"Stacks\": [canary", "syntax error at line 2"),
         ("{\"name\": \"a package\"}", "it has none of `Stacks`"),
-        ("{\"resources\": {}}", "create-formation"),
         ("{\"Resources\": [{\"Label\": \"a\"}]}", "missing field `Type`"),
     ] {
         home.write("bad.json", text);
         let refused = run(&home, "apply --mode reconcile --yes bad.json").exits(1).stderr;
         assert!(refused.contains(expected) && !refused.contains("canary"), "{text}: {refused}");
     }
+    home.write("template.json", "{\"resources\": {}}");
+    assert!(run(&home, "apply --yes template.json").exits(2).stderr.contains("`--name NAME`"));
     assert!(run(&home, "eval forma.json -p size=2").exits(2).stderr.contains("already evaluated"));
     run(&home, "destroy --yes forma.json").ok();
     assert!(names(&cloud).is_empty());
