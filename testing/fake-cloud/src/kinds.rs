@@ -20,6 +20,13 @@ pub const SERVICE: &str = "FAKE::Test::Service";
 
 /// How long a call may take: short, since a call that is never answered is waited for.
 pub const TIMEOUT_MILLIS: u64 = 1_000;
+
+/// [`TIMEOUT_MILLIS`], unless the plugin's process has `FAKE_CLOUD_TIMEOUT_MILLIS` in its environment.
+fn timeout_millis() -> u64 {
+    let given = std::env::var("FAKE_CLOUD_TIMEOUT_MILLIS").ok();
+    given.and_then(|millis| millis.parse().ok()).unwrap_or(TIMEOUT_MILLIS)
+}
+
 /// How long after that an effect may still appear.
 pub const SETTLE_MILLIS: u64 = 200;
 
@@ -217,7 +224,7 @@ impl Kind {
         TypeCapabilities {
             lookup: self.lookup.clone(),
             on_immutable: self.on_immutable.clone(),
-            timeout_millis: TIMEOUT_MILLIS,
+            timeout_millis: timeout_millis(),
             settle_millis: SETTLE_MILLIS,
             ..TypeCapabilities::of_plugin()
         }

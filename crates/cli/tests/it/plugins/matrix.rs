@@ -149,7 +149,16 @@ fn a_plugin_that_dies_hangs_or_says_too_much_fails_one_resource_and_says_why() {
         (Rule { after: Pause::Hang, ..Rule::default() }, hangs),
         (Rule { outcome: Outcome::Huge { megabytes: 20 }, ..Rule::default() }, huge),
     ] {
-        let said = world().failed(rule);
+        let world = world();
+        if why == huge {
+            // Encoding the answer can take an unoptimised plugin longer than the usual deadline.
+            let script = fs::read_to_string(world.program()).expect("read");
+            write_program(
+                &world.program(),
+                &script.replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=5000; exec "),
+            );
+        }
+        let said = world.failed(rule);
         assert!(said.starts_with("Whether `Bad` was created is not known: "), "{said}");
         assert!(said.contains(why), "{why}: {said}");
     }
