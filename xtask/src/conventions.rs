@@ -20,8 +20,16 @@ const COMMENT_MARKERS: [&str; 4] = ["//", "///", "//!", "#"];
 
 /// Fails with every violation in the files that git tracks or would track.
 pub(crate) fn check() -> Result<(), TaskError> {
-    let listed = output("git", &["ls-files", "-z", "--cached", "--others", "--exclude-standard"])?;
     let root = root();
+    // A source archive has no repository: there, every file outside the build directories counts.
+    let listed =
+        output("git", &["ls-files", "-z", "--cached", "--others", "--exclude-standard"]).or_else(|_| {
+            let outside_builds = ["(", "-name", "target", "-o", "-name", ".git", ")", "-prune", "-o"];
+            let found = output("find", &[&["."], &outside_builds[..], &["-type", "f", "-print0"]].concat())?;
+            Ok::<_, TaskError>(
+                found.split('\0').map(|file| file.trim_start_matches("./")).collect::<Vec<_>>().join("\0"),
+            )
+        })?;
     let files: Vec<&str> = listed.split('\0').filter(|file| root.join(file).is_file()).collect();
     let tree = Tree::new(&files);
     let mut violations = tree.case_collisions();
