@@ -1,0 +1,1 @@
+//! Runs deployed agents, tools, orchestrations, evals, triggers and webhooks.

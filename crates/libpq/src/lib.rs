@@ -1,0 +1,1 @@
+//! Connects to PostgreSQL by libpq's rules: connection strings, variables, password files and TLS.
