@@ -44,7 +44,7 @@ mod operations;
 mod query;
 mod target_type;
 
-pub use access::{AuditEntry, Project};
+pub use access::{AuditEntry, PlatformDirectory, Project};
 pub use background::{
     Cadence, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, PolicyAction, PolicyTimers,
     ReapReport, SkipScope, SkippedObjects, SyncTimers, Synchronize, Synchronized, TargetHealth,

@@ -9,6 +9,7 @@ use hyper::Response;
 use hyper::body::Body as _;
 use reqwest::header::HeaderMap;
 use reqwest::{Method, Url, redirect, retry};
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,12 +57,21 @@ pub struct Client {
     proxies: Arc<Proxies>,
     roots: Roots,
     socket: Option<PathBuf>,
+    /// A host name, and the only addresses that it stands for.
+    pinned: Option<(String, Vec<SocketAddr>)>,
 }
 
 impl Client {
     /// A client that connects over TCP.
     pub fn new(proxies: Proxies, roots: Roots) -> Self {
-        Self { proxies: Arc::new(proxies), roots, socket: None }
+        Self { proxies: Arc::new(proxies), roots, socket: None, pinned: None }
+    }
+
+    /// The same client, which does not look `host` up but connects to one of these addresses. A caller that has
+    /// checked them knows that a second lookup cannot lead elsewhere. A proxy still does its own lookup.
+    #[must_use]
+    pub fn pinned(&self, host: &str, addresses: Vec<SocketAddr>) -> Self {
+        Self { pinned: Some((host.to_owned(), addresses)), ..self.clone() }
     }
 
     /// A client that sends every request to a Unix socket, whatever host its URL names.
@@ -143,6 +153,9 @@ impl Client {
         }
         if let Some(socket) = &self.socket {
             builder = builder.unix_socket(socket.clone());
+        }
+        if let Some((host, addresses)) = &self.pinned {
+            builder = builder.resolve_to_addrs(host, addresses);
         }
         if let Some(timeout) = connect_timeout {
             builder = builder.connect_timeout(timeout);

@@ -113,6 +113,20 @@ impl Authenticator {
         Ok(Principal { actor, ..self.principal(&owner, limits).await? })
     }
 
+    /// The principal of a user, token or key by its id, with the permissions that it has now. It is for work that
+    /// was started by an authenticated request and goes on after it.
+    ///
+    /// # Errors
+    /// [`InvalidToken`] if the actor or one of its creators is gone; faults of the store.
+    pub async fn resume(&self, actor: &ActorId) -> Result<Principal, IdentityError> {
+        let object = self.reader.object(actor.as_str()).await?.ok_or(InvalidToken)?;
+        let (owner, limits) = match Credential::of(object, &*self.directory) {
+            Some(credential) => self.follow(credential).await?,
+            None => (actor.clone(), CredentialLimits { layers: Vec::new(), scope: None }),
+        };
+        Ok(Principal { actor: actor.clone(), ..self.principal(&owner, limits).await? })
+    }
+
     /// The token record of a plaintext.
     ///
     /// The token is looked up by its digest under the instance key, which an attacker can't

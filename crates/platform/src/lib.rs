@@ -26,6 +26,7 @@ mod permissions;
 mod plugin;
 mod policy_document;
 mod project;
+pub mod records;
 mod redaction;
 mod references;
 mod rest;

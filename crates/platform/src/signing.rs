@@ -10,7 +10,7 @@ use serde_json::json;
 /// What answers call it, and the credential that no formation may output.
 pub(crate) const SECRET: &str = "secret";
 /// Where the system part holds it, sealed.
-const SEALED: &str = "signing_secret";
+pub(crate) const SEALED: &str = "signing_secret";
 
 /// Gives a new object its secret.
 pub(crate) fn mint(scene: &mut Scene<'_>) {

@@ -54,10 +54,13 @@ impl Body {
 
 /// A query parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Parameter {
-    pub(crate) name: &'static str,
-    pub(crate) kind: &'static str,
-    pub(crate) doc: &'static str,
+pub struct Parameter {
+    /// Its name.
+    pub name: &'static str,
+    /// Its JSON Schema type.
+    pub kind: &'static str,
+    /// What it means.
+    pub doc: &'static str,
 }
 
 /// Which part of a list.

@@ -86,6 +86,13 @@ impl From<ControlError> for ApiFailure {
     }
 }
 
+impl From<crate::Refusal> for ApiFailure {
+    fn from(crate::Refusal { status, code, message, meta }: crate::Refusal) -> Self {
+        let status = StatusCode::from_u16(status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
+        Self { status, body: Box::new(ErrorDetail { code, message, meta }) }
+    }
+}
+
 /// Puts the diagnostics into the facts.
 fn with_details(meta: Option<Json>, details: Option<Vec<Detail>>) -> Option<Json> {
     let Some(details) = details else { return meta };

@@ -47,11 +47,19 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let path = request.uri().path();
     let is_open = app.open.iter().any(|(method, known)| request.method() == method && path == known);
-    if !is_open && (path == "/api" || path.starts_with("/api/")) {
-        match caller(&app, request.headers()).await {
-            Ok(caller) => request.extensions_mut().insert(caller),
+    // Only `dispatch` in this process can give a request its caller beforehand.
+    let is_known = request.extensions().get::<Caller>().is_some();
+    if !is_open && !is_known && (path == "/api" || path.starts_with("/api/")) {
+        let caller = match caller(&app, request.headers()).await {
+            Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };
+        if let Some(extension) = &app.options.extension
+            && let Err(refusal) = extension.admit(&caller.0).await
+        {
+            return ApiFailure::from(refusal).into_response();
+        }
+        request.extensions_mut().insert(caller);
     }
     next.run(request).await
 }

@@ -9,6 +9,7 @@
 mod body;
 mod context;
 mod endpoint;
+mod extension;
 mod failure;
 mod forwarded;
 mod guard;
@@ -26,8 +27,9 @@ mod status;
 mod stream;
 mod views;
 
-pub use endpoint::{EndpointInfo, endpoints};
-pub use openapi::openapi_document;
+pub use endpoint::{EndpointInfo, Parameter, endpoints};
+pub use extension::{Admission, Call, Carried, Extension, Inner, Refusal, Reply, RouteSpec, dispatch};
+pub use openapi::{openapi_document, openapi_document_with};
 pub use options::ServerOptions;
 pub use router::{local_router, router};
 pub use serve::{Exposure, ListenError, Listeners, run, serve};

@@ -9,8 +9,15 @@ use utoipa::{PartialSchema, ToSchema};
 
 /// The whole document (OpenAPI 3.1).
 pub fn openapi_document() -> Json {
+    openapi_document_with(&[])
+}
+
+/// The document of a server with these added routes.
+pub fn openapi_document_with(added: &[crate::RouteSpec]) -> Json {
+    let mut table = table();
+    crate::extension::extend(&mut table, added);
     let mut paths = Map::new();
-    for endpoint in table() {
+    for endpoint in table {
         let path = paths.entry(endpoint.full_path()).or_insert_with(|| json!({}));
         path[endpoint.method.as_str().to_ascii_lowercase()] = operation(&endpoint);
     }

@@ -1,7 +1,8 @@
 //! The bounds of the edge.
 
-use crate::Shutdown;
+use crate::{Extension, RouteSpec, Shutdown};
 use ipnet::IpNet;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How the server behaves. Every bound exists so that no client can take the server from the
@@ -39,6 +40,14 @@ pub struct ServerOptions {
     pub trusted_proxies: Vec<IpNet>,
     /// Ends event streams when the server stops.
     pub shutdown: Shutdown,
+    /// Serves more routes.
+    pub extension: Option<Arc<dyn Extension>>,
+}
+
+impl ServerOptions {
+    pub(crate) fn added_routes(&self) -> &'static [RouteSpec] {
+        self.extension.as_ref().map(|extension| extension.routes()).unwrap_or_default()
+    }
 }
 
 impl Default for ServerOptions {
@@ -59,6 +68,7 @@ impl Default for ServerOptions {
             stream_lifetime: Duration::from_secs(3600),
             trusted_proxies: Vec::new(),
             shutdown: Shutdown::new(),
+            extension: None,
         }
     }
 }

@@ -77,6 +77,10 @@ impl Query {
         Ok(Slice { limit: usize::try_from(limit).unwrap_or(usize::MAX), offset })
     }
 
+    pub(crate) fn into_values(self) -> BTreeMap<String, String> {
+        self.0
+    }
+
     /// All parameters but those of paging.
     pub(crate) fn filters(&self) -> BTreeMap<String, String> {
         let is_filter = |name: &str| !matches!(name, "limit" | "offset");

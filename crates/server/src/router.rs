@@ -32,7 +32,8 @@ pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {
 
 /// The whole API for sockets. A request of which no socket says where it comes from is nobody's.
 pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
-    let table = table();
+    let mut table = table();
+    crate::extension::extend(&mut table, options.added_routes());
     let open = table.iter().filter(|endpoint| endpoint.open);
     let app = App {
         open: open.map(|endpoint| (endpoint.method.clone(), endpoint.full_path())).collect(),

@@ -7,10 +7,11 @@ use std::collections::BTreeSet;
 /// crates further down. Every crate outside `pkl/` may also use those in [`VOCABULARY`].
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
-    ("cli", "server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
+    ("cli", "agent-runtime server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
         platform engine store provider-install diagnostics pkl-http http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
         pkl-project pkl-format pkl-core pkl-parser"),
+    ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),
     ("api", "http"),
     ("config", "diagnostics plugin"),

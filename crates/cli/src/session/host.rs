@@ -1,5 +1,6 @@
 //! A process that serves its data directory: for one command, or as the agent.
 
+use super::agents::Agents;
 use super::background::keep_up;
 use super::interrupt::StopRequest;
 use super::lock::{DataLock, Holder};
@@ -14,6 +15,7 @@ use formwork_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Ti
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
 use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown};
+use formwork_store::Store;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -36,6 +38,7 @@ const UNEXPLAINED: Duration = Duration::from_secs(1);
 /// A process that serves its data directory, or nothing but itself.
 pub(crate) struct Host {
     control: Arc<Control>,
+    agents: Agents,
     client: Client,
     /// The administrator's.
     token: Secret<String>,
@@ -85,11 +88,11 @@ impl Host {
         let (plugins, types) = outside_types(custom_types(settings)?, settings).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let (store, key) = (stores::nowhere(), InstanceKey::generate());
-        let control = Control::open_with(store, key, Arc::new(SystemClock), options(owner), types).await?;
+        let (control, agents) = open_with(store, key, owner, types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
         control.admin_token(&token, "nowhere").await?;
-        let client = in_process(&control, token.clone());
-        Ok(Self { control, client, token, server: Mutex::new(None), plugins, lock: None })
+        let client = in_process(&control, &agents, token.clone());
+        Ok(Self { control, agents, client, token, server: Mutex::new(None), plugins, lock: None })
     }
 
     async fn serve(
@@ -108,7 +111,7 @@ impl Host {
         let key = stores::instance_key(settings, &*store).await?;
         plugins.keep_receipts_in(&settings.data_dir.path().join("receipts"), &key);
         let owner = lock.holder.owner();
-        let control = Control::open_with(store, key, Arc::new(SystemClock), options(owner), types).await?;
+        let (control, agents) = open_with(store, key, owner, types).await?;
         let token = settings.data_dir.admin_token().map_err(SessionError::Config)?;
         control.admin_token(&token, &home(settings)).await?;
         prepare_users(&control, settings, lock.holder.resident).await?;
@@ -119,9 +122,9 @@ impl Host {
             let exposure = if control.has_users().await? { Exposure::Network } else { Exposure::Loopback };
             listeners.tcp(address, exposure).await?;
         }
-        let server = Serving::start(&control, listeners, settings);
-        let client = in_process(&control, token.clone());
-        Ok(Some(Self { control, client, token, server: Mutex::new(Some(server)), plugins, lock: Some(lock) }))
+        let server = Mutex::new(Some(Serving::start(&control, &agents, listeners, settings)));
+        let client = in_process(&control, &agents, token.clone());
+        Ok(Some(Self { control, agents, client, token, server, plugins, lock: Some(lock) }))
     }
 
     /// Takes over what a dead process left unfinished, and says so. `wait`: until it is finished, as the
@@ -185,7 +188,7 @@ impl Host {
     pub(crate) async fn leave(&self) {
         let began = Instant::now();
         let mut said = false;
-        while !self.control.running().is_empty() {
+        while !self.control.running().is_empty() || self.agents.is_busy() {
             if !said && began.elapsed() > UNEXPLAINED {
                 said = true;
                 say(format_args!("this process is still running an operation, and will exit when it ends"));
@@ -202,6 +205,7 @@ impl Host {
         tokio::select! {
             () = self.recover_until(stop) => {}
             () = Box::pin(keep_up(&self.control, settings)) => {}
+            () = Box::pin(self.agents.serve()) => {}
         }
         self.stop().await;
     }
@@ -241,21 +245,24 @@ impl Host {
     /// Brings what runs to rest, within a bound.
     pub(crate) async fn stop(&self) {
         let server = self.server.lock().unwrap_or_else(PoisonError::into_inner).take();
-        match server {
-            Some(server) => server.stop().await,
-            None => self.control.shutdown(GRACE).await,
-        }
+        let serving = async {
+            match server {
+                Some(server) => server.stop().await,
+                None => self.control.shutdown(GRACE).await,
+            }
+        };
+        tokio::join!(serving, self.agents.stop(GRACE));
         self.plugins.stop().await;
     }
 }
 
 impl Serving {
-    fn start(control: &Arc<Control>, listeners: Listeners, settings: &Settings) -> Self {
+    fn start(control: &Arc<Control>, agents: &Agents, listeners: Listeners, settings: &Settings) -> Self {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
             shutdown: shutdown.clone(),
             trusted_proxies: settings.trusted_proxies.clone(),
-            ..ServerOptions::default()
+            ..agents.server_options()
         };
         let task = tokio::spawn(formwork_server::run(control.clone(), listeners, options, GRACE));
         Self { shutdown, task }
@@ -319,8 +326,21 @@ fn custom_types(settings: &Settings) -> Result<CustomTypes, SessionError> {
     Ok(CustomTypes::load(file, &surroundings)?)
 }
 
-fn in_process(control: &Arc<Control>, token: Secret<String>) -> Client {
-    Client::in_process(formwork_server::local_router(control.clone(), ServerOptions::default()))
+/// Opens the use cases, and the runtime of deployed agents above them.
+async fn open_with(
+    store: Arc<dyn Store>,
+    key: InstanceKey,
+    owner: OwnerId,
+    types: OutsideTypes,
+) -> Result<(Arc<Control>, Agents), SessionError> {
+    let (clock, options) = (Arc::new(SystemClock), options(owner.clone()));
+    let control = Control::open_with(store.clone(), key.clone(), clock, options, types).await?;
+    let agents = Agents::new(&control, store, key, owner);
+    Ok((control, agents))
+}
+
+fn in_process(control: &Arc<Control>, agents: &Agents, token: Secret<String>) -> Client {
+    Client::in_process(formwork_server::local_router(control.clone(), agents.server_options()))
         .with_bearer(Some(token))
 }
 

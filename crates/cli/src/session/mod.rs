@@ -1,6 +1,7 @@
 //! Where a command's requests go: to a server elsewhere, to the agent of the data directory, or to
 //! this process, which becomes that agent for as long as it is needed (architecture, "Edges").
 
+mod agents;
 mod background;
 mod error;
 mod host;

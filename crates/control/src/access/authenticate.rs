@@ -19,7 +19,7 @@ impl Control {
 }
 
 /// The API keys and policies that the platform stores.
-pub(crate) struct PlatformDirectory(pub(crate) Arc<Platform>);
+pub struct PlatformDirectory(pub Arc<Platform>);
 
 #[async_trait]
 impl Directory for PlatformDirectory {

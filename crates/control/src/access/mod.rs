@@ -12,6 +12,6 @@ mod users;
 pub(crate) mod write_check;
 
 pub use audit_log::AuditEntry;
-pub(crate) use authenticate::PlatformDirectory;
+pub use authenticate::PlatformDirectory;
 pub(crate) use authorise::{demand, may, project_of, refuse, sees};
 pub use projects::Project;

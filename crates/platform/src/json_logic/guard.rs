@@ -38,6 +38,17 @@ pub(crate) fn holds(logic: &Json, data: &Json) -> Result<bool, Unevaluated> {
         .map_err(|error| Unevaluated::Failed(in_words(&error)))
 }
 
+/// The value of an expression.
+///
+/// # Errors
+/// [`Unevaluated`].
+pub(crate) fn evaluate(logic: &Json, data: &Json) -> Result<Json, Unevaluated> {
+    if cost::is_excessive(logic, data) {
+        return Err(Unevaluated::TooCostly);
+    }
+    datalogic_rs::eval_into::<Json, _, _>(logic, data).map_err(|error| Unevaluated::Failed(in_words(&error)))
+}
+
 fn in_words(error: &datalogic_rs::Error) -> String {
     let problem = match error.tag() {
         "Thrown" | "TypeError" => "a value is not of a kind that it can be calculated or compared with",

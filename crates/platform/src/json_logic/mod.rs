@@ -7,7 +7,7 @@ mod cost;
 mod guard;
 mod operators;
 
-pub(crate) use guard::{Unevaluated, holds, inexact_literal};
+pub(crate) use guard::{Unevaluated, evaluate, holds, inexact_literal};
 
 use crate::{Findings, Node};
 use formwork_model::{DiagnosticCode, Path};
@@ -56,6 +56,10 @@ pub(crate) fn check(expression: Node<'_>, at: &Path, findings: &mut Findings) {
         }
         pending.extend(below.into_iter().rev());
     }
+}
+
+pub(crate) fn is_operator(name: &str) -> bool {
+    operator(name).is_some()
 }
 
 fn unknown(operator: &str) -> String {

@@ -148,7 +148,7 @@ impl Reading {
 }
 
 /// The members of a body that may have these fields and must have some.
-fn fields(
+pub(crate) fn fields(
     body: Json,
     known: &[&str],
     required: &[&str],

@@ -2,7 +2,9 @@
 
 use super::{Answer, json};
 use crate::endpoint::Endpoint;
-use crate::openapi::openapi_document;
+use crate::openapi::openapi_document_with;
+use crate::router::App;
+use axum::extract::State;
 use axum::http::{Method, StatusCode};
 use axum::routing::get;
 
@@ -30,6 +32,6 @@ async fn health() -> Answer {
     json(StatusCode::OK, &serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
 }
 
-async fn document() -> Answer {
-    json(StatusCode::OK, &openapi_document())
+async fn document(State(app): State<App>) -> Answer {
+    json(StatusCode::OK, &openapi_document_with(app.options.added_routes()))
 }

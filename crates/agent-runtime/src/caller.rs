@@ -1,0 +1,242 @@
+//! Who work is done for, and what they may do at this moment.
+
+use crate::{Error, Record, Result, Runtime};
+use formwork_control::Principal;
+use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, decide};
+use formwork_model::{ActorId, Json, ProjectId, WireCode};
+use formwork_platform::{Platform, policy_document, shown_properties};
+use formwork_store_core::AuditRecord;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// What caused a piece of work. Whatever that work starts inherits it, also through built-in tools.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Lineage {
+    /// Policies that narrow the caller, each as a ceiling of its own.
+    pub policy_ids: Vec<String>,
+    /// The trigger whose firing this is part of.
+    pub trigger_id: Option<String>,
+    /// The orchestration run that this is part of.
+    pub orchestration_run_id: Option<String>,
+    /// The node of that run.
+    pub node_id: Option<String>,
+    /// The generation whose tool call this is.
+    pub generation_id: Option<String>,
+    /// The trace of that generation.
+    pub parent_trace_id: Option<String>,
+    /// The first trace above it.
+    pub root_trace_id: Option<String>,
+    /// How many more levels of work may be started; `None` for a request from outside.
+    pub depth_left: Option<u32>,
+}
+
+/// A caller as a record keeps it. It holds no secret.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredCaller {
+    /// The user, token or key.
+    pub actor: ActorId,
+    /// The project that the work is confined to.
+    pub project: ProjectId,
+    /// What caused the work.
+    #[serde(default)]
+    pub lineage: Lineage,
+}
+
+/// Who work is done for.
+#[derive(Clone)]
+pub struct Caller {
+    /// Their permissions when they were last read.
+    pub principal: Principal,
+    /// What caused the work.
+    pub lineage: Lineage,
+    /// The values that tools are sent. They may be credentials: store them only with [`Runtime::seal`].
+    pub tool_context: BTreeMap<String, String>,
+}
+
+/// An allowed decision, for [`Tx::audit`](crate::Tx::audit) in the transaction of its effect.
+#[derive(Debug)]
+pub struct Permit(pub(crate) AuditRecord);
+
+impl Caller {
+    /// The caller of a request from outside.
+    pub fn new(principal: Principal) -> Self {
+        Self { principal, lineage: Lineage::default(), tool_context: BTreeMap::new() }
+    }
+
+    /// The user, token or key.
+    pub fn actor(&self) -> &ActorId {
+        &self.principal.actor
+    }
+
+    /// `user` or `api_key`, as records show it.
+    pub fn kind(&self) -> &'static str {
+        if self.principal.actor == self.principal.owner { "user" } else { "api_key" }
+    }
+
+    /// What a record keeps, to go on later with [`Runtime::restore`].
+    pub fn stored(&self, project: &ProjectId) -> StoredCaller {
+        StoredCaller { actor: self.actor().clone(), project: project.clone(), lineage: self.lineage.clone() }
+    }
+
+    /// Adds the `tool_context` of a request's body, which may be null.
+    pub fn add_tool_context(&mut self, given: &Json) -> Result<()> {
+        self.tool_context.extend(crate::tools::context::parse(given)?);
+        Ok(())
+    }
+
+    /// The project that a request means: the one it names, else the credential's, else the default.
+    pub fn project(&self, named: Option<&str>) -> Result<ProjectId> {
+        let Principal { scope, default_project, .. } = &self.principal;
+        match (named, scope) {
+            (Some(named), Some(scope)) if named != scope.as_str() => Err(Error::wire(
+                WireCode::ApiKeyProjectScope,
+                "The credential is confined to another project.",
+            )
+            .with("scoped_project", scope.as_str())
+            .with("requested_project", named)),
+            (Some(named), _) => Ok(named.into()),
+            (None, _) => scope.clone().or_else(|| default_project.clone()).ok_or_else(|| {
+                Error::invalid("Missing required field(s): project_id")
+                    .with("missingFields", json!(["project_id"]))
+            }),
+        }
+    }
+
+    /// Whether the credential reaches a project at all.
+    pub fn sees(&self, project: &ProjectId) -> bool {
+        self.principal.scope.as_ref().is_none_or(|scope| scope == project)
+    }
+
+    /// Whether the caller may do an action (`tools:CallTool`) on a record.
+    pub fn may(&self, action: &str, record: &Record) -> bool {
+        let (srn, context) = self.name_of(record);
+        self.sees(&record.project) && decide(&self.principal.subject, action, &srn, &context).allowed
+    }
+
+    /// Whether the caller may do an action on a project's objects of a type (`knowledge`), naming none.
+    pub fn may_any(&self, action: &str, project: &ProjectId, srn_type: &str) -> bool {
+        let srn = Srn::any(project, srn_type);
+        self.sees(project) && decide(&self.principal.subject, action, &srn, &Context::new()).allowed
+    }
+
+    /// The same caller within an agent's `boundary_policy`, which may be null. One that cannot be read denies all.
+    #[must_use]
+    pub fn bounded(&self, boundary: &Json) -> Self {
+        let mut bounded = self.clone();
+        if !boundary.is_null() {
+            narrow(&mut bounded.principal, "boundary_policy", Some(boundary));
+        }
+        bounded
+    }
+
+    fn name_of(&self, record: &Record) -> (Srn, Context) {
+        let type_name = record.type_name.as_str().into();
+        let parent = Platform::srn_parent(&type_name).map(|parent| record.text(parent).unwrap_or("*"));
+        let srn_type = Platform::srn_type(&type_name).unwrap_or(&record.type_name);
+        let context = if self.principal.subject.asks_for_tags() {
+            Context::of_properties(&shown_properties(record))
+        } else {
+            Context::new()
+        };
+        (Srn::new(&record.project, srn_type, parent.unwrap_or(&record.id)), context)
+    }
+}
+
+fn narrow(principal: &mut Principal, id: &str, document: Option<&Json>) {
+    let document = document.and_then(|document| PolicyDocument::parse(document).ok()).map(Arc::new);
+    let layer = Layer::Policies(vec![Policy { id: id.to_owned(), document }]);
+    principal.subject = Arc::new((*principal.subject).clone().under(layer));
+}
+
+impl Runtime {
+    /// A stored caller with the permissions of this moment, confined to its project.
+    ///
+    /// # Errors
+    /// 401 `UNAUTHORIZED` if the user, token or key is gone.
+    pub async fn restore(&self, stored: &StoredCaller) -> Result<Caller> {
+        let gone = || {
+            let message =
+                format!("'{}', who started this work, no longer exists or has no access", stored.actor);
+            Error::wire(WireCode::Unauthorized, message)
+        };
+        let mut principal = match self.authenticator.resume(&stored.actor).await {
+            Err(formwork_identity::IdentityError::InvalidToken) => return Err(gone()),
+            other => other?,
+        };
+        if principal.scope.as_ref().is_some_and(|scope| *scope != stored.project) {
+            return Err(gone());
+        }
+        principal.scope = Some(stored.project.clone());
+        principal.default_project = Some(stored.project.clone());
+        for id in &stored.lineage.policy_ids {
+            // A policy that is gone allows nothing.
+            let document = self.reader.object(id).await?.as_ref().and_then(policy_document);
+            narrow(&mut principal, id, document.as_ref());
+        }
+        Ok(Caller { principal, lineage: stored.lineage.clone(), tool_context: BTreeMap::new() })
+    }
+
+    /// The same caller with the permissions of this moment, confined to a project.
+    pub async fn refresh(&self, caller: &Caller, project: &ProjectId) -> Result<Caller> {
+        let restored = self.restore(&caller.stored(project)).await?;
+        Ok(Caller { tool_context: caller.tool_context.clone(), ..restored })
+    }
+
+    /// The object that a request names, or 404 if the credential does not reach its project. No action is checked.
+    pub async fn named(&self, caller: &Caller, type_name: &str, id: &str) -> Result<Record> {
+        let found = self.reader.object(id).await?.and_then(Record::of);
+        let found = found.filter(|found| found.type_name == type_name && caller.sees(&found.project));
+        found.ok_or_else(|| Error::not_found(type_name, id))
+    }
+
+    /// The object that a request reads, or 404 if the caller may not do the action on it.
+    pub async fn readable(&self, caller: &Caller, action: &str, type_name: &str, id: &str) -> Result<Record> {
+        let record = self.named(caller, type_name, id).await?;
+        if caller.may(action, &record) { Ok(record) } else { Err(Error::not_found(type_name, id)) }
+    }
+
+    /// Demands an action with an effect on a record. A denial is audited here.
+    pub async fn authorise(&self, caller: &Caller, action: &str, record: &Record) -> Result<Permit> {
+        let (srn, context) = caller.name_of(record);
+        self.decide(caller, action, (&record.project, &record.id), &srn, &context).await
+    }
+
+    /// Demands an action with an effect in a project, on no particular object of a type. A denial is audited here.
+    pub async fn authorise_any(
+        &self,
+        caller: &Caller,
+        action: &str,
+        project: &ProjectId,
+        srn_type: &str,
+    ) -> Result<Permit> {
+        self.decide(caller, action, (project, ""), &Srn::any(project, srn_type), &Context::new()).await
+    }
+
+    async fn decide(
+        &self,
+        caller: &Caller,
+        action: &str,
+        (project, subject): (&ProjectId, &str),
+        srn: &Srn,
+        context: &Context,
+    ) -> Result<Permit> {
+        let decision = decide(&caller.principal.subject, action, srn, context);
+        let record = AuditRecord {
+            at: self.now(),
+            actor: caller.actor().to_string(),
+            project: Some(caller.principal.scope.as_ref().unwrap_or(project).clone()),
+            action: action.to_owned(),
+            subject: subject.to_owned(),
+            allowed: decision.allowed && caller.sees(project),
+            detail: json!({ "srn": srn.to_string(), "by": decision.by.to_string() }),
+        };
+        if record.allowed {
+            return Ok(Permit(record));
+        }
+        self.store.audit(record).await?;
+        Err(Error::forbidden())
+    }
+}

@@ -1,0 +1,250 @@
+//! Outbound requests. A URL from a deployed resource must resolve to public addresses, unless the operator allows it.
+
+mod rule;
+
+use crate::{Error, Result};
+use bytes::Bytes;
+use formwork_http::header::{self, HeaderMap};
+use formwork_http::{Body, Client, Method, Request, StatusCode, Url};
+use formwork_model::Json;
+use formwork_secret::Redactor;
+use http_body_util::BodyExt as _;
+use rule::Rule;
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+/// The variable that lists the exceptions.
+pub const ALLOWED_HOSTS: &str = "TOOL_EGRESS_ALLOWED_HOSTS";
+/// The code of a request that the rule forbids.
+pub const BLOCKED: &str = "TOOL_EGRESS_BLOCKED";
+/// The code of a request that took too long.
+pub const TIMEOUT: &str = "UPSTREAM_TIMEOUT";
+/// The code of a request that got no complete answer.
+pub const UNREACHABLE: &str = "UPSTREAM_UNREACHABLE";
+
+const MOST_REDIRECTS: usize = 5;
+const CONNECT: Duration = Duration::from_secs(20);
+
+/// A request to send.
+pub struct Outbound {
+    /// The method.
+    pub method: Method,
+    /// The URL.
+    pub url: Url,
+    /// The headers.
+    pub headers: HeaderMap,
+    /// The body.
+    pub body: Bytes,
+    /// The limit for the whole exchange, redirects included.
+    pub timeout: Duration,
+    /// The largest answer to read, in bytes.
+    pub max_body: usize,
+    /// Whether the operator set the URL in the environment, which exempts its origin from the rule.
+    pub trusted: bool,
+}
+
+impl Outbound {
+    /// A request without headers or a body, which may take 30 s and be answered with 4 MiB.
+    pub fn new(method: Method, url: Url) -> Self {
+        let (headers, body, timeout) = (HeaderMap::new(), Bytes::new(), Duration::from_secs(30));
+        Self { method, url, headers, body, timeout, max_body: 4 << 20, trusted: false }
+    }
+
+    /// Sets a JSON body, and its content type unless one is set.
+    #[must_use]
+    pub fn json(mut self, body: &Json) -> Self {
+        self.headers
+            .entry(header::CONTENT_TYPE)
+            .or_insert(header::HeaderValue::from_static("application/json"));
+        self.body = body.to_string().into();
+        self
+    }
+
+    /// Sets a header. The error does not quote the value, which may be a secret.
+    pub fn header(mut self, name: &str, value: &str) -> Result<Self> {
+        let invalid =
+            || Error::invalid(format!("The header `{name}` has a character that HTTP does not allow"));
+        let name = header::HeaderName::try_from(name).map_err(|_| invalid())?;
+        let mut value = header::HeaderValue::from_bytes(value.as_bytes()).map_err(|_| invalid())?;
+        value.set_sensitive(true);
+        self.headers.insert(name, value);
+        Ok(self)
+    }
+
+    /// Turns the request into the one that a redirect asks for. Another origin gets no header that may be a credential.
+    fn redirect(&mut self, status: StatusCode, to: Url) {
+        if to.origin() != self.url.origin() {
+            let kept = [header::ACCEPT, header::CONTENT_TYPE].into_iter();
+            let kept = kept.filter_map(|name| Some((name.clone(), self.headers.get(name)?.clone())));
+            self.headers = kept.collect();
+            self.trusted = false;
+        }
+        let becomes_get = match status.as_u16() {
+            303 => self.method != Method::HEAD,
+            301 | 302 => self.method == Method::POST,
+            _ => false,
+        };
+        if becomes_get {
+            self.method = Method::GET;
+            self.body = Bytes::new();
+            self.headers.remove(header::CONTENT_TYPE);
+        }
+        self.url = to;
+    }
+}
+
+/// A whole answer, whatever its status.
+pub struct Answer {
+    /// The status.
+    pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
+    /// The body.
+    pub body: Bytes,
+}
+
+/// An answer whose body is still arriving, within the request's limits.
+pub struct Arriving {
+    /// The status.
+    pub status: StatusCode,
+    /// The headers.
+    pub headers: HeaderMap,
+    body: Body,
+    deadline: tokio::time::Instant,
+    timeout: Duration,
+    read: usize,
+    max_body: usize,
+}
+
+impl Arriving {
+    /// The next piece of the body; `None` at its end.
+    pub async fn next(&mut self) -> Result<Option<Bytes>> {
+        loop {
+            let frame = tokio::time::timeout_at(self.deadline, self.body.frame()).await;
+            let Some(frame) = frame.map_err(|_| timed_out(self.timeout))? else { return Ok(None) };
+            let Ok(data) = frame.map_err(|error| unreachable(&error))?.into_data() else { continue };
+            self.read = self.read.saturating_add(data.len());
+            if self.read > self.max_body {
+                let message = format!("The response is larger than {} bytes", self.max_body);
+                return Err(Error::new(502, "UPSTREAM_RESPONSE_TOO_LARGE", message));
+            }
+            return Ok(Some(data));
+        }
+    }
+
+    /// Reads the rest.
+    pub async fn whole(mut self) -> Result<Answer> {
+        let mut body = Vec::new();
+        while let Some(piece) = self.next().await? {
+            body.extend_from_slice(&piece);
+        }
+        Ok(Answer { status: self.status, headers: self.headers, body: body.into() })
+    }
+}
+
+/// Sends requests under the rule.
+#[derive(Clone, Debug)]
+pub struct Egress {
+    client: Client,
+    rule: std::sync::Arc<Rule>,
+}
+
+impl Egress {
+    pub(crate) fn new(client: Client, allowed: &str) -> Self {
+        Self { client, rule: Rule::parse(allowed).into() }
+    }
+
+    /// Sends a request once and reads the whole answer.
+    ///
+    /// # Errors
+    /// 403 [`BLOCKED`]; [`TIMEOUT`] and [`UNREACHABLE`], which are transient; an answer that is too large.
+    pub async fn send(&self, request: Outbound) -> Result<Answer> {
+        self.open(request).await?.whole().await
+    }
+
+    /// Sends a request once and returns when the headers of the answer arrive.
+    pub async fn open(&self, request: Outbound) -> Result<Arriving> {
+        let (timeout, deadline) = (request.timeout, tokio::time::Instant::now() + request.timeout);
+        let followed = Box::pin(self.follow(request, deadline));
+        tokio::time::timeout_at(deadline, followed).await.map_err(|_| timed_out(timeout))?
+    }
+
+    async fn follow(&self, mut request: Outbound, deadline: tokio::time::Instant) -> Result<Arriving> {
+        for _ in 0..=MOST_REDIRECTS {
+            let client =
+                if request.trusted { self.client.clone() } else { self.checked(&request.url).await? };
+            let sent = Request {
+                method: request.method.clone(),
+                url: request.url.clone(),
+                headers: request.headers.clone(),
+                body: request.body.clone(),
+            };
+            let answer = client.stream(sent, CONNECT).await.map_err(|error| unreachable(&error))?;
+            let (head, body) = answer.into_parts();
+            let location = head.headers.get(header::LOCATION).and_then(|value| value.to_str().ok());
+            let is_redirect = matches!(head.status.as_u16(), 301..=303 | 307 | 308);
+            let Some(to) = location.filter(|_| is_redirect).and_then(|to| request.url.join(to).ok()) else {
+                let Outbound { timeout, max_body, .. } = request;
+                let (status, headers) = (head.status, head.headers);
+                return Ok(Arriving { status, headers, body, deadline, timeout, read: 0, max_body });
+            };
+            request.redirect(head.status, to);
+        }
+        Err(Error::new(
+            502,
+            UNREACHABLE,
+            format!("The request was redirected more than {MOST_REDIRECTS} times"),
+        ))
+    }
+
+    /// A client that reaches the URL's host only at addresses that the rule allows.
+    async fn checked(&self, url: &Url) -> Result<Client> {
+        let (Some(host), Some(port), "http" | "https") =
+            (url.host_str(), url.port_or_known_default(), url.scheme())
+        else {
+            return Err(Error::new(403, BLOCKED, "Only http and https URLs can be called"));
+        };
+        if self.rule.names(host, port) {
+            return Ok(self.client.clone());
+        }
+        let addresses: Vec<SocketAddr> = match host.trim_matches(['[', ']']).parse::<IpAddr>() {
+            Ok(address) => vec![(address, port).into()],
+            Err(_) => {
+                tokio::net::lookup_host((host, port)).await.map_err(|error| unreachable(&error))?.collect()
+            }
+        };
+        if addresses.iter().all(|address| self.rule.allows(*address)) {
+            return Ok(self.client.pinned(host, addresses));
+        }
+        let message = format!(
+            "`{host}` is not a public address, so the request was not sent. To allow it, set \
+             {ALLOWED_HOSTS}={host}:{port} in the environment of the server."
+        );
+        Err(Error::new(403, BLOCKED, message).with("host", host))
+    }
+}
+
+fn timed_out(timeout: Duration) -> Error {
+    Error::new(504, TIMEOUT, format!("There was no complete response within {timeout:?}")).transient(true)
+}
+
+fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
+    let message = format!("The request failed: {}", formwork_http::with_causes(error));
+    Error::new(502, UNREACHABLE, message).transient(true)
+}
+
+/// Replaces known secrets in all texts and keys of a value.
+pub fn redact(secrets: &Redactor, value: &mut Json) {
+    match value {
+        _ if secrets.is_empty() => {}
+        Json::String(text) => *text = secrets.redact(text).into_owned(),
+        Json::Array(items) => items.iter_mut().for_each(|item| redact(secrets, item)),
+        Json::Object(members) => {
+            for (name, mut member) in std::mem::take(members) {
+                redact(secrets, &mut member);
+                members.insert(secrets.redact(&name).into_owned(), member);
+            }
+        }
+        Json::Null | Json::Bool(_) | Json::Number(_) => {}
+    }
+}

@@ -1,0 +1,136 @@
+//! How a call of the runtime fails.
+
+use formwork_control::ControlError;
+use formwork_model::{Json, WireCode};
+use formwork_platform::PlatformError;
+use formwork_secret::Redactor;
+use formwork_server::{Refusal, status_of};
+use formwork_store_core::{DomainError, DomainFailure, StoreError};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+/// The result of a call of the runtime.
+pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// A refusal or a failure, as the API shows it. The runtime's own codes are texts, since [`WireCode`] cannot grow.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, thiserror::Error)]
+#[error("{code}: {message}")]
+pub struct Error {
+    /// The HTTP status.
+    pub status: u16,
+    /// The code (`AI_PROVIDER_ERROR`).
+    pub code: String,
+    /// What failed, then what to do.
+    pub message: String,
+    /// Facts: an object, or null.
+    pub meta: Json,
+    /// Whether the same call may succeed later: a 5xx or 429 answer, a timeout or a network fault.
+    #[serde(default)]
+    pub transient: bool,
+}
+
+impl Error {
+    /// An error with one of the runtime's own codes.
+    pub fn new(status: u16, code: &str, message: impl Into<String>) -> Self {
+        Self { status, code: code.to_owned(), message: message.into(), meta: Json::Null, transient: false }
+    }
+
+    /// An error with one of the server's codes.
+    pub fn wire(code: WireCode, message: impl Into<String>) -> Self {
+        Self::new(status_of(code).as_u16(), code.as_str(), message)
+    }
+
+    /// 400 `VALIDATION_FAILED`.
+    pub fn invalid(message: impl Into<String>) -> Self {
+        Self::wire(WireCode::ValidationFailed, message)
+    }
+
+    /// 404 `RESOURCE_NOT_FOUND`, for an object of this type.
+    pub fn not_found(type_name: &str, id: &str) -> Self {
+        let mut noun = type_name.replace('_', " ");
+        if let Some(first) = noun.get_mut(..1) {
+            first.make_ascii_uppercase();
+        }
+        Self::wire(WireCode::ResourceNotFound, format!("{noun} '{id}' not found."))
+    }
+
+    /// 403 `FORBIDDEN`.
+    pub fn forbidden() -> Self {
+        Self::wire(WireCode::Forbidden, "Forbidden")
+    }
+
+    /// 501 `NOT_SUPPORTED`: a setting that can be deployed and does not run.
+    pub fn unsupported(message: impl Into<String>) -> Self {
+        Self::new(501, "NOT_SUPPORTED", message)
+    }
+
+    /// A fault of ours. The server logs the message and does not show it.
+    pub fn internal(message: impl Into<String>) -> Self {
+        Self::wire(WireCode::InternalError, message)
+    }
+
+    /// Adds a fact.
+    #[must_use]
+    pub fn with(mut self, name: &str, value: impl Into<Json>) -> Self {
+        if !self.meta.is_object() {
+            self.meta = json!({});
+        }
+        self.meta[name] = value.into();
+        self
+    }
+
+    /// Says whether the same call may succeed later.
+    #[must_use]
+    pub fn transient(mut self, transient: bool) -> Self {
+        self.transient = transient;
+        self
+    }
+
+    /// The same error without these secrets.
+    #[must_use]
+    pub fn redacted(mut self, secrets: &Redactor) -> Self {
+        self.message = secrets.redact(&self.message).into_owned();
+        crate::egress::redact(secrets, &mut self.meta);
+        self
+    }
+
+    /// What a record keeps of it and a model is told: `{code, message, meta}`. Internal faults keep no detail.
+    pub fn to_json(&self) -> Json {
+        if self.code == WireCode::InternalError.as_str() {
+            tracing::error!(message = self.message, "internal error");
+            return json!({ "code": self.code, "message": "Internal error. The server's log has the details." });
+        }
+        let mut shown = json!({ "code": self.code, "message": self.message });
+        if !self.meta.is_null() {
+            shown["meta"] = self.meta.clone();
+        }
+        shown
+    }
+}
+
+impl From<ControlError> for Error {
+    fn from(error: ControlError) -> Self {
+        if error.code == WireCode::InternalError {
+            return Self::internal(formwork_http::with_causes(&error)).transient(true);
+        }
+        Self { meta: error.meta.unwrap_or_default(), ..Self::wire(error.code, error.message) }
+    }
+}
+
+macro_rules! through_control {
+    ($($source:ty),+) => {$(
+        impl From<$source> for Error {
+            fn from(error: $source) -> Self {
+                ControlError::from(error).into()
+            }
+        }
+    )+};
+}
+
+through_control!(StoreError, DomainError, DomainFailure, PlatformError, formwork_identity::IdentityError);
+
+impl From<Error> for Refusal {
+    fn from(Error { status, code, message, meta, .. }: Error) -> Self {
+        Self { status, code, message, meta: Some(meta).filter(|meta| !meta.is_null()) }
+    }
+}

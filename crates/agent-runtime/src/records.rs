@@ -1,0 +1,258 @@
+//! Reading objects, and writing them in transactions.
+
+use crate::{Error, Permit, Result, Runtime};
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Sealed, Secret, Timestamp, WireCode};
+use formwork_platform::{ProjectSettings, records};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
+use serde_json::Map;
+use tokio::sync::oneshot;
+
+/// How many objects are read at once.
+const PAGE: usize = 500;
+
+/// An object of one of the platform's types, in a project.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Record {
+    /// The object as it is stored.
+    pub object: StoredObject,
+    /// Its project.
+    pub project: ProjectId,
+}
+
+impl std::ops::Deref for Record {
+    type Target = StoredObject;
+
+    fn deref(&self) -> &StoredObject {
+        &self.object
+    }
+}
+
+impl Record {
+    /// The record of an object; `None` if it is in no project.
+    pub fn of(object: StoredObject) -> Option<Self> {
+        Some(Self { project: object.project.clone()?, object })
+    }
+
+    fn within(object: Option<StoredObject>, project: &ProjectId, type_name: &str) -> Option<Self> {
+        object.and_then(Self::of).filter(|found| found.type_name == type_name && found.project == *project)
+    }
+
+    /// A property, or null. A value that came from a secret is still encrypted: see [`Runtime::open`].
+    pub fn get(&self, name: &str) -> &Json {
+        &self.doc["properties"][name]
+    }
+
+    /// A property that is a text.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.get(name).as_str()
+    }
+
+    /// A member of the system part, or null.
+    pub fn system(&self, name: &str) -> &Json {
+        &self.doc["system"][name]
+    }
+
+    /// The object as the routes show it.
+    pub fn shown(&self) -> Result<Json> {
+        Ok(records::shown(self)?)
+    }
+}
+
+fn written(object: StoredObject) -> Result<Record> {
+    Record::of(object).ok_or_else(|| Error::internal("the runtime wrote an object without a project"))
+}
+
+/// One transaction. It runs on the store's only writer, so it must be short and must not wait for anything.
+pub struct Tx<'t> {
+    /// The objects, for types that the platform does not know.
+    pub raw: &'t mut dyn DomainTx,
+    /// The key that secrets are encrypted with.
+    pub key: &'t InstanceKey,
+    wakes: bool,
+}
+
+impl Tx<'_> {
+    /// The store's clock.
+    pub fn now(&mut self) -> Result<Timestamp> {
+        Ok(self.raw.now()?)
+    }
+
+    /// The object with this type and id in a project.
+    pub fn find(&mut self, project: &ProjectId, type_name: &str, id: &str) -> Result<Option<Record>> {
+        Ok(Record::within(self.raw.get(id)?, project, type_name))
+    }
+
+    /// The same, or 404.
+    pub fn get(&mut self, project: &ProjectId, type_name: &str, id: &str) -> Result<Record> {
+        self.find(project, type_name, id)?.ok_or_else(|| Error::not_found(type_name, id))
+    }
+
+    /// Creates an object with all rules of its type. Without an `id` it gets a new one.
+    pub fn create(
+        &mut self,
+        project: &ProjectId,
+        type_name: &str,
+        id: Option<&str>,
+        properties: Json,
+        actor: &ActorId,
+    ) -> Result<Record> {
+        written(records::create(self.raw, self.key, (type_name, id), project, properties, actor)?)
+    }
+
+    /// Changes the named properties with all rules of the type. `VERSION_CONFLICT` if the record is stale.
+    pub fn update(&mut self, record: Record, properties: Json, actor: &ActorId) -> Result<Record> {
+        written(records::update(self.raw, self.key, record.object, properties, actor)?)
+    }
+
+    /// Changes properties and the system part without the type's rules. `VERSION_CONFLICT` if the record is stale.
+    pub fn rewrite(
+        &mut self,
+        record: &Record,
+        change: impl FnOnce(&mut Json, &mut Map<String, Json>),
+    ) -> Result<Record> {
+        written(records::rewrite(self.raw, self.key, record, change)?)
+    }
+
+    /// Deletes an object with what its type takes along.
+    pub fn delete(&mut self, record: &Record) -> Result<()> {
+        Ok(records::delete(self.raw, self.key, record, false)?)
+    }
+
+    /// Writes an allowed decision to the audit log.
+    pub fn audit(&mut self, permit: Permit) -> Result<()> {
+        Ok(self.raw.audit(permit.0)?)
+    }
+
+    /// Notifies [`Runtime::wake`] once this transaction is committed.
+    pub fn wake(&mut self) {
+        self.wakes = true;
+    }
+}
+
+impl Runtime {
+    /// Runs a job in one transaction. If it fails, nothing is written.
+    pub async fn write<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&mut Tx<'_>) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (key, (tell, mut told)) = (self.key.clone(), oneshot::channel());
+        let committed = self.store.domain(
+            None,
+            None,
+            Box::new(move |raw| {
+                let mut tx = Tx { raw, key: &key, wakes: false };
+                let outcome = job(&mut tx);
+                let verdict = match &outcome {
+                    Ok(_) => Ok(Json::Null),
+                    Err(error) if error.code == WireCode::InternalError.as_str() => {
+                        Err(DomainError::Fault(Box::new(error.clone())))
+                    }
+                    Err(Error { code, message, .. }) => {
+                        Err(DomainError::Refused { code: code.clone(), message: message.clone(), meta: None })
+                    }
+                };
+                let _ = tell.send((outcome, tx.wakes));
+                verdict
+            }),
+        );
+        match (committed.await, told.try_recv()) {
+            (_, Ok((Err(error), _))) => Err(error),
+            (Err(failure), _) => Err(failure.into()),
+            (Ok(_), Ok((Ok(value), wakes))) => {
+                if wakes {
+                    self.wake.notify_one();
+                }
+                Ok(value)
+            }
+            (Ok(_), Err(_)) => Err(Error::internal("a transaction was committed without its job")),
+        }
+    }
+
+    /// The object with this type and id in a project. No permission is checked.
+    pub async fn find(&self, project: &ProjectId, type_name: &str, id: &str) -> Result<Option<Record>> {
+        Ok(Record::within(self.reader.object(id).await?, project, type_name))
+    }
+
+    /// The same, or 404.
+    pub async fn get(&self, project: &ProjectId, type_name: &str, id: &str) -> Result<Record> {
+        self.find(project, type_name, id).await?.ok_or_else(|| Error::not_found(type_name, id))
+    }
+
+    /// At most `most` objects of a type in a project, oldest first. `linked` is a property and the id that it holds.
+    pub async fn list(
+        &self,
+        project: &ProjectId,
+        type_name: &str,
+        linked: Option<(&str, &str)>,
+        most: usize,
+    ) -> Result<Vec<Record>> {
+        let mut query = ListQuery {
+            type_name: type_name.to_owned(),
+            projects: vec![project.clone()],
+            linked: linked.map(|(field, to)| Link { field: field.to_owned(), to: to.to_owned() }),
+            limit: 0,
+            offset: 0,
+        };
+        let mut all = Vec::new();
+        while query.offset < most {
+            query.limit = PAGE.min(most - query.offset);
+            let page = self.reader.objects(&query).await?;
+            query.offset += page.items.len();
+            let is_last = page.items.len() < query.limit;
+            all.extend(page.items.into_iter().filter_map(Record::of));
+            if is_last {
+                break;
+            }
+        }
+        Ok(all)
+    }
+
+    /// The properties of a record, decrypted.
+    pub fn open(&self, record: &Record) -> Result<Secret<Json>> {
+        Ok(records::opened(&self.key, record)?)
+    }
+
+    /// The properties that a versioned object had at a version, decrypted.
+    pub async fn open_version(&self, record: &Record, version: u64) -> Result<Secret<Json>> {
+        if record.system("version").as_u64() == Some(version) {
+            return self.open(record);
+        }
+        let type_name = format!("{}_version", record.type_name);
+        let key = UniqueKey { key: "version".to_owned(), value: format!("{}:{version}", record.id) };
+        let found = self.reader.find_object(Some(&record.project), &type_name, &key).await?;
+        let found = found.ok_or_else(|| Error::not_found(&type_name, &key.value))?;
+        Ok(Secret::new(records::opened(&self.key, &found)?.expose()["properties"].clone()))
+    }
+
+    /// The value of a secret in a project.
+    pub async fn secret(&self, project: &ProjectId, id: &str) -> Result<Secret<String>> {
+        let Some(record) = self.find(project, "secret", id).await? else {
+            return Err(Error::wire(WireCode::SecretNotFound, format!("Secret '{id}' not found.")));
+        };
+        Ok(Secret::new(self.open(&record)?.expose()["value"].as_str().unwrap_or_default().to_owned()))
+    }
+
+    /// The settings of a project.
+    pub async fn settings(&self, project: &ProjectId) -> Result<ProjectSettings> {
+        let found = self.reader.object(project.as_str()).await?;
+        Ok(ProjectSettings::of(&found.ok_or_else(|| Error::not_found("project", project.as_str()))?)?)
+    }
+
+    /// Encrypts a value that the record with this id keeps, such as a tool context.
+    pub fn seal(&self, id: &str, value: &Json) -> String {
+        self.key.seal(&sealed_for(id), value.to_string().as_bytes()).as_str().to_owned()
+    }
+
+    /// Decrypts what [`seal`](Self::seal) made for the same id.
+    pub fn unseal(&self, id: &str, sealed: &str) -> Result<Json> {
+        let opened = Sealed::parse(sealed).and_then(|sealed| self.key.open(&sealed_for(id), &sealed));
+        opened.ok().and_then(|bytes| serde_json::from_slice(bytes.expose()).ok()).ok_or_else(|| {
+            let message = format!("The stored state of '{id}' cannot be opened with this instance's key");
+            Error::wire(WireCode::SecretNotDecryptable, message)
+        })
+    }
+}
+
+fn sealed_for(id: &str) -> Vec<u8> {
+    format!("agent-runtime:{id}").into_bytes()
+}

@@ -1,0 +1,229 @@
+//! The table of the runtime's routes. The server and its OpenAPI document are made from it.
+
+use crate::{Caller, Error, Result, Runtime};
+use crate::{conversations, generation, guardrails, jobs, knowledge, tools, usage};
+use formwork_control::Principal;
+use formwork_http::Method;
+use formwork_model::{Json, WireCode};
+use formwork_server::{Admission, Extension, Parameter, Refusal};
+use futures_util::future::BoxFuture;
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::sync::{Arc, LazyLock, Weak};
+
+pub use formwork_server::{Reply, RouteSpec};
+
+type Handler = Box<dyn Fn(Arc<Runtime>, Call) -> BoxFuture<'static, Result<Reply>> + Send + Sync>;
+
+static TABLE: LazyLock<(Vec<RouteSpec>, Vec<Handler>)> = LazyLock::new(|| {
+    let topics = [
+        generation::routes(),
+        tools::routes(),
+        guardrails::routes(),
+        jobs::routes(),
+        conversations::routes(),
+        knowledge::routes(),
+        usage::routes(),
+    ];
+    topics.into_iter().flatten().map(|route| (route.spec, route.handler)).unzip()
+});
+
+/// All routes that the runtime adds to the server.
+pub fn specs() -> &'static [RouteSpec] {
+    &TABLE.0
+}
+
+/// The OpenAPI document of a server with the runtime.
+pub fn openapi_document() -> Json {
+    formwork_server::openapi_document_with(specs())
+}
+
+/// A route and its handler. One with the method and path of a route of the server replaces that route.
+pub struct Route {
+    spec: RouteSpec,
+    handler: Handler,
+}
+
+impl Route {
+    /// A route that answers promptly and has no query or body. `path` is below `/api/v1`.
+    pub fn new<F>(
+        method: Method,
+        path: &'static str,
+        operation_id: &'static str,
+        summary: &'static str,
+        handler: fn(Arc<Runtime>, Call) -> F,
+    ) -> Self
+    where
+        F: Future<Output = Result<Reply>> + Send + 'static,
+    {
+        let spec = RouteSpec {
+            method,
+            path,
+            operation_id,
+            tag: path.split('/').nth(1).unwrap_or_default(),
+            summary,
+            permission: None,
+            query: Vec::new(),
+            body: None,
+            answers: Vec::new(),
+            errors: vec![400, 401, 403, 404],
+            admission: Admission::Prompt,
+        };
+        Self { spec, handler: Box::new(move |runtime, call| Box::pin(handler(runtime, call))) }
+    }
+
+    /// Documents the action that the handler checks.
+    #[must_use]
+    pub fn permission(mut self, action: &'static str) -> Self {
+        self.spec.permission = Some(action);
+        self
+    }
+
+    /// Adds a query parameter with its JSON Schema type.
+    #[must_use]
+    pub fn query(mut self, name: &'static str, kind: &'static str, doc: &'static str) -> Self {
+        self.spec.query.push(Parameter { name, kind, doc });
+        self
+    }
+
+    /// Takes a body of these fields: name, JSON Schema type (`any` for none), meaning. A name that ends in `*` is
+    /// required. The server rejects unknown and missing fields; the handler checks the types.
+    #[must_use]
+    pub fn body(mut self, fields: &[(&str, &str, &str)]) -> Self {
+        let mut schema = json!({ "type": "object", "additionalProperties": false, "properties": {} });
+        for (name, kind, doc) in fields {
+            let field = &mut schema["properties"][name.trim_end_matches('*')];
+            *field = json!({ "description": doc });
+            if *kind != "any" {
+                field["type"] = json!(kind);
+            }
+        }
+        let required: Vec<&str> = fields.iter().filter_map(|(name, ..)| name.strip_suffix('*')).collect();
+        if !required.is_empty() {
+            schema["required"] = json!(required);
+        }
+        self.spec.body = Some(schema);
+        self.spec.errors.push(413);
+        self
+    }
+
+    /// Documents a status of success whose body is an object.
+    #[must_use]
+    pub fn answers(self, status: u16) -> Self {
+        self.answers_with(status, (status != 204).then(|| json!({ "type": "object" })))
+    }
+
+    /// Documents a status of success with the schema of its body.
+    #[must_use]
+    pub fn answers_with(mut self, status: u16, schema: Option<Json>) -> Self {
+        self.spec.answers.push((status, schema));
+        self
+    }
+
+    /// Documents more statuses of errors.
+    #[must_use]
+    pub fn refuses(mut self, statuses: &[u16]) -> Self {
+        self.spec.errors.extend(statuses);
+        self
+    }
+
+    /// Lifts the request timeout, for a route that waits for work.
+    #[must_use]
+    pub fn patient(mut self) -> Self {
+        self.spec.admission = Admission::Patient;
+        self
+    }
+
+    /// Serves the route outside `/api/v1` and without a token. The handler reads `request.raw`.
+    #[must_use]
+    pub fn for_strangers(mut self) -> Self {
+        self.spec.admission = Admission::Stranger;
+        self
+    }
+}
+
+/// A request, as a handler gets it.
+pub struct Call {
+    /// What the server read: `body`, `query`, `headers`, `raw`.
+    pub request: formwork_server::Call,
+}
+
+impl Call {
+    /// Who asks. For a request from a built-in tool it has the lineage and tool context of the calling work.
+    pub fn caller(&self) -> Result<Caller> {
+        let principal = self.request.principal.clone();
+        let principal = principal.ok_or_else(|| Error::internal("a route for strangers has no caller"))?;
+        let carried = self.request.carried.as_ref().and_then(|carried| carried.0.downcast_ref::<Caller>());
+        Ok(match carried {
+            Some(carried) => Caller { principal, ..carried.clone() },
+            None => Caller::new(principal),
+        })
+    }
+
+    /// Whether a built-in tool sent the request.
+    pub fn is_from_tool(&self) -> bool {
+        self.request.carried.is_some()
+    }
+
+    /// The value of the path's parameter at this index.
+    pub fn id(&self, index: usize) -> &str {
+        self.request.path.get(index).map_or("", String::as_str)
+    }
+
+    /// A query parameter. An empty one counts as absent.
+    pub fn query(&self, name: &str) -> Option<&str> {
+        self.request.query.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// A query parameter that is `true` or `false`; false if absent.
+    pub fn flag(&self, name: &str) -> Result<bool> {
+        match self.query(name) {
+            None | Some("false") => Ok(false),
+            Some("true") => Ok(true),
+            Some(_) => Err(Error::invalid(format!("`{name}` must be `true` or `false`"))),
+        }
+    }
+
+    /// A field of the body, or null.
+    pub fn json(&self, name: &str) -> &Json {
+        &self.request.body[name]
+    }
+
+    /// A field of the body as a type; `None` if it is absent or null.
+    pub fn field<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+        serde_json::from_value(self.json(name).clone())
+            .map_err(|error| Error::invalid(format!("`{name}` is not valid: {error}")))
+    }
+}
+
+/// The runtime as the server sees it.
+#[derive(Debug)]
+pub(crate) struct Served(pub(crate) Weak<Runtime>);
+
+impl Served {
+    fn runtime(&self) -> Result<Arc<Runtime>> {
+        self.0.upgrade().ok_or_else(|| Error::wire(WireCode::ShuttingDown, "The server is shutting down."))
+    }
+}
+
+impl Extension for Served {
+    fn routes(&self) -> &'static [RouteSpec] {
+        specs()
+    }
+
+    fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            let Some(runtime) = self.0.upgrade() else { return Ok(()) };
+            usage::admit_request(&runtime, principal).await.map_err(Refusal::from)
+        })
+    }
+
+    fn answer(
+        &self,
+        route: usize,
+        request: formwork_server::Call,
+    ) -> BoxFuture<'static, Result<Reply, Refusal>> {
+        let runtime = self.runtime();
+        Box::pin(async move { (TABLE.1[route])(runtime?, Call { request }).await.map_err(Refusal::from) })
+    }
+}

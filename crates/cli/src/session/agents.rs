@@ -1,0 +1,87 @@
+//! The runtime of deployed agents in a host. Without the `agents` feature there is none.
+
+#[cfg(feature = "agents")]
+pub(super) use present::Agents;
+
+#[cfg(not(feature = "agents"))]
+pub(super) use absent::Agents;
+
+#[cfg(feature = "agents")]
+mod present {
+    use formwork_agent_runtime::{Runtime, RuntimeParts};
+    use formwork_config::Environment;
+    use formwork_control::Control;
+    use formwork_http::{Client, Roots};
+    use formwork_model::{InstanceKey, OwnerId};
+    use formwork_server::ServerOptions;
+    use formwork_store::Store;
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    pub(crate) struct Agents(Arc<Runtime>);
+
+    impl Agents {
+        pub(crate) fn new(
+            control: &Arc<Control>,
+            store: Arc<dyn Store>,
+            key: InstanceKey,
+            owner: OwnerId,
+        ) -> Self {
+            let environment = Environment::from_process();
+            let http = Client::new(crate::session::proxies(&environment).except_loopback(), Roots::default());
+            let variables = Box::new(move |name: &str| environment.secret(name));
+            Self(Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables }))
+        }
+
+        pub(crate) fn server_options(&self) -> ServerOptions {
+            self.0.server_options()
+        }
+
+        /// Whether work that a request started is still running.
+        pub(crate) fn is_busy(&self) -> bool {
+            self.0.is_busy()
+        }
+
+        /// Takes up queued work, for ever.
+        pub(crate) async fn serve(&self) {
+            self.0.serve().await;
+        }
+
+        pub(crate) async fn stop(&self, grace: Duration) {
+            self.0.stop(grace).await;
+        }
+    }
+}
+
+#[cfg(not(feature = "agents"))]
+#[allow(clippy::unused_self, clippy::unused_async, reason = "the same methods as with the feature")]
+mod absent {
+    use formwork_control::Control;
+    use formwork_model::{InstanceKey, OwnerId};
+    use formwork_server::ServerOptions;
+    use formwork_store::Store;
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    pub(crate) struct Agents;
+
+    impl Agents {
+        pub(crate) fn new(_: &Arc<Control>, _: Arc<dyn Store>, _: InstanceKey, _: OwnerId) -> Self {
+            Self
+        }
+
+        pub(crate) fn server_options(&self) -> ServerOptions {
+            ServerOptions::default()
+        }
+
+        pub(crate) fn is_busy(&self) -> bool {
+            false
+        }
+
+        pub(crate) async fn serve(&self) {
+            std::future::pending::<()>().await;
+        }
+
+        pub(crate) async fn stop(&self, _grace: Duration) {}
+    }
+}

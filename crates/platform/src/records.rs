@@ -1,0 +1,121 @@
+//! Reading and writing the platform's objects inside a transaction of the agent runtime. The caller has checked
+//! permissions; the rules of each type are applied here.
+
+use crate::{
+    Completeness, PlatformCatalog, TypeEntry, deletion,
+    document::Document,
+    draft::{self, Given},
+    view::representation,
+};
+use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
+use formwork_secret::Secret;
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use serde_json::Map;
+
+fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> {
+    let found = PlatformCatalog::shared().entry(type_name).map(|entry| &**entry);
+    found.ok_or_else(|| DomainError::Fault(format!("`{type_name}` is not a type of the platform").into()))
+}
+
+fn given(properties: Json, completeness: Completeness, actor: &ActorId) -> Given {
+    Given {
+        properties: Secret::new(properties),
+        secret_paths: Vec::new(),
+        kept_paths: Vec::new(),
+        completeness,
+        actor: actor.clone(),
+    }
+}
+
+/// A new id with this prefix.
+pub fn new_id(prefix: &str) -> String {
+    crate::ids::new_id(prefix)
+}
+
+/// Formats a time as the routes do.
+pub fn iso(moment: Timestamp) -> String {
+    crate::view::iso(moment)
+}
+
+/// The object as the routes show it.
+pub fn shown(object: &StoredObject) -> Result<Json, DomainError> {
+    representation(entry(&object.type_name)?, object)
+}
+
+/// The properties, with their secrets decrypted.
+pub fn opened(key: &InstanceKey, object: &StoredObject) -> Result<Secret<Json>, DomainError> {
+    Ok(Document::of(object)?.open_whole(key, &object.id)?.properties)
+}
+
+/// The signing secret of a webhook or trigger, if it has one that this key decrypts.
+pub fn signing_secret(key: &InstanceKey, object: &StoredObject) -> Option<Secret<String>> {
+    let name = crate::signing::SEALED;
+    Document::open_text(key, &object.id, name, object.doc.get("system")?.get(name)?)
+}
+
+/// Creates an object, with all rules of its type. Without an `id` it gets a new one.
+pub fn create(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    (type_name, id): (&str, Option<&str>),
+    project: &ProjectId,
+    properties: Json,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    let entry = entry(type_name)?;
+    let id = id.map_or_else(|| new_id(entry.definition().id_prefix), str::to_owned);
+    let given = given(properties, Completeness::Whole, actor);
+    Ok(draft::create(tx, entry, key, &id, entry.home(project), &given)?.object)
+}
+
+/// Changes the named properties, with all rules of the type. Null clears one.
+pub fn update(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: StoredObject,
+    properties: Json,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+    let entry = entry(&object.type_name)?;
+    draft::update(tx, entry, key, object, &given(properties, Completeness::Partial, actor))
+}
+
+/// Changes the stored properties and the system part without asking the type's rules. Keys and links follow.
+pub fn rewrite(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: &StoredObject,
+    change: impl FnOnce(&mut Json, &mut Map<String, Json>),
+) -> Result<StoredObject, DomainError> {
+    crate::rewrite::rewrite(tx, key, object, |document| {
+        change(&mut document.properties, &mut document.system)
+    })
+}
+
+/// Deletes an object with what its type takes along.
+pub fn delete(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: &StoredObject,
+    force: bool,
+) -> Result<(), DomainError> {
+    deletion::delete(tx, key, object, force)
+}
+
+/// Whether a name is an operator of JSON Logic.
+pub fn is_operator(name: &str) -> bool {
+    crate::json_logic::is_operator(name)
+}
+
+/// The value of a JSON Logic expression, within a bounded cost.
+///
+/// # Errors
+/// Why it has none, as the end of a sentence. The data is not quoted.
+pub fn evaluate(logic: &Json, data: &Json) -> Result<Json, String> {
+    crate::json_logic::evaluate(logic, data).map_err(|error| error.to_string())
+}
+
+/// The variables that a JSON Logic expression reads.
+pub fn variables(logic: &Json) -> Vec<&str> {
+    crate::json_logic::variables(crate::Node::Plain(logic))
+}
