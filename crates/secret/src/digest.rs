@@ -26,7 +26,7 @@ pub struct Digest {
 impl InstanceKey {
     /// The digest of a value in its canonical spelling: HMAC-SHA-256 under the subkey for digests.
     pub fn digest(&self, canonical: &[u8]) -> Digest {
-        Digest { key_id: self.id(), mac: self.digest_mac(canonical) }
+        Digest { key_id: self.digest_id(), mac: self.digest_mac(canonical) }
     }
 }
 

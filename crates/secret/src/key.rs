@@ -21,9 +21,20 @@ pub struct InstanceKey(Arc<Keys>);
 struct Keys {
     root: Zeroizing<[u8; KEY_LENGTH]>,
     id: KeyId,
-    digest: Zeroizing<[u8; KEY_LENGTH]>,
-    token: Zeroizing<[u8; KEY_LENGTH]>,
+    sign: Zeroizing<[u8; KEY_LENGTH]>,
     seal: Zeroizing<[u8; KEY_LENGTH]>,
+    wrap: Zeroizing<[u8; KEY_LENGTH]>,
+    lineage: Lineage,
+}
+
+/// The subkeys that pass from a key to its successor.
+pub(crate) struct Lineage {
+    /// The first key, which the subkeys for digests and tokens were drawn from.
+    pub(crate) digest_id: KeyId,
+    pub(crate) digest: Zeroizing<[u8; KEY_LENGTH]>,
+    pub(crate) token: Zeroizing<[u8; KEY_LENGTH]>,
+    /// The sealing subkeys of the keys that were replaced.
+    pub(crate) earlier: Vec<(KeyId, Zeroizing<[u8; KEY_LENGTH]>)>,
 }
 
 impl InstanceKey {
@@ -33,13 +44,33 @@ impl InstanceKey {
         let id_bytes = subkey(&root, b"formwork/v1/key-id");
         let mut id = [0; KeyId::LENGTH];
         id.copy_from_slice(&id_bytes[..KeyId::LENGTH]);
-        Self(Arc::new(Keys {
-            id: KeyId::from_bytes(id),
+        let id = KeyId::from_bytes(id);
+        let lineage = Lineage {
+            digest_id: id,
             digest: subkey(&root, b"formwork/v1/digest"),
             token: subkey(&root, b"formwork/v1/token"),
+            earlier: Vec::new(),
+        };
+        Self::of(root, id, lineage)
+    }
+
+    fn of(root: Zeroizing<[u8; KEY_LENGTH]>, id: KeyId, lineage: Lineage) -> Self {
+        Self(Arc::new(Keys {
+            id,
+            sign: subkey(&root, b"formwork/v1/token"),
             seal: subkey(&root, b"formwork/v1/seal"),
+            wrap: subkey(&root, b"formwork/v1/wrap"),
+            lineage,
             root,
         }))
+    }
+
+    pub(crate) fn with_lineage(&self, lineage: Lineage) -> Self {
+        Self::of(self.0.root.clone(), self.0.id, lineage)
+    }
+
+    pub(crate) fn lineage(&self) -> &Lineage {
+        &self.0.lineage
     }
 
     /// The key spelled by exactly 64 hexadecimal characters of either case.
@@ -69,27 +100,37 @@ impl InstanceKey {
         self.0.id
     }
 
+    /// The id that this key's digests carry. It differs from [`id`](Self::id) once the key has replaced another.
+    pub fn digest_id(&self) -> KeyId {
+        self.0.lineage.digest_id
+    }
+
+    /// A key for signing credentials, one for each purpose. Unlike a [`token`](Self::token), it changes when the
+    /// instance key is replaced.
+    pub fn signing_key(&self, purpose: &[u8]) -> [u8; 32] {
+        mac_of_parts(&self.0.sign, &[purpose])
+    }
+
     /// Names a piece of work: the same parts always give the same token, other parts another one.
     ///
     /// HMAC-SHA-256 over the parts, each preceded by its length as eight bytes, most significant
     /// first, so that `["ab", "c"]` and `["a", "bc"]` differ.
     pub fn token(&self, parts: &[&[u8]]) -> [u8; 32] {
-        let mut mac = mac_under(&self.0.token);
-        for part in parts {
-            mac.update(&(part.len() as u64).to_be_bytes());
-            mac.update(part);
-        }
-        mac.finalize().into_bytes().into()
+        mac_of_parts(&self.0.lineage.token, parts)
     }
 
     pub(crate) fn digest_mac(&self, canonical: &[u8]) -> [u8; 32] {
-        let mut mac = mac_under(&self.0.digest);
+        let mut mac = mac_under(&self.0.lineage.digest);
         mac.update(canonical);
         mac.finalize().into_bytes().into()
     }
 
     pub(crate) fn sealing_key(&self) -> &[u8; KEY_LENGTH] {
         &self.0.seal
+    }
+
+    pub(crate) fn wrapping_key(&self) -> &[u8; KEY_LENGTH] {
+        &self.0.wrap
     }
 }
 
@@ -106,6 +147,15 @@ fn subkey(root: &[u8; KEY_LENGTH], label: &[u8]) -> Zeroizing<[u8; KEY_LENGTH]> 
     mac.update(label);
     mac.update(&[1]);
     Zeroizing::new(mac.finalize().into_bytes().into())
+}
+
+fn mac_of_parts(key: &[u8; KEY_LENGTH], parts: &[&[u8]]) -> [u8; 32] {
+    let mut mac = mac_under(key);
+    for part in parts {
+        mac.update(&(part.len() as u64).to_be_bytes());
+        mac.update(part);
+    }
+    mac.finalize().into_bytes().into()
 }
 
 fn mac_under(key: &[u8; KEY_LENGTH]) -> Hmac<Sha256> {

@@ -18,6 +18,10 @@ impl KeyId {
     pub(crate) fn from_bytes(bytes: [u8; Self::LENGTH]) -> Self {
         Self(bytes)
     }
+
+    pub(crate) fn to_bytes(self) -> [u8; Self::LENGTH] {
+        self.0
+    }
 }
 
 impl fmt::Display for KeyId {

@@ -14,6 +14,7 @@ mod key_file;
 mod key_id;
 mod random;
 mod redact;
+mod rotation;
 mod sealed;
 mod secret;
 mod wipe;

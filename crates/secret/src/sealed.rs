@@ -9,7 +9,7 @@ use chacha20poly1305::{
 };
 use serde::{Deserialize, Serialize};
 
-use crate::{InstanceKey, KeyId, Secret, random_bytes};
+use crate::{InstanceKey, KeyId, Secret, key::KEY_LENGTH, random_bytes};
 
 const VERSION: u32 = 1;
 const NONCE_LENGTH: usize = 24;
@@ -59,6 +59,39 @@ impl Sealed {
     pub fn as_str(&self) -> &str {
         &self.0
     }
+
+    pub(crate) fn new(id: KeyId, key: &[u8; KEY_LENGTH], aad: &[u8], plaintext: &[u8]) -> Self {
+        let header = format!("v{VERSION}.{id}.");
+        let nonce = random_bytes::<NONCE_LENGTH>();
+        let bound = bound_data(&header, aad);
+        let ciphertext = XChaCha20Poly1305::new(key.into())
+            .encrypt(&XNonce::from(nonce), Payload { msg: plaintext, aad: &bound })
+            .expect("a plaintext in memory is shorter than the 256 GiB the cipher takes");
+        let body = BASE64_URL_SAFE_NO_PAD.encode([&nonce[..], &ciphertext].concat());
+        Self(header + &body)
+    }
+
+    pub(crate) fn open(
+        &self,
+        id: KeyId,
+        key: &[u8; KEY_LENGTH],
+        aad: &[u8],
+    ) -> Result<Secret<Vec<u8>>, OpenError> {
+        let parts = Parts::of(&self.0)?;
+        if parts.key_id != id {
+            return Err(OpenError::OtherKey { expected: id, found: parts.key_id });
+        }
+        let bound = bound_data(parts.header, aad);
+        XChaCha20Poly1305::new(key.into())
+            .decrypt(&XNonce::from(parts.nonce), Payload { msg: &parts.ciphertext, aad: &bound })
+            .map(Secret::new)
+            .map_err(|_| OpenError::Corrupt)
+    }
+
+    /// The key that it names as its own.
+    pub(crate) fn key_id(&self) -> Option<KeyId> {
+        self.0.split('.').nth(1)?.parse().ok()
+    }
 }
 
 impl TryFrom<String> for Sealed {
@@ -84,15 +117,7 @@ impl InstanceKey {
     /// # Panics
     /// When the plaintext exceeds 256 GiB, or the operating system has no random source.
     pub fn seal(&self, aad: &[u8], plaintext: &[u8]) -> Sealed {
-        let header = format!("v{VERSION}.{}.", self.id());
-        let nonce = random_bytes::<NONCE_LENGTH>();
-        let bound = bound_data(&header, aad);
-        let ciphertext = self
-            .cipher()
-            .encrypt(&XNonce::from(nonce), Payload { msg: plaintext, aad: &bound })
-            .expect("a plaintext in memory is shorter than the 256 GiB the cipher takes");
-        let body = BASE64_URL_SAFE_NO_PAD.encode([&nonce[..], &ciphertext].concat());
-        Sealed(header + &body)
+        Sealed::new(self.id(), self.sealing_key(), aad, plaintext)
     }
 
     /// The plaintext of what [`seal`](Self::seal) made with the same `aad`.
@@ -101,19 +126,15 @@ impl InstanceKey {
     /// [`OpenError::OtherKey`] when it names another key, [`OpenError::Corrupt`] when anything in
     /// it was changed or the `aad` differs.
     pub fn open(&self, aad: &[u8], sealed: &Sealed) -> Result<Secret<Vec<u8>>, OpenError> {
-        let parts = Parts::of(&sealed.0)?;
-        if parts.key_id != self.id() {
-            return Err(OpenError::OtherKey { expected: self.id(), found: parts.key_id });
-        }
-        let bound = bound_data(parts.header, aad);
-        self.cipher()
-            .decrypt(&XNonce::from(parts.nonce), Payload { msg: &parts.ciphertext, aad: &bound })
-            .map(Secret::new)
-            .map_err(|_| OpenError::Corrupt)
+        self.open_own(aad, sealed).or_else(|error| self.open_inherited(aad, sealed).ok_or(error))
     }
 
-    fn cipher(&self) -> XChaCha20Poly1305 {
-        XChaCha20Poly1305::new(self.sealing_key().into())
+    /// [`open`](Self::open) for a value that comes from outside the store: one that a replaced key sealed is rejected.
+    ///
+    /// # Errors
+    /// As [`open`](Self::open).
+    pub fn open_own(&self, aad: &[u8], sealed: &Sealed) -> Result<Secret<Vec<u8>>, OpenError> {
+        sealed.open(self.id(), self.sealing_key(), aad)
     }
 }
 
