@@ -14,8 +14,10 @@ mod clock;
 pub mod contract;
 mod domain;
 mod error;
+mod instance;
 mod mem;
 mod reader;
+mod restored;
 mod rules;
 
 pub use api::{
@@ -25,5 +27,7 @@ pub use api::{
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
 pub use error::{DomainError, DomainFailure, Referrer, StoreError};
+pub use instance::InstanceRecord;
 pub use mem::{Durability, Fault, MemOptions, MemStore};
 pub use reader::{ListQuery, OpenOperation, Page, Reader};
+pub use restored::{is_restored, mark_restored};

@@ -86,6 +86,11 @@ pub trait Reader: Send + Sync + 'static {
     /// The plan of an operation.
     async fn plan(&self, operation: &OperationId) -> Result<Option<Arc<Plan>>, StoreError>;
 
+    /// The plan of an operation, for listing its steps. Very large strings in it may be empty.
+    async fn plan_outline(&self, operation: &OperationId) -> Result<Option<Arc<Plan>>, StoreError> {
+        self.plan(operation).await
+    }
+
     /// A plan that was saved to be applied by its hash.
     async fn saved_plan(&self, hash: &PlanHash) -> Result<Option<SavedPlan>, StoreError>;
 

@@ -85,6 +85,11 @@ impl<S: Snapshots> Reader for S {
         self.read(move |tables| tables.plan(&operation)).await
     }
 
+    async fn plan_outline(&self, operation: &OperationId) -> Result<Option<Arc<Plan>>, StoreError> {
+        let operation = operation.clone();
+        self.read(move |tables| tables.plan_outline(&operation)).await
+    }
+
     async fn saved_plan(&self, hash: &PlanHash) -> Result<Option<SavedPlan>, StoreError> {
         let hash = *hash;
         self.read(move |tables| tables.saved_plan(&hash)).await

@@ -128,6 +128,10 @@ pub trait OperationTables {
 
     /// Returns the plan of an operation.
     fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>>;
+    /// Returns the plan of an operation, in which very large strings may be empty.
+    fn plan_outline(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+        self.plan(operation)
+    }
     /// Returns the saved plan with this hash.
     fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>>;
     /// Deletes saved plans that were created before `before` or are not among the newest `keep`. Deletes the
@@ -140,6 +144,10 @@ pub trait OperationTables {
     fn next_sequence(&mut self, operation: &OperationId) -> Stored<u64>;
     /// Appends an entry to its operation's journal.
     fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()>;
+    /// Appends consecutive entries of one operation. A backend may store several as one record.
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
+        entries.iter().try_for_each(|entry| self.append_entry(entry))
+    }
     /// Returns the journal of an operation, in order.
     fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>>;
 
@@ -222,6 +230,10 @@ pub trait ObjectTables {
 pub trait RecordTables {
     /// Stores an event under the next number and returns that number.
     fn append_event(&mut self, event: &Event) -> Stored<u64>;
+    /// Stores events under the next numbers. A backend may store several as one record.
+    fn append_events(&mut self, events: &[Event]) -> Stored<()> {
+        events.iter().try_for_each(|event| self.append_event(event).map(drop))
+    }
     /// Returns up to `limit` events of an operation numbered above `after`, in order.
     fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>>;
     /// Appends a record to the audit log.

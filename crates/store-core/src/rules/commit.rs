@@ -15,9 +15,7 @@ pub(crate) fn commit(tables: &mut dyn Tables, guard: &LeaseGuard, unit: Unit) ->
     for slot in unit.row_slots {
         tables.put_row_slot(&slot.row, &slot.slot, slot.sealed.as_ref())?;
     }
-    for event in &unit.events {
-        tables.append_event(event)?;
-    }
+    tables.append_events(&unit.events)?;
     objects::write_all(tables, unit.objects)?;
     match unit.finish {
         Some(finish) => close(tables, &guard.operation, leases, finish),
@@ -42,9 +40,8 @@ pub(super) fn append(
             let (operation, found) = (operation.clone(), entry.sequence);
             return Err(StoreError::OutOfSequence { operation, expected, found });
         }
-        tables.append_entry(entry)?;
     }
-    Ok(())
+    tables.append_entries(entries)
 }
 
 /// Ends an operation: its record is final, its leases are free, its plaintexts are gone.

@@ -1,0 +1,25 @@
+//! The record of the instance key that a store belongs to.
+
+use crate::StoredObject;
+use formwork_model::Sealed;
+use serde::{Deserialize, Serialize};
+
+/// The document of the one object that names a store's instance key.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct InstanceRecord {
+    /// The key's public id.
+    pub key_id: String,
+    /// What the key [inherits](formwork_model::InstanceKey::inherit), if it has replaced another.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inheritance: Option<Sealed>,
+}
+
+impl InstanceRecord {
+    /// The id of the object, which is also its type.
+    pub const ID: &str = "instance";
+
+    /// The record in an object; `None` if the object is something else.
+    pub fn of(object: &StoredObject) -> Option<Self> {
+        Self::deserialize(&object.doc).ok().filter(|_| object.type_name == Self::ID)
+    }
+}
