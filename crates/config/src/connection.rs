@@ -2,6 +2,7 @@
 
 use crate::{ConfigError, Environment, Profiles, name};
 use formwork_secret::Secret;
+use std::path::PathBuf;
 
 /// What a person asked for on the command line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub enum Connection {
         base_url: String,
         /// The token to send; `None`: the server will refuse what needs one.
         token: Option<Secret<String>>,
+        /// The file of the certificate authorities to trust; `None`: the system's.
+        ca_cert: Option<PathBuf>,
     },
 }
 
@@ -45,10 +48,11 @@ impl Connection {
     ) -> Result<Self, ConfigError> {
         let url = either(environment, name::URL, name::SOAT_BASE_URL)?;
         let token = either(environment, name::TOKEN, name::SOAT_TOKEN)?;
-        if let (Some(url), Some(token)) = (url, token) {
-            return Ok(Self::Remote { base_url: url.to_owned(), token: Some(Secret::new(token.to_owned())) });
-        }
         let token = token.map(|token| Secret::new(token.to_owned()));
+        let ca_cert = environment.path(name::CA_CERT);
+        if let (Some(url), Some(_)) = (url, &token) {
+            return Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert });
+        }
         let named = match request.profile {
             Some(name) => Some(name),
             None => either(environment, name::PROFILE, name::SOAT_PROFILE)?,
@@ -58,13 +62,14 @@ impl Connection {
                 let base_url = url.map(str::to_owned).or_else(|| profile.base_url.clone());
                 let name = || named.unwrap_or("default").to_owned();
                 let base_url = base_url.ok_or_else(|| ConfigError::ProfileWithoutUrl { name: name() })?;
-                Ok(Self::Remote { base_url, token: profile.token.clone().or(token) })
+                let ca_cert = ca_cert.or_else(|| profile.ca_cert.clone());
+                Ok(Self::Remote { base_url, token: profile.token.clone().or(token), ca_cert })
             }
             (None, Some(name), None) => Err(ConfigError::ProfileNotFound {
                 name: name.to_owned(),
                 files: profiles.looked_into().to_vec(),
             }),
-            (None, _, Some(url)) => Ok(Self::Remote { base_url: url.to_owned(), token }),
+            (None, _, Some(url)) => Ok(Self::Remote { base_url: url.to_owned(), token, ca_cert }),
             (None, None, None) => Ok(Self::Local { token }),
         }
     }
@@ -101,7 +106,7 @@ mod tests {
         };
         match Connection::resolve(ConnectionRequest { profile }, &environment, &profiles) {
             Ok(Connection::Local { token }) => format!("local, {}", shown(token)),
-            Ok(Connection::Remote { base_url, token }) => format!("{base_url}, {}", shown(token)),
+            Ok(Connection::Remote { base_url, token, .. }) => format!("{base_url}, {}", shown(token)),
             Err(error) => error.to_string(),
         }
     }

@@ -194,7 +194,7 @@ impl ConfigError {
                 Some(format!("did you mean `{nearest}`?"))
             }
             Self::UnknownProfileKey { nearest: None, .. } => {
-                Some("a profile has `baseUrl` and `token`".to_owned())
+                Some("a profile has `baseUrl`, `token` and `caCert`".to_owned())
             }
             Self::ProfileNotFound { files, .. } => {
                 let files: Vec<_> = files.iter().map(|file| format!("`{}`", file.display())).collect();

@@ -9,7 +9,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// The settings of a profile, as its file spells them.
-const KEYS: [&str; 2] = ["baseUrl", "token"];
+const KEYS: [&str; 3] = ["baseUrl", "token", "caCert"];
 
 /// A server with the token for it.
 #[derive(Clone, Debug, Default)]
@@ -18,6 +18,8 @@ pub struct Profile {
     pub base_url: Option<String>,
     /// What to send it.
     pub token: Option<Secret<String>>,
+    /// The file of the certificate authorities to trust for it.
+    pub ca_cert: Option<PathBuf>,
 }
 
 /// The profiles of one user, from all files.
@@ -111,10 +113,11 @@ fn parse_profile(path: &Path, profile: &str, settings: Value) -> Result<Profile,
             Value::Null => None,
             _ => return Err(invalid(path, format!("`{key}` of the profile `{profile}`"), "a string")),
         };
-        if key == "token" {
-            parsed.token = text.map(Secret::new);
-        } else {
-            parsed.base_url = text;
+        match key.as_str() {
+            "token" => parsed.token = text.map(Secret::new),
+            // A relative path starts at the profiles' own directory.
+            "caCert" => parsed.ca_cert = text.map(|file| path.parent().unwrap_or(path).join(file)),
+            _ => parsed.base_url = text,
         }
     }
     Ok(parsed)
@@ -163,7 +166,7 @@ mod tests {
         "
         );
         let error = parsed(r#"{"default": {"colour": "red"}}"#).expect_err("unknown");
-        assert_eq!(error.hint().as_deref(), Some("a profile has `baseUrl` and `token`"));
+        assert_eq!(error.hint().as_deref(), Some("a profile has `baseUrl`, `token` and `caCert`"));
     }
 
     #[test]

@@ -22,6 +22,10 @@ pub struct Settings {
     pub instance_key: Option<Secret<String>>,
     /// Where it listens besides its Unix socket.
     pub listen: Option<SocketAddr>,
+    /// The certificate chain with which it serves HTTPS there.
+    pub tls_cert: Option<PathBuf>,
+    /// The file of that certificate's key.
+    pub tls_key: Option<PathBuf>,
     /// The proxies that are believed who their clients are.
     pub trusted_proxies: Vec<IpNet>,
     /// The name and password of the admin to make where there are no users.
@@ -92,6 +96,8 @@ impl Settings {
             database: Database::parse(environment.text(name::DATABASE_URL)?, &data_dir)?,
             instance_key: instance_key.map(|key| Secret::new(key.trim().to_owned())),
             listen: environment.text(name::LISTEN)?.map(Self::parse_listen).transpose()?,
+            tls_cert: environment.path(name::TLS_CERT),
+            tls_key: environment.path(name::TLS_KEY),
             trusted_proxies: trusted_proxies(environment)?,
             first_admin: first_admin(environment)?,
             jwt_secret: jwt_secret(environment)?,

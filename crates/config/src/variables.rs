@@ -58,12 +58,18 @@ variables! {
         "The instance key, as 64 hexadecimal digits. Overrides the file.";
     LISTEN = "FORMWORK_LISTEN", default "the Unix socket only", Public,
         "An address and port on which the agent listens in addition to its Unix socket.";
+    TLS_CERT = "FORMWORK_TLS_CERT", default "no TLS", Public,
+        "The PEM certificate chain with which the agent serves [HTTPS](../how-to/use-tls.md). `--tls-cert` overrides it.";
+    TLS_KEY = "FORMWORK_TLS_KEY", default "no TLS", Public,
+        "The path of that certificate's PEM private key. `--tls-key` overrides it.";
     TRUSTED_PROXIES = "FORMWORK_TRUSTED_PROXIES", default "none", Public,
         "Trusted reverse proxies, as comma-separated addresses or networks (`10.0.0.5, fd00::/8`). Only their `Forwarded` and `X-Forwarded-For` headers are used to identify the client when counting failed logins.";
     URL = "FORMWORK_URL", default "the agent of the data directory", Public,
         "The server's URL: `http://…`, `https://…` or `unix:/path`. Overrides `SOAT_BASE_URL`.";
     TOKEN = "FORMWORK_TOKEN", default "the admin token of the data directory", Secret,
         "The bearer token to send. Overrides `SOAT_TOKEN`.";
+    CA_CERT = "FORMWORK_CA_CERT", default "the profile's `caCert`, else the system's authorities", Public,
+        "A PEM file of the certificate authorities to trust for the server. It affects no other connection.";
     PROFILE = "FORMWORK_PROFILE", default "`default`", Public,
         "The profile to use. Overrides `SOAT_PROFILE`.";
     SOAT_BASE_URL = "SOAT_BASE_URL", default "", Public,
@@ -175,7 +181,7 @@ pub const FILES: &[FileEntry] = &[
     FileEntry {
         path: "$XDG_CONFIG_HOME/formwork/config.json",
         mode: None,
-        doc: "Profiles: `{\"<name>\": {\"baseUrl\": …, \"token\": …}}`.",
+        doc: "Profiles: `{\"<name>\": {\"baseUrl\": …, \"token\": …, \"caCert\": …}}`.",
     },
     FileEntry {
         path: "~/.soat/config.json",

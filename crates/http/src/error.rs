@@ -1,6 +1,6 @@
 //! Why a request has no response.
 
-use crate::ProxyError;
+use crate::{ProxyError, TlsFailure};
 use hyper_util::client::legacy;
 use std::error::Error as StdError;
 use std::{fmt, io, iter};
@@ -66,7 +66,10 @@ impl ConnectionError {
     pub(crate) fn into_io(self) -> io::Error {
         let reported = chain(&self.0).find_map(|error| error.downcast_ref::<io::Error>());
         match reported {
-            Some(error) => io::Error::new(error.kind(), error.to_string()),
+            Some(error) => match TlsFailure::of(error) {
+                Some(failure) => io::Error::new(error.kind(), failure),
+                None => io::Error::new(error.kind(), error.to_string()),
+            },
             None if self.0.is_timeout() => io::ErrorKind::TimedOut.into(),
             None => io::Error::other(self),
         }

@@ -14,6 +14,7 @@ mod error;
 mod proxy;
 mod tls;
 mod url;
+mod verify;
 
 pub use client::{Body, Client, Limits, Request};
 pub use download::{DownloadError, DownloadFailure, MAX_REDIRECTS};
@@ -22,3 +23,4 @@ pub use proxy::{Proxies, ProxyError};
 pub use reqwest::{Method, StatusCode, Url, header};
 pub use tls::{Roots, RootsError};
 pub use url::parse_url;
+pub use verify::TlsFailure;

@@ -1,8 +1,10 @@
 //! The certificate authorities that servers are checked against.
 
+use crate::verify::Verifier;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
+use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::{self, PemObject as _};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto::ring};
@@ -29,12 +31,17 @@ impl Roots {
     pub fn read(paths: &[PathBuf]) -> Result<Self, RootsError> {
         let mut certificates = Vec::new();
         for path in paths {
-            let failed = |source| RootsError { path: path.clone(), source };
-            for file in files(path).map_err(pem::Error::Io).map_err(failed)? {
-                for certificate in CertificateDer::pem_file_iter(file).map_err(failed)? {
-                    certificates.push(certificate.map_err(failed)?);
-                }
-            }
+            certificates.extend(certificates_at(path)?);
+        }
+        Ok(Self(Arc::new(trusting(certificates).into())))
+    }
+
+    /// Like [`read`](Self::read) for one path, which must hold a certificate.
+    pub fn read_one(path: &Path) -> Result<Self, RootsError> {
+        let certificates = certificates_at(path)?;
+        if certificates.is_empty() {
+            let reason = io::Error::new(io::ErrorKind::InvalidData, "found no `-----BEGIN CERTIFICATE-----`");
+            return Err(RootsError { path: path.to_owned(), source: pem::Error::Io(reason) });
         }
         Ok(Self(Arc::new(trusting(certificates).into())))
     }
@@ -57,12 +64,30 @@ pub(crate) fn unused_config() -> ClientConfig {
 
 fn trusting(certificates: Vec<CertificateDer<'static>>) -> ClientConfig {
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(certificates);
-    ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    roots.add_parsable_certificates(certificates.iter().cloned());
+    let (roots, provider) = (Arc::new(roots), Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_safe_default_protocol_versions()
-        .expect("the provider has cipher suites for the default protocol versions")
-        .with_root_certificates(roots)
-        .with_no_client_auth()
+        .expect("the provider has cipher suites for the default protocol versions");
+    let builder = match WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider).build() {
+        Ok(standard) => builder
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(Verifier { standard, trusted: certificates })),
+        // There is no authority, so every server is rejected.
+        Err(_) => builder.with_root_certificates(roots),
+    };
+    builder.with_no_client_auth()
+}
+
+fn certificates_at(path: &Path) -> Result<Vec<CertificateDer<'static>>, RootsError> {
+    let failed = |source| RootsError { path: path.to_owned(), source };
+    let mut certificates = Vec::new();
+    for file in files(path).map_err(pem::Error::Io).map_err(failed)? {
+        for certificate in CertificateDer::pem_file_iter(file).map_err(failed)? {
+            certificates.push(certificate.map_err(failed)?);
+        }
+    }
+    Ok(certificates)
 }
 
 fn system_certificates() -> Vec<CertificateDer<'static>> {

@@ -25,6 +25,7 @@ mod serve;
 mod shutdown;
 mod status;
 mod stream;
+mod tls;
 mod views;
 
 pub use endpoint::{EndpointInfo, Parameter, endpoints};
@@ -35,3 +36,4 @@ pub use router::{local_router, router};
 pub use serve::{Exposure, ListenError, Listeners, run, serve};
 pub use shutdown::Shutdown;
 pub use status::status_of;
+pub use tls::{Tls, TlsError};

@@ -132,6 +132,11 @@ fn worded(head: &[u8]) -> Option<Bytes> {
         StatusCode::URI_TOO_LONG => "The path and query of the request are too long",
         _ => "The request is not valid HTTP/1.1",
     };
+    rejection(status, message)
+}
+
+/// A whole response with the standard error body, after which the connection is closed.
+pub(crate) fn rejection(status: StatusCode, message: &str) -> Option<Bytes> {
     let error = ErrorDetail {
         code: WireCode::RequestRejected.as_str().to_owned(),
         message: message.into(),

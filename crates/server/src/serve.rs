@@ -2,7 +2,7 @@
 
 use crate::peer::Peer;
 use crate::protocol_errors::{Turn, Worded};
-use crate::{ServerOptions, Shutdown, router};
+use crate::{ServerOptions, Shutdown, Tls, router};
 use axum::Router;
 use formwork_control::Control;
 use hyper::server::conn::http1;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, UnixListener, UnixStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::JoinSet;
 
@@ -73,8 +73,8 @@ impl ListenError {
     pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::NotLoopback { .. } => Some(
-                "create a user first (`create-user --role admin`), or listen on `127.0.0.1`; either way, \
-                 put a proxy with TLS in front",
+                "create a user first (`create-user --role admin`), or listen on `127.0.0.1`; on a network, \
+                 also pass `--tls-cert` and `--tls-key`",
             ),
             Self::InUse { .. } => Some("stop the other server, or listen elsewhere"),
             Self::NotASocket { .. } | Self::Io { .. } => None,
@@ -95,7 +95,7 @@ pub enum Exposure {
 #[derive(Debug, Default)]
 pub struct Listeners {
     unix: Vec<(UnixListener, PathBuf)>,
-    tcp: Vec<TcpListener>,
+    tcp: Vec<(TcpListener, Option<Tls>)>,
 }
 
 impl Listeners {
@@ -135,6 +135,19 @@ impl Listeners {
     /// # Errors
     /// [`ListenError::NotLoopback`], [`ListenError::InUse`], [`ListenError::Io`].
     pub async fn tcp(&mut self, address: SocketAddr, exposure: Exposure) -> Result<SocketAddr, ListenError> {
+        self.tcp_with(address, exposure, None).await
+    }
+
+    /// Like [`tcp`](Self::tcp); with a certificate, the address serves only HTTPS.
+    ///
+    /// # Errors
+    /// As of [`tcp`](Self::tcp).
+    pub async fn tcp_with(
+        &mut self,
+        address: SocketAddr,
+        exposure: Exposure,
+        tls: Option<Tls>,
+    ) -> Result<SocketAddr, ListenError> {
         if exposure == Exposure::Loopback && !address.ip().to_canonical().is_loopback() {
             return Err(ListenError::NotLoopback { address });
         }
@@ -144,8 +157,14 @@ impl Listeners {
         };
         let listener = TcpListener::bind(address).await.map_err(failed)?;
         let bound = listener.local_addr().map_err(failed)?;
-        self.tcp.push(listener);
+        self.tcp.push((listener, tls));
         Ok(bound)
+    }
+
+    /// The URL of the first TCP address.
+    pub fn url(&self) -> Option<String> {
+        let (listener, tls) = self.tcp.first()?;
+        Some(format!("{}://{}", if tls.is_some() { "https" } else { "http" }, listener.local_addr().ok()?))
     }
 }
 
@@ -174,10 +193,10 @@ pub async fn serve(listeners: Listeners, router: Router, shutdown: Shutdown, gra
             let accept = || async { listener.accept().await.map(|(stream, _)| (stream, Peer::Owner)) };
             // First of all nobody finds it any more: a client shall not wait for an answer.
             let close = || drop(std::fs::remove_file(path));
-            serving.accept(accept, close).await;
+            serving.accept(accept, Serving::connection, close).await;
         });
     }
-    for listener in listeners.tcp {
+    for (listener, tls) in listeners.tcp {
         let serving = serving.clone();
         accepting.spawn(async move {
             let accept = || async {
@@ -186,7 +205,13 @@ pub async fn serve(listeners: Listeners, router: Router, shutdown: Shutdown, gra
                 stream.set_nodelay(true)?;
                 Ok((stream, Peer::Address(address.ip())))
             };
-            serving.accept(accept, || {}).await;
+            let Some(tls) = tls else { return serving.accept(accept, Serving::connection, || {}).await };
+            let secured =
+                |serving: Serving, stream, peer, place| serving.secured(tls.clone(), stream, peer, place);
+            tokio::select! {
+                () = serving.accept(accept, secured, || {}) => {}
+                () = tls.keep_current() => {}
+            }
         });
     }
     while accepting.join_next().await.is_some() {}
@@ -203,10 +228,14 @@ struct Serving {
 impl Serving {
     /// Accepts connections until the signal is given. Those that were on their way by then are
     /// served too.
-    async fn accept<S, F>(self, accept: impl Fn() -> F, close: impl FnOnce())
-    where
-        S: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+    async fn accept<S, F, C>(
+        self,
+        accept: impl Fn() -> F,
+        connection: impl Fn(Self, S, Peer, OwnedSemaphorePermit) -> C,
+        close: impl FnOnce(),
+    ) where
         F: Future<Output = io::Result<(S, Peer)>>,
+        C: Future<Output = ()> + Send + 'static,
     {
         let mut connections = JoinSet::new();
         loop {
@@ -219,7 +248,7 @@ impl Serving {
                 Some(_) = connections.join_next() => {}
                 (stream, place) = next => match (stream, place) {
                     (Ok((stream, peer)), Ok(place)) => {
-                        connections.spawn(self.clone().connection(stream, peer, place));
+                        connections.spawn(connection(self.clone(), stream, peer, place));
                     }
                     (Err(error), _) => {
                         tracing::warn!(error = &error as &dyn std::error::Error, "accept failed");
@@ -232,11 +261,27 @@ impl Serving {
         close();
         while let Ok(Ok((stream, peer))) = tokio::time::timeout(BACKLOG, accept()).await {
             let Ok(place) = self.places.clone().try_acquire_owned() else { break };
-            connections.spawn(self.clone().connection(stream, peer, place));
+            connections.spawn(connection(self.clone(), stream, peer, place));
         }
         let finished = async { while connections.join_next().await.is_some() {} };
         if tokio::time::timeout(self.grace, finished).await.is_err() {
             tracing::warn!("connections were cut off when the server stopped");
+        }
+    }
+
+    /// Serves a connection after its handshake, which runs in the connection's own task and so delays no other.
+    async fn secured(self, tls: Tls, stream: TcpStream, peer: Peer, place: OwnedSemaphorePermit) {
+        let stopping = async {
+            self.shutdown.triggered().await;
+            tokio::time::sleep(FIRST_REQUEST).await;
+        };
+        let handshake = tokio::select! {
+            handshake = tls.accept(stream) => handshake,
+            () = stopping => return,
+        };
+        match handshake {
+            Ok(stream) => self.connection(stream, peer, place).await,
+            Err(error) => tracing::debug!(error = &error as &dyn std::error::Error, "a TLS handshake failed"),
         }
     }
 

@@ -17,7 +17,7 @@ pub use located::{Locate, Located};
 pub use stream::{OperationStream, StreamItem};
 
 use bytes::Bytes;
-use formwork_http::Proxies;
+use formwork_http::{Proxies, Roots};
 use formwork_secret::Secret;
 use http_body_util::Full;
 use http_body_util::combinators::UnsyncBoxBody;
@@ -63,7 +63,12 @@ impl Client {
     /// a proxy. For `https:`, the system's certificate authorities, or those in `SSL_CERT_FILE`, are read
     /// at the first request.
     pub fn remote(url: &ServerUrl, proxies: Proxies) -> Self {
-        Self::over(transport::socket(url, proxies), url.authority(), url.endpoint.prefix())
+        Self::remote_trusting(url, proxies, Roots::default())
+    }
+
+    /// Like [`remote`](Self::remote), with the certificate authorities to trust.
+    pub fn remote_trusting(url: &ServerUrl, proxies: Proxies, roots: Roots) -> Self {
+        Self::over(transport::socket(url, proxies, roots), url.authority(), url.endpoint.prefix())
     }
 
     /// A client of a service in this process, such as the server's own router: the same requests

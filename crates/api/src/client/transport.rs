@@ -17,9 +17,9 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// One connection per request, so no request can meet a connection that the server has just closed,
 /// and [`TransportError::Connect`] always means that nothing was sent.
-pub(super) fn socket(server: &ServerUrl, proxies: Proxies) -> Transport {
+pub(super) fn socket(server: &ServerUrl, proxies: Proxies, roots: Roots) -> Transport {
     let client = match &server.endpoint {
-        Endpoint::Tcp { .. } => formwork_http::Client::new(proxies.except_loopback(), Roots::default()),
+        Endpoint::Tcp { .. } => formwork_http::Client::new(proxies.except_loopback(), roots),
         Endpoint::Unix { path } => formwork_http::Client::unix(path.clone()),
     };
     let shared = Arc::new((client, server.clone()));

@@ -1,13 +1,15 @@
 //! The agent: the process that serves a data directory until it is stopped.
 
 use super::CommandError;
-use crate::args::{Agent, FormaOutput, Global};
+use crate::args::{Agent, AgentStart, FormaOutput, Global};
 use crate::exit::Exit;
 use crate::session::{Holder, Host, SessionError, StopRequest, current};
 use crate::ui::say;
 use formwork_config::{Environment, Settings};
+use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::json;
+use std::net::SocketAddr;
 use std::time::Duration;
 
 /// How long an agent may take to stop.
@@ -17,22 +19,39 @@ const PAUSE: Duration = Duration::from_millis(50);
 pub(crate) async fn run(_: &Global, command: Agent) -> Result<Exit, CommandError> {
     let settings = Settings::from_environment(&Environment::from_process())?;
     match command {
-        Agent::Start { listen } => start(settings, listen.as_deref()).await,
+        Agent::Start(arguments) => start(settings, &arguments).await,
         Agent::Status(output) => status(&settings, &output),
         Agent::Stop => stop(&settings).await,
     }
 }
 
-async fn start(settings: Settings, listen: Option<&str>) -> Result<Exit, CommandError> {
-    let listen = match listen {
-        Some(address) => Some(Settings::parse_listen(address)?),
-        None => settings.listen,
+/// The TCP address and its certificate. Each flag overrides its variable.
+fn listener(
+    settings: &Settings,
+    arguments: &AgentStart,
+) -> Result<Option<(SocketAddr, Option<Tls>)>, CommandError> {
+    let address = arguments.listen.as_deref().map(Settings::parse_listen).transpose()?.or(settings.listen);
+    let certificate = arguments.tls_cert.as_ref().or(settings.tls_cert.as_ref());
+    let key = arguments.tls_key.as_ref().or(settings.tls_key.as_ref());
+    let missing = match (address, certificate, key) {
+        (address, None, None) => return Ok(address.map(|address| (address, None))),
+        (Some(address), Some(certificate), Some(key)) => {
+            return Ok(Some((address, Some(Tls::open(certificate, key).map_err(SessionError::Tls)?))));
+        }
+        (_, Some(_), None) => "a key: pass `--tls-key` or set `FORMWORK_TLS_KEY`",
+        (_, None, Some(_)) => "a certificate: pass `--tls-cert` or set `FORMWORK_TLS_CERT`",
+        (None, Some(_), Some(_)) => "a TCP address: pass `--listen` or set `FORMWORK_LISTEN`",
     };
+    Err(CommandError::Argument(format!("TLS needs {missing}")))
+}
+
+async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
+    let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
     let mut said = false;
     // A command that serves itself just now hands over as soon as it is done.
     let host = loop {
-        if let Some(host) = Host::resident(&settings, listen).await? {
+        if let Some(host) = Host::resident(&settings, listen.clone()).await? {
             break host;
         }
         match holder(&settings)? {
@@ -53,8 +72,12 @@ async fn start(settings: Settings, listen: Option<&str>) -> Result<Exit, Command
         }
     };
     say(format_args!("agent: listening on {}", settings.data_dir.agent_socket().display()));
-    if let Some(address) = listen {
-        say(format_args!("agent: listening on http://{address}"));
+    if let Some(url) = host.url() {
+        say(format_args!("agent: listening on {url}"));
+    }
+    let is_exposed = matches!(listen, Some((address, None)) if !address.ip().to_canonical().is_loopback());
+    if is_exposed && settings.trusted_proxies.is_empty() {
+        say(format_args!("warning: tokens cross the network unencrypted: pass `--tls-cert` and `--tls-key`"));
     }
     host.serve_until(&settings, &mut stop).await;
     say(format_args!("agent: stopped"));

@@ -26,10 +26,11 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     }
     let given = arguments.token.as_ref().map(formwork_secret::Secret::expose);
     let token = given.map(|token| token_of(token, &environment)).transpose()?;
+    let ca_cert = arguments.ca_cert.as_deref().map(authorities).transpose()?;
     let path = file(&environment)?;
     let mut profiles = read(&path)?;
     let entry = profiles.entry(profile).or_insert_with(|| json!({}));
-    for (key, value) in [("baseUrl", arguments.base_url.clone()), ("token", token)] {
+    for (key, value) in [("baseUrl", arguments.base_url.clone()), ("token", token), ("caCert", ca_cert)] {
         if let Some(value) = value {
             entry[key] = Value::from(value);
         }
@@ -38,15 +39,25 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
         let message = format!("the profile `{profile}` has no server yet: pass `--base-url` too");
         return Err(CommandError::Argument(message));
     }
-    let answer = json!({
+    let mut answer = json!({
         "profile": profile,
         "base_url": entry["baseUrl"],
         "token": if entry["token"].is_string() { "set" } else { "none" },
         "file": path,
     });
+    if let Some(ca_cert) = entry.get("caCert") {
+        answer["ca_cert"] = ca_cert.clone();
+    }
     write(&path, &Value::Object(profiles))?;
     json::print(&answer)?;
     Ok(Exit::Done)
+}
+
+/// The absolute path of a file of certificate authorities, which must be usable.
+fn authorities(path: &Path) -> Result<String, CommandError> {
+    formwork_http::Roots::read_one(path).map_err(SessionError::Authorities)?;
+    let absolute = std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
+    absolute.ok_or_else(|| CommandError::Argument("the path of `--ca-cert` must be valid UTF-8".to_owned()))
 }
 
 /// The file, where it really is: a link to it stays one.

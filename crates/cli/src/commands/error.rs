@@ -4,6 +4,7 @@ use crate::env_file::EnvFileError;
 use crate::exit::Exit;
 use crate::parameters::ParameterError;
 use formwork_api::{ApiError, ClientError, TransportError};
+use formwork_http::TlsFailure;
 use formwork_model::{Diagnostics, SourceMap};
 use std::io;
 use std::path::PathBuf;
@@ -146,16 +147,37 @@ impl CommandError {
             #[cfg(feature = "terraform")]
             Self::Provider(error) => error.hint(),
             Self::UnknownCode { near: Some(near), .. } => Some(format!("did you mean `{near}`?")),
-            Self::UnknownCode { near: None, .. } => Some("to list all codes, run `formwork explain`".to_owned()),
+            Self::UnknownCode { near: None, .. } => {
+                Some("to list all codes, run `formwork explain`".to_owned())
+            }
             Self::NoFile { .. } => Some("to read from a pipe, pass `--path -`".to_owned()),
             Self::Exists { .. } => Some("to overwrite it, pass `--force`".to_owned()),
             Self::Transport(TransportError::Unsendable { .. }) => {
                 Some("an id or name cannot be `.` or `..`, and a token must be one line".to_owned())
             }
-            Self::Transport(TransportError::Connect { .. }) => Some(
-                "check that the server is running and that the URL is right. Without a URL, Formwork needs no server".to_owned(),
-            ),
+            Self::Transport(TransportError::Connect { source, .. }) => {
+                Some(connection_hint(source).to_owned())
+            }
             _ => None,
+        }
+    }
+}
+
+fn connection_hint(reason: &io::Error) -> &'static str {
+    match TlsFailure::of(reason) {
+        Some(TlsFailure::NotTls) => {
+            "use an `http://` URL, or start the agent with `--tls-cert` and `--tls-key`"
+        }
+        Some(TlsFailure::Untrusted(_)) => {
+            "set `FORMWORK_CA_CERT` to the PEM file of the authority that signed the server's certificate, or save \
+             it with `formwork configure --ca-cert FILE`"
+        }
+        Some(TlsFailure::WrongName(_)) => {
+            "use a name from the certificate's `subjectAltName` in the URL, or issue a certificate for this name"
+        }
+        Some(TlsFailure::OutOfDate(_)) => "check this machine's clock, or renew the server's certificate",
+        None => {
+            "check that the server is running and that the URL is right. Without a URL, Formwork needs no server"
         }
     }
 }

@@ -4,7 +4,7 @@ use formwork_api::EndpointError;
 use formwork_config::ConfigError;
 use formwork_control::{ControlError, RegistrationError};
 use formwork_secret::{KeyError, KeyId};
-use formwork_server::ListenError;
+use formwork_server::{ListenError, TlsError};
 use formwork_store::StoreError;
 use std::io;
 use std::path::PathBuf;
@@ -37,6 +37,10 @@ pub(crate) enum SessionError {
     #[error(transparent)]
     Listen(#[from] ListenError),
     #[error(transparent)]
+    Tls(#[from] TlsError),
+    #[error(transparent)]
+    Authorities(#[from] formwork_http::RootsError),
+    #[error(transparent)]
     Config(#[from] ConfigError),
 }
 
@@ -67,6 +71,10 @@ impl SessionError {
                 Some("use the newer `formwork` that wrote it, or another `FORMWORK_DATA_DIR`".to_owned())
             }
             Self::Listen(error) => error.hint().map(str::to_owned),
+            Self::Tls(error) => error.hint().map(str::to_owned),
+            Self::Authorities(_) => {
+                Some("`FORMWORK_CA_CERT` and a profile's `caCert` must name a PEM file of certificates".to_owned())
+            }
             Self::Config(error) => error.hint(),
             _ => None,
         }

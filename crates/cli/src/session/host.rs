@@ -14,7 +14,7 @@ use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{Catalog as _, InstanceKey, OperationId, OwnerId, Secret, Timestamp, WireCode};
 use formwork_platform::Platform;
 use formwork_plugin_host::Plugins;
-use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown};
+use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown, Tls};
 use formwork_store::Store;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -52,6 +52,7 @@ pub(crate) struct Host {
 struct Serving {
     shutdown: Shutdown,
     task: tokio::task::JoinHandle<()>,
+    url: Option<String>,
 }
 
 impl Host {
@@ -74,7 +75,7 @@ impl Host {
     /// Anything that stands in the way.
     pub(crate) async fn resident(
         settings: &Settings,
-        listen: Option<SocketAddr>,
+        listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> Result<Option<Self>, SessionError> {
         let Some(host) = Self::serve(settings, Holder::resident(now_millis()), listen).await? else {
             return Ok(None);
@@ -98,7 +99,7 @@ impl Host {
     async fn serve(
         settings: &Settings,
         holder: Holder,
-        listen: Option<SocketAddr>,
+        listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> Result<Option<Self>, SessionError> {
         log::install(settings.log);
         let custom = custom_types(settings)?;
@@ -118,9 +119,9 @@ impl Host {
         let socket = settings.data_dir.agent_socket();
         let mut listeners = Listeners::new();
         listeners.unix(&socket).await?;
-        if let Some(address) = listen {
+        if let Some((address, tls)) = listen {
             let exposure = if control.has_users().await? { Exposure::Network } else { Exposure::Loopback };
-            listeners.tcp(address, exposure).await?;
+            listeners.tcp_with(address, exposure, tls).await?;
         }
         let server = Mutex::new(Some(Serving::start(&control, &agents, listeners, settings)));
         let client = in_process(&control, &agents, token.clone());
@@ -173,6 +174,11 @@ impl Host {
 
     fn holder(&self) -> Option<&Holder> {
         self.lock.as_ref().map(|lock| &lock.holder)
+    }
+
+    /// Where it listens besides its Unix socket.
+    pub(crate) fn url(&self) -> Option<String> {
+        self.server.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.url.clone()
     }
 
     pub(crate) fn client(&self) -> &Client {
@@ -264,8 +270,9 @@ impl Serving {
             trusted_proxies: settings.trusted_proxies.clone(),
             ..agents.server_options()
         };
+        let url = listeners.url();
         let task = tokio::spawn(formwork_server::run(control.clone(), listeners, options, GRACE));
-        Self { shutdown, task }
+        Self { shutdown, task, url }
     }
 
     /// Stops accepting, lets what is in flight finish within the grace period, stops the use cases.

@@ -22,7 +22,7 @@ use crate::args::{self, Global};
 use crate::exit::Exit;
 use formwork_api::{Client, ServerUrl};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
-use formwork_http::Proxies;
+use formwork_http::{Proxies, Roots};
 use interrupt::Interrupts;
 use locator::{Requests, Site};
 use std::cell::Cell;
@@ -78,9 +78,11 @@ impl Session {
         let profiles = Profiles::read(&environment)?;
         let request = ConnectionRequest { profile: global.profile.as_deref() };
         let token = match Connection::resolve(request, &environment, &profiles)? {
-            Connection::Remote { base_url, token } => {
+            Connection::Remote { base_url, token, ca_cert } => {
                 let url: ServerUrl = base_url.parse().map_err(SessionError::Endpoint)?;
-                let client = Client::remote(&url, proxies(&environment)).with_bearer(token);
+                let roots = ca_cert.as_deref().map(Roots::read_one).transpose();
+                let roots = roots.map_err(SessionError::Authorities)?.unwrap_or_default();
+                let client = Client::remote_trusting(&url, proxies(&environment), roots).with_bearer(token);
                 return Ok(Self::new(client, Place::Elsewhere, global));
             }
             Connection::Local { token } => token,

@@ -7,3 +7,4 @@ mod common;
 mod handlers;
 mod kill;
 mod plugins;
+mod service;

@@ -31,6 +31,7 @@ mod secrecy;
 mod shapes;
 mod sockets;
 mod tags;
+mod tls;
 mod users;
 mod views;
 mod world;

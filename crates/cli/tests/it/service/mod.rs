@@ -1,0 +1,47 @@
+//! The agent as a team's service: TLS, remote commands, metrics and traces.
+
+mod tls;
+
+use crate::common::{Agent, Home, Ran, finish, wait_for};
+use std::fs;
+use std::process::{Command, Stdio};
+
+/// An agent that listens on a port of its own.
+struct Server {
+    _agent: Agent,
+    url: String,
+    token: String,
+}
+
+impl Server {
+    fn start(home: &Home, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
+        let agent = home.agent_with(&[&["--listen", "127.0.0.1:0"], arguments].concat(), environment);
+        let mut url = None;
+        wait_for("the agent's URL", || {
+            let log = fs::read_to_string(home.path().join("agent.log")).expect("a log");
+            let lines = log.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
+            let mut places = lines.filter_map(|line| line.strip_prefix("agent: listening on "));
+            url = places.find(|place| place.starts_with("http")).map(str::to_owned);
+            url.is_some()
+        });
+        let token = fs::read_to_string(home.data().join("admin.token")).expect("a token").trim().to_owned();
+        Self { _agent: agent, url: url.expect("found"), token }
+    }
+
+    /// Another machine, whose commands use this server.
+    fn laptop(&self) -> Home {
+        let mut laptop = Home::new();
+        laptop.set("FORMWORK_URL", self.url.as_str());
+        laptop.set("FORMWORK_TOKEN", self.token.as_str());
+        laptop
+    }
+}
+
+/// Runs another program in a home, without the proxies of this machine.
+fn tool(home: &Home, program: &str, arguments: &[&str]) -> Ran {
+    let mut command = Command::new(program);
+    command.args(arguments).current_dir(home.path());
+    command.env_clear().env("PATH", std::env::var_os("PATH").unwrap_or_default());
+    let child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    finish(child.unwrap_or_else(|error| panic!("cannot run `{program}`: {error}")))
+}
