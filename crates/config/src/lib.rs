@@ -6,7 +6,7 @@
 //! [`PluginSettings::read`] and [`Profiles::read`] touch the outside.
 //!
 //! **Architecture invariant:** no other crate reads an environment variable or knows a file name of
-//! the data directory.
+//! the data directory. The OpenTelemetry SDK reads some of its standard variables by itself.
 
 mod admin_token;
 mod connection;
@@ -18,6 +18,7 @@ mod error;
 mod eval_limits;
 mod intervals;
 mod json_file;
+mod otlp;
 mod plugins;
 mod profile;
 mod reference;
@@ -31,6 +32,7 @@ pub use environment::Environment;
 pub use error::ConfigError;
 pub use eval_limits::EvalLimits;
 pub use intervals::SyncIntervals;
+pub use otlp::Otlp;
 pub use plugins::{PluginEntry, PluginSettings, is_private_variable};
 pub use profile::{Profile, Profiles};
 pub use reference::reference_page;

@@ -116,6 +116,24 @@ variables! {
         "With `1` or `true`, `admin purge-secret-outputs` only reports what it would remove, as with `--dry-run`.";
     LOG = "FORMWORK_LOG", default "`warn`", Public,
         "The log level: `off`, `error`, `warn`, `info`, `debug` or `trace`.";
+    OTLP_ENDPOINT = "OTEL_EXPORTER_OTLP_ENDPOINT", default "no traces", Public,
+        "The base URL of an OTLP/HTTP collector. [Traces](telemetry.md#traces) are sent to `/v1/traces` below it.";
+    OTLP_TRACES_ENDPOINT = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", default "", Public,
+        "The whole URL for traces, which takes precedence. Each of the next four has such an `OTEL_EXPORTER_OTLP_TRACES_` twin too.";
+    OTLP_HEADERS = "OTEL_EXPORTER_OTLP_HEADERS", default "none", Public,
+        "Headers for the collector, as `name=value,name=value`.";
+    OTLP_PROTOCOL = "OTEL_EXPORTER_OTLP_PROTOCOL", default "`http/protobuf`", Public,
+        "No other protocol is supported.";
+    OTLP_CERTIFICATE = "OTEL_EXPORTER_OTLP_CERTIFICATE", default "the system's authorities", Public,
+        "A PEM file of the certificate authorities to trust for the collector.";
+    OTLP_TIMEOUT = "OTEL_EXPORTER_OTLP_TIMEOUT", default "10 s for an export, 1 s when a process exits", Public,
+        "How long to wait for the collector, in milliseconds.";
+    OTEL_TRACES_EXPORTER = "OTEL_TRACES_EXPORTER", default "`otlp`", Public,
+        "Any value without `otlp` turns traces off.";
+    OTEL_SDK_DISABLED = "OTEL_SDK_DISABLED", default "`false`", Public,
+        "`true` turns traces off.";
+    TRACEPARENT = "TRACEPARENT", default "a new trace", Public,
+        "The W3C trace context that a command's requests belong to.";
     NO_COLOR = "NO_COLOR", default "colour on a terminal", Public,
         "Any value turns colour off.";
     XDG_DATA_HOME = "XDG_DATA_HOME", default "`~/.local/share`", Public,

@@ -6,6 +6,7 @@ use crate::conventions::FrontEndConventions;
 use crate::deploy::{Deployer, DeployerParts};
 use crate::finish::Finisher;
 use crate::formation::MaskedTemplates;
+use crate::tally::Tally;
 use crate::target_type::TargetPlugin;
 use crate::{ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, instance};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
@@ -49,6 +50,7 @@ pub struct Control {
     pub(crate) masked_templates: MaskedTemplates,
     pub(crate) deployer: Deployer,
     pub(crate) blocking: BlockingPool,
+    pub(crate) tally: Tally,
 }
 
 /// The project that is meant where nothing names one; known once the store is open.
@@ -91,7 +93,7 @@ impl Control {
         instance::claim(&*store, &key).await?;
         let platform = Platform::new(store.clone(), key.clone());
         let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
-        let registry = Arc::new(registry(&platform, &custom, served, &clock)?);
+        let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
         for plugin in &namespaces {
             registry.register_namespace(plugin.clone());
         }
@@ -139,6 +141,7 @@ impl Control {
             masked_templates: MaskedTemplates::default(),
             deployer,
             blocking: BlockingPool::default(),
+            tally: Tally::default(),
         };
         let project = control.default_project().await?;
         let _ = control.default_project.0.set(project.id);
@@ -206,11 +209,12 @@ fn registry(
     custom: &CustomTypes,
     plugins: Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)>,
     clock: &Arc<dyn Clock>,
+    options: &EngineOptions,
 ) -> Result<Registry, ControlError> {
     let clash = |clash: formwork_engine::Clash| {
         ControlError::new(formwork_model::WireCode::InternalError, clash.to_string())
     };
-    let registry = Registry::new();
+    let registry = Registry::monitored(options.monitor.clone());
     registry.register(platform.clone(), Platform::catalog().names()).map_err(clash)?;
     registry.register(Arc::new(TargetPlugin), [TARGET_TYPE.into()]).map_err(clash)?;
     let clock = clock.clone();

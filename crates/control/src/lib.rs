@@ -42,6 +42,7 @@ mod layering;
 mod objects;
 mod operations;
 mod query;
+mod tally;
 mod target_type;
 
 pub use access::{AuditEntry, PlatformDirectory, Project};
@@ -73,13 +74,14 @@ pub use instance::key_of_store;
 pub use inventory::{
     ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph,
     FormaNode, FormationDrift, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack,
-    InventoryTarget, ProjectDrift, StackDrift, Stats, TerraformObject,
+    InventoryTarget, ProjectDrift, StackDrift, Stats, TerraformObject, Vitals,
 };
 pub use objects::Owner;
 pub use operations::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
     UpdateState,
 };
+pub use tally::{Census, DriftChecks};
 
 #[doc(hidden)]
 pub use {DestroySelector as Doomed, DiscoveryScope as Whose, SkipScope as Place, SkippedObjects as Unseen};

@@ -243,6 +243,13 @@ impl Driver {
         }
     }
 
+    /// Tells the monitor that this process carries the operation out.
+    pub(crate) fn tell_monitor(&self) {
+        if let Some(monitor) = &self.shared.options.monitor {
+            monitor.began(&self.calls.operation, &self.plan, self.calls.trace.as_deref());
+        }
+    }
+
     /// How far the operation's journal got.
     pub(crate) fn sequence(&self) -> u64 {
         self.operation.next_sequence()
@@ -262,7 +269,11 @@ impl Driver {
             let finish = finish.map(|(status, failure)| Finish { status, failure, at });
             store.commit(guard, Unit { entries, rows, events, row_slots, objects, finish })
         };
+        let monitored = self.shared.options.monitor.as_ref().map(|monitor| (monitor, batch.events.clone()));
         let acts = batch.after_commit(commit).await?;
+        if let Some((monitor, events)) = monitored {
+            monitor.committed(&events);
+        }
         self.receipts.committed();
         for call in given_up {
             let (calls, place) = (Arc::clone(&self.calls), self.place_of(call.step, &call.target));

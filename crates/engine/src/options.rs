@@ -1,7 +1,9 @@
 //! What an engine is told once, at its start.
 
+use crate::Monitor;
 use formwork_engine_core::Limits;
 use formwork_model::OwnerId;
+use std::sync::Arc;
 
 /// What an engine is told once, at its start.
 #[derive(Clone, Debug)]
@@ -16,6 +18,8 @@ pub struct EngineOptions {
     pub missing_plugin_millis: u64,
     /// How many operations may run at once.
     pub max_operations: usize,
+    /// What records metrics and traces.
+    pub monitor: Option<Arc<dyn Monitor>>,
 }
 
 impl EngineOptions {
@@ -27,6 +31,7 @@ impl EngineOptions {
             limits: Limits::default(),
             missing_plugin_millis: 10_000,
             max_operations: 256,
+            monitor: None,
         }
     }
 }

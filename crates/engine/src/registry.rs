@@ -1,5 +1,6 @@
 //! Which plugin serves which type.
 
+use crate::Monitor;
 use formwork_model::TypeName;
 use formwork_plugin::ResourcePlugin;
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ pub struct Registry {
     /// The smallest limit that plugins of a namespace have, in calls per second.
     limits: RwLock<BTreeMap<String, u32>>,
     grown: watch::Sender<()>,
+    monitor: Option<Arc<dyn Monitor>>,
 }
 
 /// Two plugins claim one type.
@@ -36,6 +38,18 @@ impl Registry {
     /// A registry without plugins.
     pub fn new() -> Self {
         Self::default()
+    }
+
+    /// A registry without plugins, whose calls a monitor sees.
+    pub fn monitored(monitor: Option<Arc<dyn Monitor>>) -> Self {
+        Self { monitor, ..Self::default() }
+    }
+
+    fn wrapped(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin> {
+        match &self.monitor {
+            Some(monitor) => monitor.wrap(plugin),
+            None => plugin,
+        }
     }
 
     /// Lets a plugin serve these types.
@@ -61,7 +75,7 @@ impl Registry {
             }
             self.limit(&*plugin);
             let count = types.len();
-            plugins.extend(types.into_iter().zip(std::iter::repeat_n(plugin, count)));
+            plugins.extend(types.into_iter().zip(std::iter::repeat_n(self.wrapped(plugin), count)));
         }
         self.grown.send_replace(());
         Ok(())
@@ -70,7 +84,7 @@ impl Registry {
     /// Lets a plugin serve its whole namespace. It is asked nothing until that is used, since it may have thousands
     /// of types.
     pub fn register_namespace(&self, plugin: Arc<dyn ResourcePlugin>) {
-        self.namespaces.write().unwrap_or_else(PoisonError::into_inner).push(plugin);
+        self.namespaces.write().unwrap_or_else(PoisonError::into_inner).push(self.wrapped(plugin));
         self.grown.send_replace(());
     }
 

@@ -22,6 +22,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
 /// Carries an operation out until it leaves this process.
 pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: Driver, mut ends: Ends) {
+    driver.tell_monitor();
     let mut patience = Patience::default();
     let finished = loop {
         let reached = driver.sequence();
@@ -58,6 +59,9 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
         }
     };
     tracing::info!(?finished, "this process is releasing the operation");
+    if let Some(monitor) = &shared.options.monitor {
+        monitor.ended(&id, &finished);
+    }
     ends.waiting.send_replace(Vec::new());
     ends.finished.send_replace(Some(finished));
 }

@@ -53,6 +53,7 @@ const CATALOGUE: &[(&str, &str)] = &[
         "ListMemories CreateMemory GetMemory UpdateMemory DeleteMemory ListMemoryEntries CreateMemoryEntry \
          GetMemoryEntry UpdateMemoryEntry DeleteMemoryEntry",
     ),
+    ("metrics", "GetMetrics"),
     ("model-routes", "ListModelRoutes CreateModelRoute GetModelRoute UpdateModelRoute DeleteModelRoute"),
     (
         "orchestrations",

@@ -43,13 +43,13 @@ impl<S: Sync> FromRequestParts<S> for Caller {
 }
 
 /// Demands a valid bearer token of everything below `/api`, unknown routes included, but for the
-/// open routes.
+/// open routes; and of `/metrics`.
 pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
     let path = request.uri().path();
     let is_open = app.open.iter().any(|(method, known)| request.method() == method && path == known);
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
-    if !is_open && !is_known && (path == "/api" || path.starts_with("/api/")) {
+    if !is_open && !is_known && (matches!(path, "/api" | "/metrics") || path.starts_with("/api/")) {
         let caller = match caller(&app, request.headers()).await {
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),

@@ -13,6 +13,7 @@ mod extension;
 mod failure;
 mod forwarded;
 mod guard;
+mod monitor;
 mod openapi;
 mod options;
 mod peer;
@@ -30,6 +31,7 @@ mod views;
 
 pub use endpoint::{EndpointInfo, Parameter, endpoints};
 pub use extension::{Admission, Call, Carried, Extension, Inner, Refusal, Reply, RouteSpec, dispatch};
+pub use monitor::{OpenRequest, RequestMonitor};
 pub use openapi::{openapi_document, openapi_document_with};
 pub use options::ServerOptions;
 pub use router::{local_router, router};

@@ -103,6 +103,9 @@ fn responses(endpoint: &Endpoint) -> Json {
         if endpoint.operation_id == "listOperationEvents" {
             response["content"]["text/event-stream"] = json!({ "schema": { "type": "string" } });
         }
+        if endpoint.operation_id == "getMetrics" {
+            response["content"] = json!({ "text/plain": { "schema": schema } });
+        }
         if endpoint.operation_id == "downloadFile" {
             // Whatever the file says it is.
             response["content"] = json!({ "*/*": { "schema": schema } });

@@ -1,6 +1,6 @@
 //! The bounds of the edge.
 
-use crate::{Extension, RouteSpec, Shutdown};
+use crate::{Extension, RequestMonitor, RouteSpec, Shutdown};
 use ipnet::IpNet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -35,6 +35,8 @@ pub struct ServerOptions {
     pub poll: Duration,
     /// How long an event stream may live; a client opens it again where it ended.
     pub stream_lifetime: Duration,
+    /// What records metrics and traces. Without one, there is no `/metrics`.
+    pub monitor: Option<Arc<dyn RequestMonitor>>,
     /// The proxies that are believed who their clients are; from any other address, what it says of
     /// others counts for nothing.
     pub trusted_proxies: Vec<IpNet>,
@@ -66,6 +68,7 @@ impl Default for ServerOptions {
             heartbeat: Duration::from_secs(10),
             poll: Duration::from_secs(1),
             stream_lifetime: Duration::from_secs(3600),
+            monitor: None,
             trusted_proxies: Vec::new(),
             shutdown: Shutdown::new(),
             extension: None,

@@ -2,7 +2,7 @@
 
 use crate::endpoint::table;
 use crate::failure::ApiFailure;
-use crate::{ServerOptions, context, guard, peer};
+use crate::{ServerOptions, context, guard, monitor, peer};
 use axum::Router;
 use axum::extract::Request;
 use axum::http::{Method, StatusCode};
@@ -54,12 +54,15 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
         });
         router = router.route(&path, endpoint.handler.layer(admit));
     }
-    router
+    router = router
         .fallback(no_such_route)
         .method_not_allowed_fallback(no_such_method)
         .layer(from_fn_with_state(app.clone(), guard::authenticate))
-        .layer(from_fn(context::surround))
-        .with_state(app)
+        .layer(from_fn(context::surround));
+    if let Some(monitor) = &app.options.monitor {
+        router = router.layer(from_fn_with_state(Arc::clone(monitor), monitor::watch));
+    }
+    router.with_state(app)
 }
 
 async fn no_such_route() -> ApiFailure {

@@ -211,6 +211,9 @@ impl Call<'_> {
             value.set_sensitive(true);
             request = request.header(AUTHORIZATION, value);
         }
+        if let Some(traceparent) = &self.client.traceparent {
+            request = request.header("traceparent", traceparent);
+        }
         if !self.headers.iter().any(|(name, _)| *name == ACCEPT) {
             request = request.header(ACCEPT, "application/json");
         }

@@ -22,6 +22,7 @@ use formwork_secret::Secret;
 use http_body_util::Full;
 use http_body_util::combinators::UnsyncBoxBody;
 use hyper::body::Body;
+use hyper::header::HeaderValue;
 use hyper::{Request, Response};
 use std::fmt;
 use std::time::Duration;
@@ -49,6 +50,7 @@ pub struct Client {
     /// What comes before `/api/v1` in paths.
     prefix: String,
     bearer: Option<Secret<String>>,
+    traceparent: Option<HeaderValue>,
     timeout: Option<Duration>,
     max_answer: usize,
 }
@@ -85,13 +87,29 @@ impl Client {
     }
 
     fn over(transport: Transport, authority: String, prefix: String) -> Self {
-        Self { transport, authority, prefix, bearer: None, timeout: Some(TIMEOUT), max_answer: MAX_ANSWER }
+        Self {
+            transport,
+            authority,
+            prefix,
+            bearer: None,
+            traceparent: None,
+            timeout: Some(TIMEOUT),
+            max_answer: MAX_ANSWER,
+        }
     }
 
     /// The same client with a bearer token.
     #[must_use]
     pub fn with_bearer(mut self, token: Option<Secret<String>>) -> Self {
         self.bearer = token;
+        self
+    }
+
+    /// The same client, whose requests belong to a trace. A value that cannot be a header is ignored, as W3C Trace
+    /// Context says of any invalid one.
+    #[must_use]
+    pub fn with_traceparent(mut self, traceparent: Option<&str>) -> Self {
+        self.traceparent = traceparent.and_then(|value| HeaderValue::from_str(value).ok());
         self
     }
 

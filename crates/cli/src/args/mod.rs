@@ -130,6 +130,9 @@ pub(crate) struct Global {
     pub(crate) color: When,
     #[arg(skip)]
     pub(crate) eval_limits: formwork_config::EvalLimits,
+    /// The name of the command, without its arguments.
+    #[arg(skip)]
+    pub(crate) command: String,
 }
 
 /// How progress is shown.
@@ -389,11 +392,12 @@ pub(crate) fn parse(
         && !Static::has_subcommand(name)
         && let Some(call) = resource::call(name, sub)
     {
-        let global = Global::from_arg_matches(sub)?;
+        let global = Global { command: name.to_owned(), ..Global::from_arg_matches(sub)? };
         return Ok(Invocation { global, command: Command::Resource(call) });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
     cli.global.eval_limits = eval_limits::parsed(&matches);
+    matches.subcommand_name().unwrap_or_default().clone_into(&mut cli.global.command);
     properties::take(&mut cli.command, &matches, &parameters);
     if let Static::Status(Status::Agent(output)) = cli.command {
         cli.command = Static::Agent(Agent::Status(output));

@@ -37,9 +37,9 @@ mod var_files;
 pub(crate) use deploy::shell_word;
 pub(crate) use error::CommandError;
 
-use crate::args::{Command, Commands, Invocation, Static, Status};
+use crate::args::{Agent, Command, Commands, Invocation, Static, Status};
 use crate::exit::Exit;
-use crate::session::{Need, Session};
+use crate::session::{Need, Session, telemetry};
 use crate::ui::style;
 
 /// The format of the error document on stdout, if the command has machine output.
@@ -83,6 +83,8 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
         command => command,
     };
     let runtime = runtime(&command)?;
+    let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_))));
+    let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()));
     let outcome = runtime.block_on(async {
         match command {
             Command::Static(Static::Agent(command)) => agent::run(&global, command).await,
@@ -110,6 +112,7 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
     });
     // Blocking work that nobody waits for any more must not keep the process.
     runtime.shutdown_background();
+    finish_telemetry(!matches!(outcome, Ok(Exit::Done | Exit::Changes)));
     outcome
 }
 

@@ -5,7 +5,7 @@ use super::background::keep_up;
 use super::interrupt::StopRequest;
 use super::lock::{DataLock, Holder};
 use super::recovery::Awaited;
-use super::{Need, SessionError, log, plugins, stores};
+use super::{Need, SessionError, log, plugins, stores, telemetry};
 use crate::ui::say;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
@@ -267,6 +267,7 @@ impl Serving {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
             shutdown: shutdown.clone(),
+            monitor: telemetry::for_server(),
             trusted_proxies: settings.trusted_proxies.clone(),
             ..agents.server_options()
         };
@@ -347,12 +348,13 @@ async fn open_with(
 }
 
 fn in_process(control: &Arc<Control>, agents: &Agents, token: Secret<String>) -> Client {
-    Client::in_process(formwork_server::local_router(control.clone(), agents.server_options()))
-        .with_bearer(Some(token))
+    let options = ServerOptions { monitor: telemetry::for_server(), ..agents.server_options() };
+    Client::in_process(formwork_server::local_router(control.clone(), options)).with_bearer(Some(token))
 }
 
 fn options(owner: OwnerId) -> ControlOptions {
-    ControlOptions { limits: formwork_formation::Limits::default(), engine: EngineOptions::new(owner) }
+    let engine = EngineOptions { monitor: telemetry::for_engine(), ..EngineOptions::new(owner) };
+    ControlOptions { limits: formwork_formation::Limits::default(), engine }
 }
 
 fn now_millis() -> i64 {

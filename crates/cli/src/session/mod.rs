@@ -12,6 +12,7 @@ pub(crate) mod log;
 pub(crate) mod plugins;
 mod recovery;
 mod stores;
+pub(crate) mod telemetry;
 
 pub(crate) use error::SessionError;
 pub(crate) use host::Host;
@@ -95,6 +96,7 @@ impl Session {
     }
 
     fn new(client: Client, place: Place, global: &Global) -> Self {
+        let client = client.with_traceparent(telemetry::traceparent());
         Self { client, place, progress: global.progress, interrupts: Cell::new(0) }
     }
 

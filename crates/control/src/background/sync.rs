@@ -7,7 +7,7 @@ use crate::access::stacks::{PLAN, stack_request};
 use crate::forma::reaped::ReapedTargets;
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, RESOURCES, SearchableRow};
-use crate::{Control, ControlError, DriftFound, Principal, ResourceDrift, access};
+use crate::{Control, ControlError, DriftChecks, DriftFound, Principal, ResourceDrift, access};
 use formwork_engine::{Reachability, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
@@ -316,6 +316,8 @@ impl Control {
         while let Some(one) = looks.next().await {
             all.add(one?);
         }
+        let Synchronized { as_left: unchanged, changed, gone, failed, .. } = all;
+        self.tally.add_checks(DriftChecks { unchanged, changed, gone, failed });
         for target in &scene.targets {
             let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
             let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();

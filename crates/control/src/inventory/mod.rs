@@ -6,9 +6,11 @@ mod formation_state;
 mod graph;
 mod lists;
 mod stats;
+mod vitals;
 
 pub use drift::{FormationDrift, ProjectDrift, StackDrift};
 pub use extract::{ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, TerraformObject};
 pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaNode};
 pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
 pub use stats::Stats;
+pub use vitals::Vitals;

@@ -1,12 +1,20 @@
-//! The server itself: whether it is there, and what its API is.
+//! The server itself: whether it is there and ready, its metrics, and what its API is.
 
 use super::{Answer, json};
 use crate::endpoint::Endpoint;
+use crate::failure::ApiFailure;
+use crate::guard::Caller;
 use crate::openapi::openapi_document_with;
 use crate::router::App;
 use axum::extract::State;
-use axum::http::{Method, StatusCode};
+use axum::http::{Method, StatusCode, header};
+use axum::response::IntoResponse as _;
 use axum::routing::get;
+use formwork_model::WireCode;
+use std::time::Duration;
+
+/// How long the store may take to answer the readiness probe.
+const PROBE: Duration = Duration::from_secs(2);
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let object = || serde_json::json!({ "type": "object" });
@@ -20,6 +28,24 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .tag("system")
             .answers(200, object())
             .open(),
+        Endpoint::new(
+            Method::GET,
+            "/ready",
+            "getReadiness",
+            "Whether the server can take requests",
+            get(ready),
+        )
+        .tag("system")
+        .answers(200, object())
+        .refuses(&[503])
+        .unversioned()
+        .open(),
+        Endpoint::new(Method::GET, "/metrics", "getMetrics", "Prometheus metrics", get(metrics))
+            .tag("system")
+            .permission("metrics:GetMetrics")
+            .answers(200, serde_json::json!({ "type": "string" }))
+            .refuses(&[401, 403, 404])
+            .unversioned(),
         Endpoint::new(Method::GET, "/openapi.json", "getOpenapi", "This document", get(document))
             .tag("system")
             .answers(200, object())
@@ -30,6 +56,30 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 /// Says nothing that a stranger could use.
 async fn health() -> Answer {
     json(StatusCode::OK, &serde_json::json!({ "status": "ok", "version": env!("CARGO_PKG_VERSION") }))
+}
+
+/// The cause of a failure is only logged, since anyone may ask.
+async fn ready(State(app): State<App>) -> Answer {
+    let reason = match tokio::time::timeout(PROBE, app.control.probe_store()).await {
+        _ if app.options.shutdown.is_triggered() => "The server is stopping",
+        Ok(Ok(())) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
+        Ok(Err(error)) => {
+            tracing::warn!(error = &error as &dyn std::error::Error, "not ready");
+            "The store cannot be read"
+        }
+        Err(_) => "The store did not respond in time",
+    };
+    Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, reason))
+}
+
+async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
+    let vitals = app.control.vitals(&principal).await?;
+    let Some(monitor) = &app.options.monitor else {
+        let message = "This process has no metrics: they need `formwork agent start`, built with the feature `telemetry`";
+        return Err(ApiFailure::new(WireCode::ResourceNotFound, message));
+    };
+    Ok(([(header::CONTENT_TYPE, "text/plain; version=0.0.4; charset=utf-8")], monitor.metrics(&vitals))
+        .into_response())
 }
 
 async fn document(State(app): State<App>) -> Answer {

@@ -94,7 +94,10 @@ impl World {
     }
 
     pub(crate) fn request(&self, method: &str, path: &str) -> axum::http::request::Builder {
-        let path = if path.starts_with("/health") || path == "/api" || path.starts_with("/api/") {
+        let path = if ["/health", "/ready", "/metrics"].iter().any(|own| path.starts_with(own))
+            || path == "/api"
+            || path.starts_with("/api/")
+        {
             path.to_owned()
         } else {
             format!("/api/v1{path}")

@@ -1,0 +1,95 @@
+//! The state of the whole instance, for its metrics and its readiness probe.
+
+use crate::access::actors::system_principal;
+use crate::access::authorise::{AccessRequest, forbidden};
+use crate::query::Query;
+use crate::{Census, Control, ControlError, DriftChecks, Principal, access};
+use formwork_engine::WaitsFor;
+use formwork_iam::Srn;
+use formwork_model::{Row, TARGET_TYPE};
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A census reads every row. Its result is used for this many times as long as it took, so that frequent scrapes of a
+/// large ledger cost a fixed share of the time.
+const CENSUS_REUSE: u32 = 50;
+const OLDEST_CENSUS: Duration = Duration::from_secs(300);
+
+/// The state of the instance at one moment. It names no project, stack or resource.
+#[derive(Clone, Debug, Default)]
+pub struct Vitals {
+    /// Operations that run in this process.
+    pub running: usize,
+    /// What each of their active steps waits for.
+    pub waiting: Vec<WaitsFor>,
+    /// Unfinished operations in the ledger, of any process.
+    pub unfinished: usize,
+    /// Those that no process holds a current lease for.
+    pub unattended: usize,
+    /// The age of the oldest of the unfinished ones.
+    pub oldest: Duration,
+    /// The resources in the ledger.
+    pub census: Census,
+    /// What this process's syncs found.
+    pub checks: DriftChecks,
+}
+
+impl Control {
+    /// Makes one small read of the store.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn probe_store(&self) -> Result<(), ControlError> {
+        self.reader.object(self.default_project.get().map_or("", |project| project.as_str())).await?;
+        Ok(())
+    }
+
+    /// The state of the instance. It covers all projects, so the permission is checked in the operator's own
+    /// project, the default one.
+    ///
+    /// # Errors
+    /// `FORBIDDEN`; faults of the store.
+    pub async fn vitals(&self, p: &Principal) -> Result<Vitals, ControlError> {
+        let project = self.default_project.get().ok_or_else(forbidden)?;
+        access::demand(p, &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")))?;
+        let census = self.census().await?;
+        let open = self.reader.open_operations().await?;
+        let (running, now) = (self.engine.running(), self.clock.now());
+        let ages = open.iter().filter_map(|it| Some(now.since(it.record.as_ref().ok()?.started_at)));
+        let holders = open.iter().map(|operation| operation.holder.as_ref());
+        Ok(Vitals {
+            running: running.len(),
+            waiting: running
+                .iter()
+                .flat_map(|handle| handle.waiting().into_iter().map(|step| step.on))
+                .collect(),
+            unfinished: open.len(),
+            unattended: holders.filter(|holder| holder.is_none_or(|it| it.expires_at <= now)).count(),
+            oldest: Duration::from_millis(ages.max().unwrap_or_default()),
+            census,
+            checks: self.tally.checks(),
+        })
+    }
+
+    async fn census(&self) -> Result<Census, ControlError> {
+        let mut last = self.tally.census.lock().await;
+        let began = Instant::now();
+        if let Some((census, _)) = last.filter(|(_, until)| began < *until) {
+            return Ok(census);
+        }
+        let mut census = Census::default();
+        for project in self.project_ids().await? {
+            let (p, reaped) = (system_principal("agent:metrics", &project), self.reaped(&project).await?);
+            let counts = |row: &&Row| row.type_name.as_str() != TARGET_TYPE && !reaped.hides(row);
+            for stack in self.looked_at(&p, &project, &Query::default()).await? {
+                let rows = self.reader.rows(&stack.id).await?;
+                for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {
+                    census.managed += 1;
+                    census.drifted += usize::from(object.drifted_since.is_some());
+                }
+            }
+        }
+        *last = Some((census, Instant::now() + (began.elapsed() * CENSUS_REUSE).min(OLDEST_CENSUS)));
+        Ok(census)
+    }
+}

@@ -1,0 +1,47 @@
+//! Counts that this process keeps for its metrics.
+
+use std::sync::{Mutex, PoisonError};
+use tokio::time::Instant;
+
+/// What the syncs of this process have found since it started, in objects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DriftChecks {
+    /// As they were applied.
+    pub unchanged: usize,
+    /// Changed out of band.
+    pub changed: usize,
+    /// Deleted out of band.
+    pub gone: usize,
+    /// Not readable.
+    pub failed: usize,
+}
+
+/// The resources of all projects.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Census {
+    /// Those that have an object.
+    pub managed: usize,
+    /// Those whose object differed when a sync last read it.
+    pub drifted: usize,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    checks: Mutex<DriftChecks>,
+    /// The last census, and until when it is used.
+    pub(crate) census: tokio::sync::Mutex<Option<(Census, Instant)>>,
+}
+
+impl Tally {
+    pub(crate) fn add_checks(&self, found: DriftChecks) {
+        let mut all = self.checks.lock().unwrap_or_else(PoisonError::into_inner);
+        all.unchanged += found.unchanged;
+        all.changed += found.changed;
+        all.gone += found.gone;
+        all.failed += found.failed;
+    }
+
+    pub(crate) fn checks(&self) -> DriftChecks {
+        *self.checks.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

@@ -1,0 +1,102 @@
+//! The OTLP exporter's HTTP client.
+
+use async_trait::async_trait;
+use formwork_config::Otlp;
+use formwork_http::{Client, Limits, Proxies, Roots, RootsError, Url, with_causes};
+use opentelemetry_http::{Bytes, HttpClient, HttpError, Request, Response};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+/// The time limit of an export, as the OTLP specification has it.
+const TIMEOUT: Duration = Duration::from_secs(10);
+/// The most bytes of a collector's response.
+const MAX_RESPONSE: usize = 1 << 20;
+
+/// Why traces cannot be sent at all.
+#[derive(Debug, thiserror::Error)]
+pub enum CollectorError {
+    /// The endpoint is no URL. It is not quoted, since it may hold a key.
+    #[error("the OTLP endpoint is not an `http://` or `https://` URL")]
+    Endpoint,
+    /// The certificate authorities cannot be read.
+    #[error(transparent)]
+    Authorities(#[from] RootsError),
+    /// The exporter rejects its settings.
+    #[error("the `OTEL_EXPORTER_OTLP_*` variables are invalid")]
+    Settings,
+}
+
+/// Reports each outage of the collector once.
+#[derive(Debug)]
+pub(crate) struct Outage {
+    is_known: AtomicBool,
+    warn: fn(&str),
+}
+
+impl Outage {
+    pub(crate) fn new(warn: fn(&str)) -> Self {
+        Self { is_known: AtomicBool::new(false), warn }
+    }
+
+    pub(crate) fn report(&self, reason: &str) {
+        if !self.is_known.swap(true, Ordering::Relaxed) {
+            (self.warn)(&format!("cannot send traces to the OTLP collector: {reason}"));
+        }
+    }
+}
+
+/// Sends the exporter's requests.
+#[derive(Debug)]
+pub(crate) struct Collector {
+    client: Client,
+    pub(crate) url: Url,
+    pub(crate) timeout: Duration,
+    outage: Arc<Outage>,
+}
+
+impl Collector {
+    pub(crate) fn new(otlp: &Otlp, proxies: Proxies, outage: Arc<Outage>) -> Result<Self, CollectorError> {
+        let url =
+            Url::parse(otlp.endpoint.expose()).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
+        let roots = otlp.certificate.as_deref().map(Roots::read_one).transpose()?.unwrap_or_default();
+        Ok(Self {
+            client: Client::new(proxies.except_loopback(), roots),
+            url: url.ok_or(CollectorError::Endpoint)?,
+            timeout: otlp.timeout.unwrap_or(TIMEOUT),
+            outage,
+        })
+    }
+
+    /// Blocks the exporter's own thread, which has no runtime. The process's runtime may be gone by the last export.
+    fn send(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let (head, body) = request.into_parts();
+        let request = formwork_http::Request {
+            method: head.method,
+            url: self.url.clone(),
+            headers: head.headers,
+            body,
+        };
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let limits = Limits { deadline: tokio::time::Instant::now() + self.timeout, max_body: MAX_RESPONSE };
+        let response = runtime.block_on(self.client.exchange(request, limits));
+        // A name lookup that hangs is not waited for.
+        runtime.shutdown_background();
+        Ok(response?)
+    }
+}
+
+#[async_trait]
+impl HttpClient for Collector {
+    async fn send_bytes(&self, request: Request<Bytes>) -> Result<Response<Bytes>, HttpError> {
+        let response = self.send(request);
+        match &response {
+            Ok(response) if response.status().is_success() => {
+                self.outage.is_known.store(false, Ordering::Relaxed)
+            }
+            Ok(response) => self.outage.report(&format!("it responded with {}", response.status())),
+            Err(error) => self.outage.report(&with_causes(&**error)),
+        }
+        response
+    }
+}
