@@ -34,6 +34,26 @@ pub struct InstalledPlugin {
     pub resource_types: Vec<String>,
 }
 
+/// The Pkl schema of an installed plugin, for a client that does not have the plugin.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(rename_all = "PascalCase")]
+#[non_exhaustive]
+pub struct PluginSchema {
+    /// The plugin's version.
+    pub version: String,
+    /// The first segment of its types.
+    pub namespace: String,
+    /// The configurations that its targets may have.
+    #[schema(value_type = Vec<Object>)]
+    pub target_configs: Vec<serde_json::Value>,
+    /// For a provider's plugin, its index: the digest of the files, and where the provider came from.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<Object>)]
+    pub index: Option<serde_json::Value>,
+    /// The contents of the files, by relative path. Empty if the request named their digest.
+    pub files: BTreeMap<String, String>,
+}
+
 /// The targets that are reaped now.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct TargetsReaped {

@@ -51,7 +51,7 @@ pub use formation::{
     DeleteResult, Formation, FormationResource, FormationStatus, OperationAccepted, ResourceStatus,
 };
 pub use formwork_http::Proxies;
-pub use inventory::{InstalledPlugin, Stats, TargetsReaped};
+pub use inventory::{InstalledPlugin, PluginSchema, Stats, TargetsReaped};
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
 pub use page::Page;

@@ -33,7 +33,7 @@ pub use endpoint::{EndpointInfo, Parameter, endpoints};
 pub use extension::{Admission, Call, Carried, Extension, Inner, Refusal, Reply, RouteSpec, dispatch};
 pub use monitor::{OpenRequest, RequestMonitor};
 pub use openapi::{openapi_document, openapi_document_with};
-pub use options::ServerOptions;
+pub use options::{SchemaSource, ServerOptions};
 pub use router::{local_router, router};
 pub use serve::{Exposure, ListenError, Listeners, run, serve};
 pub use shutdown::Shutdown;

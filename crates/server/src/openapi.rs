@@ -199,6 +199,7 @@ fn schemas() -> Map<String, Json> {
     add::<wire::TargetsReaped>(&mut all);
     add::<wire::Stats>(&mut all);
     add::<wire::InstalledPlugin>(&mut all);
+    add::<wire::PluginSchema>(&mut all);
     add::<wire::StackReconciled>(&mut all);
     add::<wire::FormaCommand>(&mut all);
     add::<wire::FormaAnswer>(&mut all);

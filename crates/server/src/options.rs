@@ -1,9 +1,19 @@
 //! The bounds of the edge.
 
 use crate::{Extension, RequestMonitor, RouteSpec, Shutdown};
+use formwork_api::PluginSchema;
 use ipnet::IpNet;
 use std::sync::Arc;
 use std::time::Duration;
+
+/// Reads the schemas of the installed plugins.
+pub trait SchemaSource: std::fmt::Debug + Send + Sync + 'static {
+    /// The schema of a plugin, if it has one; without its files if they have this digest. It may block.
+    ///
+    /// # Errors
+    /// The files cannot be read, or are too large.
+    fn read(&self, plugin: &str, digest: Option<&str>) -> std::io::Result<Option<PluginSchema>>;
+}
 
 /// How the server behaves. Every bound exists so that no client can take the server from the
 /// others.
@@ -37,6 +47,8 @@ pub struct ServerOptions {
     pub stream_lifetime: Duration,
     /// What records metrics and traces. Without one, there is no `/metrics`.
     pub monitor: Option<Arc<dyn RequestMonitor>>,
+    /// The schemas that clients can download.
+    pub schemas: Option<Arc<dyn SchemaSource>>,
     /// The proxies that are believed who their clients are; from any other address, what it says of
     /// others counts for nothing.
     pub trusted_proxies: Vec<IpNet>,
@@ -69,6 +81,7 @@ impl Default for ServerOptions {
             poll: Duration::from_secs(1),
             stream_lifetime: Duration::from_secs(3600),
             monitor: None,
+            schemas: None,
             trusted_proxies: Vec::new(),
             shutdown: Shutdown::new(),
             extension: None,

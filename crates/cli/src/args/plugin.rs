@@ -59,6 +59,9 @@ pub(crate) struct SchemaDiff {
 
 #[derive(Debug, Args)]
 pub(crate) struct PluginList {
+    /// List the plugins of the configured server instead of this machine's
+    #[arg(long)]
+    pub(crate) server: bool,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
@@ -115,6 +118,9 @@ pub(crate) struct PluginInfo {
     /// Show only the types whose names contain this text, such as `S3::Bucket` or `aws_s3_bucket`
     #[arg(long = "type", value_name = "TEXT")]
     pub(crate) type_pattern: Option<String>,
+    /// Show the plugin of the configured server instead of this machine's
+    #[arg(long)]
+    pub(crate) server: bool,
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,

@@ -19,6 +19,7 @@ mod graph;
 mod import;
 mod kubernetes;
 mod language;
+mod local_only;
 mod machine;
 mod nearby;
 mod parameter_warnings;
@@ -39,7 +40,7 @@ pub(crate) use error::CommandError;
 
 use crate::args::{Agent, Command, Commands, Invocation, Static, Status};
 use crate::exit::Exit;
-use crate::session::{Need, Session, telemetry};
+use crate::session::{Need, Session, remote, telemetry};
 use crate::ui::style;
 
 /// The format of the error document on stdout, if the command has machine output.
@@ -61,6 +62,8 @@ fn abort(error: &CommandError) -> ! {
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
     pkl::limits::choose(invocation.global.eval_limits);
+    remote::choose_profile(invocation.global.profile.as_deref());
+    local_only::note(&invocation.command);
     let format = *ERROR_FORMAT.get_or_init(|| machine::format(&invocation.command));
     let outcome = carried_out(invocation);
     if let (Err(error), Some(format)) = (&outcome, format) {

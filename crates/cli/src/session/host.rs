@@ -5,6 +5,7 @@ use super::background::keep_up;
 use super::interrupt::StopRequest;
 use super::lock::{DataLock, Holder};
 use super::recovery::Awaited;
+use super::schema_source::InstalledSchemas;
 use super::{Need, SessionError, log, plugins, stores, telemetry};
 use crate::ui::say;
 use formwork_api::Client;
@@ -123,7 +124,7 @@ impl Host {
             let exposure = if control.has_users().await? { Exposure::Network } else { Exposure::Loopback };
             listeners.tcp_with(address, exposure, tls).await?;
         }
-        let server = Mutex::new(Some(Serving::start(&control, &agents, listeners, settings)));
+        let server = Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings)));
         let client = in_process(&control, &agents, token.clone());
         Ok(Some(Self { control, agents, client, token, server, plugins, lock: Some(lock) }))
     }
@@ -263,11 +264,18 @@ impl Host {
 }
 
 impl Serving {
-    fn start(control: &Arc<Control>, agents: &Agents, listeners: Listeners, settings: &Settings) -> Self {
+    fn start(
+        control: &Arc<Control>,
+        agents: &Agents,
+        plugins: &Arc<Plugins>,
+        listeners: Listeners,
+        settings: &Settings,
+    ) -> Self {
         let shutdown = Shutdown::new();
         let options = ServerOptions {
             shutdown: shutdown.clone(),
             monitor: telemetry::for_server(),
+            schemas: Some(Arc::new(InstalledSchemas(Arc::clone(plugins)))),
             trusted_proxies: settings.trusted_proxies.clone(),
             ..agents.server_options()
         };

@@ -11,6 +11,8 @@ mod lock;
 pub(crate) mod log;
 pub(crate) mod plugins;
 mod recovery;
+pub(crate) mod remote;
+mod schema_source;
 mod stores;
 pub(crate) mod telemetry;
 
@@ -21,9 +23,9 @@ pub(crate) use lock::{Holder, current};
 
 use crate::args::{self, Global};
 use crate::exit::Exit;
-use formwork_api::{Client, ServerUrl};
+use formwork_api::Client;
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
-use formwork_http::{Proxies, Roots};
+use formwork_http::Proxies;
 use interrupt::Interrupts;
 use locator::{Requests, Site};
 use std::cell::Cell;
@@ -80,10 +82,7 @@ impl Session {
         let request = ConnectionRequest { profile: global.profile.as_deref() };
         let token = match Connection::resolve(request, &environment, &profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
-                let url: ServerUrl = base_url.parse().map_err(SessionError::Endpoint)?;
-                let roots = ca_cert.as_deref().map(Roots::read_one).transpose();
-                let roots = roots.map_err(SessionError::Authorities)?.unwrap_or_default();
-                let client = Client::remote_trusting(&url, proxies(&environment), roots).with_bearer(token);
+                let client = remote::Remote::new(&base_url, token, ca_cert.as_deref(), &environment)?.client;
                 return Ok(Self::new(client, Place::Elsewhere, global));
             }
             Connection::Local { token } => token,

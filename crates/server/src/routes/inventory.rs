@@ -2,7 +2,8 @@
 
 use super::formae::{PROJECT, QUERY, asked};
 use super::{Answer, Id, json};
-use crate::endpoint::Endpoint;
+use crate::endpoint::{Endpoint, Parameter};
+use crate::failure::ApiFailure;
 use crate::guard::Caller;
 use crate::openapi::{list_of, reference};
 use crate::query::Query;
@@ -12,7 +13,11 @@ use axum::http::{Method, StatusCode};
 use axum::routing::get;
 use formwork_api as wire;
 use formwork_control as control;
+use formwork_model::WireCode;
 use std::collections::BTreeMap;
+
+const DIGEST: Parameter =
+    Parameter { name: "digest", kind: "string", doc: "Leave the files out if they have this digest." };
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let route = |path, id: &str, summary: &str, handler| {
@@ -69,6 +74,10 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .refuses(&[400, 401]),
         route("/plugins/{name}", "getPlugin", "Get an installed plugin", get(plugin))
             .answers(200, reference("InstalledPlugin"))
+            .refuses(&[400, 401, 404]),
+        route("/plugins/{name}/schema", "getPluginSchema", "Get a plugin's Pkl schema", get(plugin_schema))
+            .query([DIGEST])
+            .answers(200, reference("PluginSchema"))
             .refuses(&[400, 401, 404]),
     ]
 }
@@ -164,6 +173,28 @@ async fn plugins(State(app): State<App>, Caller(_): Caller) -> Answer {
 
 async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Answer {
     json(StatusCode::OK, &plugin_view(&app.control.plugin(&name)?))
+}
+
+async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> Answer {
+    let name = app.control.plugin(&name)?.name;
+    let (source, digest) = (app.options.schemas.clone(), query.text(DIGEST.name).map(str::to_owned));
+    let answer = tokio::task::spawn_blocking(move || {
+        match source.map_or(Ok(None), |source| source.read(&name, digest.as_deref())) {
+            Ok(Some(schema)) => json(StatusCode::OK, &schema),
+            Ok(None) => {
+                Err(ApiFailure::new(WireCode::ResourceNotFound, format!("Plugin '{name}' has no schema.")))
+            }
+            Err(error) => {
+                tracing::error!(
+                    plugin = name,
+                    error = &error as &dyn std::error::Error,
+                    "cannot read a schema"
+                );
+                Err(ApiFailure::internal("a schema cannot be read"))
+            }
+        }
+    });
+    answer.await.unwrap_or_else(|_| Err(ApiFailure::internal("the handler panicked")))
 }
 
 fn plugin_view(plugin: &control::InstalledPlugin) -> wire::InstalledPlugin {

@@ -53,14 +53,21 @@ pub(super) async fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
 }
 
 fn print_list(plugins: &[Plugin], arguments: &PluginList) -> Result<Exit, CommandError> {
-    let summaries: Vec<Json> = plugins.iter().map(summary).collect();
+    let columns = ["name", "version", "namespace", "types", "state", "source"];
+    print_summaries(plugins.iter().map(summary).collect(), &columns, arguments)
+}
+
+pub(super) fn print_summaries(
+    summaries: Vec<Json>,
+    columns: &[&str],
+    arguments: &PluginList,
+) -> Result<Exit, CommandError> {
     if arguments.json || arguments.output.output_consumer == Consumer::Machine {
         let format = if arguments.json { Machine::Json } else { arguments.output.output_schema };
         crate::commands::forma::print(&Json::from(summaries), format)?;
         return Ok(Exit::Done);
     }
-    let columns = ["name", "version", "namespace", "types", "state", "source"];
-    json::print_text(&table::of_items(&columns, &summaries, "no plugins are installed"))?;
+    json::print_text(&table::of_items(columns, &summaries, "no plugins are installed"))?;
     Ok(Exit::Done)
 }
 
@@ -105,7 +112,7 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
 }
 
 /// A name's letters and digits in lower case, so that `aws_s3_bucket` is found in `TFAWS::S3::Bucket`.
-fn squeezed(name: &str) -> String {
+pub(super) fn squeezed(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 

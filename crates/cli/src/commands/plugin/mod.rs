@@ -5,6 +5,7 @@ mod error;
 mod init;
 mod install;
 mod installed;
+mod on_server;
 mod test;
 mod verify;
 
@@ -18,6 +19,8 @@ use crate::exit::Exit;
 
 pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
     match command {
+        Command::List(arguments) if arguments.server => on_server::list(&arguments),
+        Command::Info(arguments) if arguments.server => on_server::info(&arguments),
         Command::List(arguments) => installed::list(&arguments).await,
         Command::Info(arguments) => installed::info(&arguments).await,
         Command::Install(arguments) => install::install(&arguments).await,

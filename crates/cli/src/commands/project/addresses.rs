@@ -1,7 +1,7 @@
 //! The package URIs of Formwork's own schemas. They are names only: nothing is ever downloaded from them.
 
-use super::SchemaError;
 use super::schemas::{self, FORMAE};
+use super::{Lock, SchemaError};
 use formwork_plugin_host::InstalledSchema;
 use pkl_project::{Client, Declared, FetchError, PackageId, Project};
 use std::sync::Arc;
@@ -39,7 +39,7 @@ pub(crate) fn installed_for(declared: &Declared) -> Result<Option<InstalledSchem
         Declared::Remote(uri) if is_own_plugin(&uri.id) => uri.id.name(),
         _ => return Ok(None),
     };
-    let schema = schemas::installed(&[name.to_owned()].into())?.pop();
+    let schema = schemas::available(&[name.to_owned()].into(), &Lock::default(), None)?.pop();
     let missing = || SchemaError::NotInstalled { name: name.to_owned(), locked: None };
     schema.ok_or_else(missing).map(Some)
 }

@@ -34,6 +34,12 @@ pub(crate) enum SchemaError {
     /// The plugins of this machine cannot be listed.
     #[error(transparent)]
     Lookup(Box<SessionError>),
+    /// The plugin is not on this machine, and the server cannot be asked for its schema.
+    #[error("the plugin `{name}` is not installed here, and its schema cannot be downloaded from the server")]
+    Server { name: String, source: Box<formwork_api::ClientError> },
+    /// The server's schema has a path that leads elsewhere, or an index that cannot be read.
+    #[error("the server's schema of the plugin `{name}` is malformed")]
+    Malformed { name: String },
     /// A file cannot be read.
     #[error("cannot read `{}`", path.display())]
     Read { path: PathBuf, source: io::Error },
@@ -72,6 +78,8 @@ impl SchemaError {
                 Some("correct it, or run `formwork init --upgrade` to write a new one")
             }
             Self::NotADirectory { .. } => Some("remove it, and run `formwork init`"),
+            Self::Server { .. } => Some("check the connection with `formwork plugin list --server`"),
+            Self::Malformed { .. } => Some("use the same version of Formwork as the server"),
             Self::Lookup(_) | Self::Read { .. } | Self::Write { .. } => None,
         }
     }

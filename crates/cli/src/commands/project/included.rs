@@ -1,11 +1,14 @@
 //! The plugins that `--include` selects.
 
+use super::served;
 use crate::commands::CommandError;
 use crate::commands::plugin::PluginError;
+use formwork_api::PluginSchema;
 use formwork_forma::extract::ConfigDescriptor;
 use formwork_model::Suggest;
 use formwork_plugin_host::Plugin;
 use pkl_project::PROJECT_FILE;
+use serde::Deserialize as _;
 use std::fs;
 
 /// The path of a plugin's schema in its directory.
@@ -32,7 +35,7 @@ pub(super) fn all(installed: &[Plugin]) -> Vec<Included> {
         .collect()
 }
 
-/// The plugins with these names or namespaces, each once.
+/// The plugins with these names or namespaces, each once. The server is asked for those that this machine lacks.
 ///
 /// # Errors
 /// One is not installed, or its schema has no `PklProject`.
@@ -42,13 +45,17 @@ pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Includ
         // formae names a plugin by its namespace here.
         let by_namespace = || installed.iter().find(|plugin| plugin.namespace.eq_ignore_ascii_case(name));
         let plugin = installed.iter().find(|plugin| plugin.name == *name).or_else(by_namespace);
-        let plugin = plugin.ok_or_else(|| {
+        let found = if let Some(plugin) = plugin {
+            schema_of(plugin)?
+        } else if let Some(schema) = served::download(&name.to_ascii_lowercase(), None)? {
+            of_server(name.to_ascii_lowercase(), &schema)
+        } else {
             let known = installed.iter().map(|plugin| plugin.name.as_str());
             let near = Suggest::default().nearest(name, known).map(str::to_owned);
-            PluginError::Unknown { name: name.clone(), near }
-        })?;
-        if !included.iter().any(|known| known.name == plugin.name) {
-            included.push(schema_of(plugin)?);
+            return Err(PluginError::Unknown { name: name.clone(), near }.into());
+        };
+        if !included.iter().any(|known| known.name == found.name) {
+            included.push(found);
         }
     }
     Ok(included)
@@ -64,21 +71,44 @@ fn schema_of(plugin: &Plugin) -> Result<Included, CommandError> {
     let mut modules = Vec::new();
     for entry in fs::read_dir(&directory).map_err(unread)? {
         let name = entry.map_err(unread)?.file_name();
-        let module = name.to_str().and_then(|name| name.strip_suffix(".pkl")).filter(|name| is_word(name));
-        modules.extend(module.map(str::to_owned));
+        modules.extend(name.to_str().and_then(module_of));
     }
     modules.sort();
     let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
-    let has_module = |config: &&ConfigDescriptor| {
-        config.module.strip_suffix(".pkl").is_some_and(|module| modules.iter().any(|known| known == module))
-    };
-    let mut config = plugin.target_configs().iter().find(has_module).cloned();
+    let mut config = config_in(plugin.target_configs(), &modules);
     // In a generated schema, each version's main module has the configuration too, and is all that a forma needs.
     if let Some((newest, config)) = plugin.newest_generated_version().zip(config.as_mut()) {
         config.module = format!("{newest}/{name}");
         modules = vec![config.module.clone()];
     }
     Ok(Included { name, namespace, modules, is_provider: plugin.indexed_names().is_some(), config })
+}
+
+fn of_server(name: String, schema: &PluginSchema) -> Included {
+    let modules: Vec<String> = schema.files.keys().filter_map(|path| module_of(path)).collect();
+    let configs: Vec<_> =
+        schema.target_configs.iter().filter_map(|it| ConfigDescriptor::deserialize(it).ok()).collect();
+    let config = config_in(&configs, &modules);
+    Included {
+        name,
+        namespace: schema.namespace.clone(),
+        modules,
+        is_provider: schema.index.is_some(),
+        config,
+    }
+}
+
+/// The name of the module in a file at the root of a schema.
+fn module_of(file: &str) -> Option<String> {
+    file.strip_suffix(".pkl").filter(|name| is_word(name)).map(str::to_owned)
+}
+
+/// The first configuration that one of these modules declares.
+fn config_in(configs: &[ConfigDescriptor], modules: &[String]) -> Option<ConfigDescriptor> {
+    configs
+        .iter()
+        .find(|config| module_of(&config.module).is_some_and(|module| modules.contains(&module)))
+        .cloned()
 }
 
 fn is_word(name: &str) -> bool {

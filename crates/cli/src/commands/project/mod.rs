@@ -8,6 +8,7 @@ mod lock;
 #[cfg(feature = "terraform")]
 mod providers;
 pub(super) mod schemas;
+mod served;
 mod starter;
 
 pub(crate) use error::SchemaError;
@@ -198,9 +199,10 @@ fn update(
         Err(SchemaError::InvalidLock { .. }) if upgrade => None,
         read => read?,
     };
-    let (installed, unlocked) = (schemas::installed(&names)?, Lock::default());
-    let wanted = old.clone().unwrap_or_default().with(pinned);
-    let selected = schemas::select(directory, &names, if upgrade { &unlocked } else { &wanted }, &installed)?;
+    let (wanted, unlocked) = (old.clone().unwrap_or_default().with(pinned), Lock::default());
+    let required = if upgrade { &unlocked } else { &wanted };
+    let available = schemas::available(&names, required, None)?;
+    let selected = schemas::select(directory, &names, required, &available)?;
     schemas::distrust(directory, &selected);
     schemas::copy(directory, &selected)?;
     if text != before {

@@ -3,7 +3,7 @@
 //! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
 
 use super::lock::{self, Lock, Provenance};
-use super::{SchemaError, addresses, definition};
+use super::{SchemaError, addresses, definition, served};
 use crate::session::{SessionError, plugins};
 use formwork_config::{DataDir, Environment};
 use formwork_forma::package;
@@ -48,7 +48,7 @@ pub(crate) fn restore(root: &Path) -> Result<(), SchemaError> {
         return Ok(());
     }
     let lock = Lock::read(root)?.unwrap_or_default();
-    copy(root, &select(root, &names, &lock, &installed(&names)?)?)
+    copy(root, &select(root, &names, &lock, &available(&names, &lock, Some(root))?)?)
 }
 
 /// Whether the project in `root` has a copy of `@formae` that Formwork maintains.
@@ -56,11 +56,44 @@ pub(crate) fn has_copies(root: &Path) -> bool {
     root.join(DIRECTORY).join(FORMAE).is_dir()
 }
 
-/// The schemas of this machine's plugins with these names.
+/// The schemas with these names: this machine's, and the server's where this machine lacks the plugin or its locked
+/// version. Files of which the project in `restoring` has a current copy are not downloaded.
 ///
 /// # Errors
-/// The data directory cannot be located, or its `plugins.json` is invalid.
-pub(super) fn installed(names: &BTreeSet<String>) -> Result<Vec<InstalledSchema>, SchemaError> {
+/// The data directory cannot be located, its `plugins.json` is invalid, or the server cannot be asked.
+pub(super) fn available(
+    names: &BTreeSet<String>,
+    lock: &Lock,
+    restoring: Option<&Path>,
+) -> Result<Vec<InstalledSchema>, SchemaError> {
+    let is_admitted = |schema: &InstalledSchema| {
+        let provenance = schema.index.as_ref().and_then(Provenance::of);
+        lock.entry(&schema.name).is_none_or(|entry| entry.admits(&schema.version, provenance.as_ref()))
+    };
+    let mut schemas = installed(names)?;
+    for name in names.iter().filter(|name| *name != FORMAE) {
+        let own = schemas.iter().position(|schema| schema.name == *name);
+        if own.is_some_and(|own| is_admitted(&schemas[own])) {
+            continue;
+        }
+        let digest = restoring.and_then(|root| copied_digest(root, name));
+        let downloaded = match served::download(name, digest.as_deref()) {
+            Ok(Some(downloaded)) => downloaded,
+            Err(error) if own.is_none() => return Err(error),
+            // The mismatch of this machine's version is the better message.
+            _ => continue,
+        };
+        let theirs = served::unpack(name, &downloaded)?;
+        match own {
+            Some(own) if is_admitted(&theirs) => schemas[own] = theirs,
+            Some(_) => {}
+            None => schemas.push(theirs),
+        }
+    }
+    Ok(schemas)
+}
+
+fn installed(names: &BTreeSet<String>) -> Result<Vec<InstalledSchema>, SchemaError> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config);
     let found = data_dir.and_then(|data_dir| plugins::installed_schemas(&data_dir, &names));
@@ -112,13 +145,21 @@ pub(super) fn distrust(root: &Path, schemas: &[&InstalledSchema]) {
 
 /// Whether an indexed schema was copied completely. It may have thousands of files, which are not compared each time.
 fn is_current(root: &Path, schema: &InstalledSchema) -> bool {
-    let copy = root.join(DIRECTORY).join(&schema.name);
+    schema
+        .index
+        .as_ref()
+        .is_some_and(|index| copied_digest(root, &schema.name).as_ref() == Some(&index.digest))
+}
+
+/// The digest of a complete copy of an indexed schema.
+fn copied_digest(root: &Path, name: &str) -> Option<String> {
+    let copy = root.join(DIRECTORY).join(name);
     let is_directory = |path: &Path| path.symlink_metadata().is_ok_and(|found| found.is_dir());
-    schema.index.as_ref().is_some_and(|index| {
-        [&root.join(DIRECTORY), &copy].into_iter().all(|path| is_directory(path))
-            && copy.join(DIGEST_FILE).is_file()
-            && fs::read(copy.join(DIGEST_FILE)).is_ok_and(|found| found == index.digest.as_bytes())
-    })
+    let is_own =
+        |path: &Path| path.symlink_metadata().is_ok_and(|found| found.is_file() && found.len() <= 256);
+    let file = copy.join(DIGEST_FILE);
+    (is_directory(&root.join(DIRECTORY)) && is_directory(&copy) && is_own(&file))
+        .then(|| fs::read_to_string(file).ok())?
 }
 
 /// Makes the directory hold exactly `@formae` and these schemas. Files that are up to date are not written.

@@ -1,0 +1,19 @@
+//! The commands that act on this machine even when a server is configured, and could be taken to act on the server.
+
+use crate::args::{Agent, Command, Plugin, Provider, Static};
+use crate::session::remote::note_local;
+
+/// Says so before such a command runs.
+pub(super) fn note(command: &Command) {
+    let Command::Static(command) = command else { return };
+    note_local(match command {
+        Static::Plugin(Plugin::List(list)) if !list.server => "for its plugins, pass `--server`",
+        Static::Plugin(Plugin::Info(info)) if !info.server => "for its plugin, pass `--server`",
+        Static::Provider(Provider::List(_)) => "for its plugins, run `formwork plugin list --server`",
+        Static::Plugin(Plugin::Install(_) | Plugin::Uninstall(_)) | Static::Provider(_) => {
+            "to change its plugins, run the command there and restart it"
+        }
+        Static::Agent(Agent::Status(_) | Agent::Stop) => "its `/ready` route shows whether it is running",
+        _ => return,
+    });
+}

@@ -1,0 +1,84 @@
+//! The configured server, for commands that open no session but may need one of its plugins.
+
+use super::{SessionError, proxies, telemetry};
+use formwork_api::{Client, ClientError, HttpMethod, ServerUrl, TransportError};
+use formwork_config::{Connection, ConnectionRequest, Environment, Profiles};
+use formwork_http::Roots;
+use formwork_model::Secret;
+use serde::de::DeserializeOwned;
+use std::path::Path;
+use std::sync::OnceLock;
+
+/// The `--profile` of this process. Schemas are needed deep inside Pkl's host, far from the arguments.
+static PROFILE: OnceLock<String> = OnceLock::new();
+
+pub(crate) fn choose_profile(profile: Option<&str>) {
+    if let Some(profile) = profile {
+        let _ = PROFILE.set(profile.to_owned());
+    }
+}
+
+/// A server that somebody else runs.
+pub(crate) struct Remote {
+    pub(crate) url: ServerUrl,
+    pub(super) client: Client,
+}
+
+impl Remote {
+    pub(super) fn new(
+        url: &str,
+        token: Option<Secret<String>>,
+        ca_cert: Option<&Path>,
+        environment: &Environment,
+    ) -> Result<Self, SessionError> {
+        let url: ServerUrl = url.parse()?;
+        let roots = ca_cert.map(Roots::read_one).transpose()?.unwrap_or_default();
+        let client = Client::remote_trusting(&url, proxies(environment), roots).with_bearer(token);
+        Ok(Self { url, client: client.with_traceparent(telemetry::traceparent()) })
+    }
+
+    /// The server that the variables or the profile name, if any. Nothing is sent yet.
+    ///
+    /// # Errors
+    /// The configuration cannot be used.
+    pub(crate) fn configured() -> Result<Option<Self>, SessionError> {
+        let environment = Environment::from_process();
+        let request = ConnectionRequest { profile: PROFILE.get().map(String::as_str) };
+        match Connection::resolve(request, &environment, &Profiles::read(&environment)?)? {
+            Connection::Local { .. } => Ok(None),
+            Connection::Remote { base_url, token, ca_cert } => {
+                Self::new(&base_url, token, ca_cert.as_deref(), &environment).map(Some)
+            }
+        }
+    }
+
+    /// Reads a route. It blocks on a thread of its own, so it works both inside and outside a runtime.
+    ///
+    /// # Errors
+    /// [`ClientError`].
+    pub(crate) fn get<T: DeserializeOwned>(
+        &self,
+        path: &str,
+        query: &[(&str, &str)],
+    ) -> Result<T, ClientError> {
+        let ask = || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            let runtime = runtime
+                .map_err(|source| TransportError::Connect { endpoint: self.url.to_string(), source })?;
+            runtime.block_on(self.client.request(HttpMethod::Get, path, query, None))
+        };
+        let answer = std::thread::scope(|scope| scope.spawn(ask).join());
+        let answer = answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
+        let unexpected = |source| TransportError::Unexpected { status: answer.status, source: Some(source) };
+        Ok(serde_json::from_value(answer.body.unwrap_or_default()).map_err(unexpected)?)
+    }
+}
+
+/// If a server is configured, says that the command acts on this machine all the same.
+pub(crate) fn note_local(advice: &str) {
+    if let Ok(Some(Remote { url, .. })) = Remote::configured() {
+        crate::ui::say(format_args!(
+            "note: this command acts on this machine, not on the server `{url}`; {advice}"
+        ));
+    }
+}

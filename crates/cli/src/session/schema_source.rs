@@ -1,0 +1,87 @@
+//! Gives the schemas of this machine's plugins to clients that lack the plugins.
+
+use formwork_api::PluginSchema;
+use formwork_plugin_host::{PluginIndex, Plugins};
+use formwork_server::SchemaSource;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::sync::Arc;
+use std::{fmt, fs, io};
+
+/// The most bytes of a schema's files together.
+const MAX_SCHEMA: u64 = 128 << 20;
+
+pub(super) struct InstalledSchemas(pub(super) Arc<Plugins>);
+
+impl fmt::Debug for InstalledSchemas {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str("InstalledSchemas")
+    }
+}
+
+impl SchemaSource for InstalledSchemas {
+    fn read(&self, name: &str, digest: Option<&str>) -> io::Result<Option<PluginSchema>> {
+        let plugin = self.0.all().iter().find(|plugin| plugin.name == name);
+        let Some((plugin, directory)) = plugin.and_then(|it| Some((it, it.files()?))) else {
+            return Ok(None);
+        };
+        let root = directory.join("schema/pkl");
+        if !root.join(pkl_project::PROJECT_FILE).is_file() {
+            return Ok(None);
+        }
+        let mut schema = PluginSchema::default();
+        (schema.version, schema.namespace) = (plugin.version.clone(), plugin.namespace.clone());
+        schema.target_configs = plugin.target_configs().iter().map(|config| json!(config)).collect();
+        let index = PluginIndex::read(&directory).map_err(|error| io::Error::other(error.to_string()))?;
+        if index.as_ref().is_none_or(|index| Some(index.digest.as_str()) != digest) {
+            schema.files = texts(&root, MAX_SCHEMA)?;
+        }
+        schema.index = index.map(|index| json!(index));
+        Ok(Some(schema))
+    }
+}
+
+/// The UTF-8 files below a directory. Links and hidden files are left out: they may be or lead to something else.
+fn texts(root: &Path, limit: u64) -> io::Result<BTreeMap<String, String>> {
+    let (mut files, mut size, mut pending) = (BTreeMap::new(), 0, vec![String::new()]);
+    while let Some(within) = pending.pop() {
+        for entry in fs::read_dir(root.join(&within))? {
+            let entry = entry?;
+            let Some(name) = entry.file_name().into_string().ok().filter(|name| !name.starts_with('.'))
+            else {
+                continue;
+            };
+            let found = entry.metadata()?;
+            if found.is_dir() {
+                pending.push(format!("{within}{name}/"));
+            } else if found.is_file() {
+                size += found.len();
+                if size > limit {
+                    return Err(io::Error::other(format!("the schema is larger than {limit} bytes")));
+                }
+                let text = String::from_utf8(fs::read(entry.path())?).ok();
+                files.extend(text.map(|text| (format!("{within}{name}"), text)));
+            }
+        }
+    }
+    Ok(files)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_schemas_own_files_are_read() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let root = directory.path().join("schema");
+        fs::create_dir_all(root.join("v1")).expect("created");
+        for path in ["schema/a.pkl", "schema/v1/b.pkl", "schema/.env", "key"] {
+            fs::write(directory.path().join(path), "12345").expect("written");
+        }
+        std::os::unix::fs::symlink("../key", root.join("link.pkl")).expect("linked");
+        assert_eq!(Vec::from_iter(texts(&root, 10).expect("read").into_keys()), ["a.pkl", "v1/b.pkl"]);
+        assert!(texts(&root, 9).is_err());
+    }
+}
