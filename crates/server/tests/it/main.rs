@@ -21,6 +21,7 @@ mod openapi;
 mod owners;
 mod people;
 mod pitfalls;
+mod probes;
 mod projects;
 mod purge;
 mod random;

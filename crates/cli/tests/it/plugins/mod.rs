@@ -30,12 +30,12 @@ mod patches;
 mod plan_files;
 mod plan_text;
 mod policies;
-mod processes;
+pub(crate) mod processes;
 mod projects;
 #[cfg(feature = "terraform")]
 mod providers;
-mod reach;
-mod real;
+pub(crate) mod reach;
+pub(crate) mod real;
 mod round_trips;
 mod safeguards;
 mod secrets;

@@ -1,10 +1,54 @@
 //! The agent as a team's service: TLS, remote commands, metrics and traces.
 
+mod metrics;
+mod remote;
 mod tls;
+mod traces;
 
 use crate::common::{Agent, Home, Ran, finish, wait_for};
+use crate::plugins::reach::World;
+use formwork_model::OperationErrorCode;
+use formwork_plugin_fake_cloud::{Outcome, Rule, Script, Told};
 use std::fs;
 use std::process::{Command, Stdio};
+
+const PASSWORD: &str = "Zq8PaSsWoRdCaNaRy4mT";
+const TOKEN: &str = "Xw3ToKeNcAnArY7kLp2V";
+
+/// Writes `main.pkl`: resources of the fake cloud with these labels, each with a secret.
+fn declare(world: &World, labels: &[&str]) {
+    let resource = |label: &&str| {
+        format!(
+            "new generic.Resource {{ label = \"{label}\"; name = \"{label}\"; value = \"v\"; password = \"{PASSWORD}\" }}"
+        )
+    };
+    let resources = labels.iter().map(resource).collect::<Vec<_>>().join("\n");
+    let directory = world.directory("a").display().to_string();
+    let forma = format!(
+        r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "generic.pkl"
+import "target.pkl" as cloud
+forma {{
+  new formae.Stack {{ label = "net" }}
+  new formae.Target {{
+    label = "here"
+    config = new cloud.Config {{ directory = "{directory}"; token = formae.value("{TOKEN}").opaque }}
+  }}
+  {resources}
+}}
+"#
+    );
+    world.home.write("main.pkl", forma);
+}
+
+/// Makes the fake cloud reject the next call for a label, with a message that quotes its secret.
+fn reject_once(world: &World, label: &str, code: OperationErrorCode) {
+    let outcome = Outcome::Refuse(Told { code, message: "no: {password}".to_owned() });
+    let rule =
+        Rule { id: label.to_owned(), label: Some(label.to_owned()), times: 1, outcome, ..Rule::default() };
+    world.cloud("a").script(&Script { rules: vec![rule], ..Script::default() }).expect("written");
+}
 
 /// An agent that listens on a port of its own.
 struct Server {

@@ -1,0 +1,138 @@
+//! Traces, as an OTLP receiver of the test's own gets them.
+
+use super::{PASSWORD, Server, TOKEN, declare, reject_once};
+use crate::common::{Home, canary, wait_for};
+use crate::plugins::reach::World;
+use formwork_model::OperationErrorCode;
+use formwork_secret::hex;
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
+use opentelemetry_proto::tonic::trace::v1::Span;
+use prost::Message as _;
+use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::{Arc, Mutex};
+
+const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
+const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
+const PARENT: &str = "00f067aa0ba902b7";
+
+/// The head and the body of each export.
+type Exports = Mutex<Vec<(String, Vec<u8>)>>;
+
+struct Receiver {
+    url: String,
+    exports: Arc<Exports>,
+}
+
+impl Receiver {
+    fn start() -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+        let url = format!("http://{}", listener.local_addr().expect("an address"));
+        let exports = Arc::<Exports>::default();
+        let kept = Arc::clone(&exports);
+        std::thread::spawn(move || {
+            listener.incoming().flatten().for_each(|stream| drop(receive(&stream, &kept)))
+        });
+        Self { url, exports }
+    }
+
+    fn variables(&self) -> [(&str, &str); 4] {
+        [
+            (ENDPOINT, &self.url),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "x-team=infra"),
+            ("OTEL_EXPORTER_OTLP_TIMEOUT", "200000"),
+            ("OTEL_BSP_SCHEDULE_DELAY", "50"),
+        ]
+    }
+
+    fn spans(&self) -> Vec<Span> {
+        let mut spans = Vec::new();
+        for (head, body) in self.exports.lock().expect("not poisoned").iter() {
+            assert!(head.starts_with("POST /v1/traces ") && head.contains("x-team: infra"), "{head}");
+            assert_eq!(canary::found(&[PASSWORD, TOKEN], body), [""; 0]);
+            let export = ExportTraceServiceRequest::decode(&body[..]).expect("OTLP");
+            spans.extend(
+                export.resource_spans.into_iter().flat_map(|it| it.scope_spans).flat_map(|it| it.spans),
+            );
+        }
+        spans
+    }
+}
+
+fn receive(mut stream: &TcpStream, exports: &Exports) -> io::Result<()> {
+    let (mut reader, mut head) = (BufReader::new(stream), String::new());
+    while reader.read_line(&mut head)? > 2 {}
+    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
+    let mut body = vec![0; length.ok_or(io::ErrorKind::UnexpectedEof)?];
+    reader.read_exact(&mut body)?;
+    exports.lock().expect("not poisoned").push((head, body));
+    stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+}
+
+/// The names from the root down to a span; `None` unless they lead to the caller's span.
+fn path(spans: &[Span], span: &Span) -> Option<String> {
+    if hex(&span.parent_span_id) == PARENT {
+        return Some(span.name.clone());
+    }
+    let parent = spans.iter().find(|it| it.span_id == span.parent_span_id)?;
+    Some(format!("{} > {}", path(spans, parent)?, span.name))
+}
+
+/// Applies two resources, of which one fails, and checks the trace.
+fn assert_one_trace(world: &World, receiver: &Receiver, more: &[(&str, &str)]) {
+    declare(world, &["good", "bad"]);
+    reject_once(world, "bad", OperationErrorCode::InvalidRequest);
+    let parent = format!("00-{TRACE}-{PARENT}-01");
+    let variables = [&receiver.variables()[..], &[("TRACEPARENT", parent.as_str())], more].concat();
+    world.home.run_with(&["apply", "--yes", "--on-failure", "keep"], &variables).exits(1);
+    let call =
+        "formwork apply > POST /api/v1/commands > operation > create FAKE::Test::Resource > FAKE/create";
+    let mut spans = Vec::new();
+    wait_for("a connected trace", || {
+        spans = receiver.spans();
+        spans.iter().all(|span| path(&spans, span).is_some())
+            && spans.iter().any(|span| span.name == "operation")
+    });
+    assert!(spans.iter().all(|span| hex(&span.trace_id) == TRACE), "{spans:#?}");
+    let calls = spans.iter().filter(|span| path(&spans, span).as_deref() == Some(call));
+    let mut failed: Vec<bool> =
+        calls.map(|span| span.status.as_ref().is_some_and(|it| it.code == 2)).collect();
+    failed.sort_unstable();
+    assert_eq!(
+        failed,
+        [false, true],
+        "{:#?}",
+        spans.iter().map(|span| path(&spans, span)).collect::<Vec<_>>()
+    );
+}
+
+#[test]
+fn an_apply_through_an_agent_is_one_trace_from_the_command_to_the_plugin() {
+    let (world, receiver) = (World::new(), Receiver::start());
+    let server = Server::start(&world.home, &[], &receiver.variables());
+    assert_one_trace(&world, &receiver, &[("FORMWORK_URL", &server.url), ("FORMWORK_TOKEN", &server.token)]);
+}
+
+#[test]
+fn an_apply_without_an_agent_exports_its_trace_before_it_exits() {
+    assert_one_trace(&World::new(), &Receiver::start(), &[]);
+}
+
+#[test]
+fn a_command_succeeds_whatever_is_wrong_with_the_collector() {
+    let home = Home::new();
+    // It takes connections and never responds.
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
+    silent.set_nonblocking(true).expect("set");
+    let url = format!("http://{}", silent.local_addr().expect("an address"));
+    let told = |variables: &[(&str, &str)]| home.run_with(&["list-projects"], variables).ok().stderr;
+    assert_eq!(told(&[(ENDPOINT, &url), ("OTEL_SDK_DISABLED", "true")]), "");
+    assert!(
+        told(&[(ENDPOINT, &url), ("OTEL_EXPORTER_OTLP_PROTOCOL", "grpc")])
+            .starts_with("warning: traces are off")
+    );
+    assert!(told(&[(ENDPOINT, "no url")]).starts_with("warning: traces are off"));
+    assert!(silent.accept().is_err(), "nothing may connect while traces are off");
+    let warning = "warning: cannot send traces to the OTLP collector: it did not respond within 1000 ms\n";
+    assert_eq!(told(&[(ENDPOINT, &url)]), warning);
+}
