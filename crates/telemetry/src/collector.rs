@@ -92,7 +92,7 @@ impl HttpClient for Collector {
         let response = self.send(request);
         match &response {
             Ok(response) if response.status().is_success() => {
-                self.outage.is_known.store(false, Ordering::Relaxed)
+                self.outage.is_known.store(false, Ordering::Relaxed);
             }
             Ok(response) => self.outage.report(&format!("it responded with {}", response.status())),
             Err(error) => self.outage.report(&with_causes(&**error)),

@@ -81,7 +81,7 @@ mod tests {
             fs::write(directory.path().join(path), "12345").expect("written");
         }
         std::os::unix::fs::symlink("../key", root.join("link.pkl")).expect("linked");
-        assert_eq!(Vec::from_iter(texts(&root, 10).expect("read").into_keys()), ["a.pkl", "v1/b.pkl"]);
+        assert_eq!(texts(&root, 10).expect("read").into_keys().collect::<Vec<_>>(), ["a.pkl", "v1/b.pkl"]);
         assert!(texts(&root, 9).is_err());
     }
 }

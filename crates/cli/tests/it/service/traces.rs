@@ -31,7 +31,7 @@ impl Receiver {
         let exports = Arc::<Exports>::default();
         let kept = Arc::clone(&exports);
         std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|stream| drop(receive(&stream, &kept)))
+            listener.incoming().flatten().for_each(|stream| drop(receive(&stream, &kept)));
         });
         Self { url, exports }
     }
