@@ -14,13 +14,17 @@ pub enum Database {
 }
 
 impl Database {
-    /// Reads `FORMWORK_DATABASE_URL`: `postgres://…`, `postgresql://…`, `sqlite:<path>`, or a path.
+    /// Reads `FORMWORK_DATABASE_URL`: `postgres://…`, `postgresql://…`, `host=… …`, `sqlite:<path>`, or a path.
     /// Without it, the file of the data directory.
     ///
     /// # Errors
-    /// [`ConfigError::UnknownDatabase`] for any other scheme.
+    /// [`ConfigError::UnknownDatabase`] for any other scheme, and [`ConfigError::NotADatabase`] for a path that
+    /// looks like a mistyped connection string: its password would become part of a file name.
     pub fn parse(url: Option<&str>, data_dir: &DataDir) -> Result<Self, ConfigError> {
         let Some(url) = url else { return Ok(Self::Sqlite(data_dir.database())) };
+        if url.split_once('=').is_some_and(|(word, _)| formwork_libpq::is_keyword(word.trim())) {
+            return Ok(Self::Postgres(Secret::new(url.to_owned())));
+        }
         match url.split_once(':') {
             Some(("postgres" | "postgresql", _)) => Ok(Self::Postgres(Secret::new(url.to_owned()))),
             Some(("sqlite" | "file", rest)) => {
@@ -29,9 +33,19 @@ impl Database {
             Some((scheme, _)) if is_scheme(scheme) => {
                 Err(ConfigError::UnknownDatabase { scheme: scheme.to_owned() })
             }
+            _ if is_connection_string(url) => Err(ConfigError::NotADatabase),
             _ => Ok(Self::Sqlite(url.into())),
         }
     }
+}
+
+/// Whether a text has the marks of a URL, of `user:password@host`, or of a list of settings.
+fn is_connection_string(text: &str) -> bool {
+    let has_login = text.split_once(':').is_some_and(|(_, rest)| rest.contains('@'));
+    let mut before_equals = text.rsplit('=').skip(1).map(|before| before.trim_end().to_ascii_lowercase());
+    let has_setting = before_equals
+        .any(|before| ["host", "dbname", "password", "pwd"].iter().any(|it| before.ends_with(it)));
+    text.contains("://") || has_login || has_setting
 }
 
 /// Whether a text reads as the scheme of a URL; a path with a colon in it does not.
@@ -62,6 +76,27 @@ mod tests {
         assert_eq!(parsed(Some("sqlite:///tmp/x.db")), "sqlite /tmp/x.db");
         assert_eq!(parsed(Some("postgres://u:p@h/d")), "postgres postgres://u:p@h/d");
         assert_eq!(parsed(Some("postgresql://h/d")), "postgres postgresql://h/d");
+    }
+
+    #[test]
+    fn no_connection_string_becomes_a_file_name() {
+        for text in ["host=h password=a:b", " dbname = d", "service=state"] {
+            assert_eq!(parsed(Some(text)), format!("postgres {text}"));
+        }
+        for text in [
+            "\"postgres://u:hunter2@h/d\"",
+            " postgres://u:hunter2@h/d",
+            "postgres//u:hunter2@h/d",
+            "my_user:hunter2@h/d",
+            "Host=h;Password=hunter2",
+            "'host=h password=hunter2'",
+            "hots=h password = hunter2",
+        ] {
+            let message = parsed(Some(text));
+            assert!(message.contains("looks like") && !message.contains("hunter2"), "{message}");
+        }
+        assert_eq!(parsed(Some("env=prod.db")), "sqlite env=prod.db");
+        assert_eq!(parsed(Some("sqlite:host=a.db")), "sqlite host=a.db");
     }
 
     #[test]

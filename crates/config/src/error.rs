@@ -44,6 +44,11 @@ pub enum ConfigError {
         /// What stands before the colon.
         scheme: String,
     },
+    /// `FORMWORK_DATABASE_URL` is neither a connection string nor a plausible path.
+    #[error(
+        "`FORMWORK_DATABASE_URL` looks like a connection string, but is not in one of PostgreSQL's two forms"
+    )]
+    NotADatabase,
     /// There is no home directory to build a default from.
     #[error("cannot locate the data directory: neither `FORMWORK_DATA_DIR` nor `HOME` is set")]
     NoHome,
@@ -175,6 +180,11 @@ impl ConfigError {
             Self::UnknownDatabase { .. } => {
                 Some("use `postgres://user@host/database`, or the path of a SQLite file".to_owned())
             }
+            Self::NotADatabase => Some(
+                "use `postgres://user@host/database` or `host=… user=… dbname=…`, without quotes around it; for a \
+                 SQLite file of this name, put `sqlite:` in front"
+                    .to_owned(),
+            ),
             Self::NoHome => Some("set `FORMWORK_DATA_DIR` to a directory of your own".to_owned()),
             Self::OpenDirectory { path, .. } => Some(format!("run `chmod 700 {}`", path.display())),
             Self::Exposed { path, .. } => Some(format!("run `chmod 600 {}`", path.display())),

@@ -53,7 +53,7 @@ variables! {
     DATA_DIR = "FORMWORK_DATA_DIR", default "`$XDG_DATA_HOME/formwork`, else `~/.local/share/formwork`", Public,
         "The data directory, which holds the database, the keys and the agent's socket.";
     DATABASE_URL = "FORMWORK_DATABASE_URL", default "`formwork.db` in the data directory", Secret,
-        "The database that stores the state: a `postgres://…` URL, or the path of a SQLite file.";
+        "The database that stores the state: a PostgreSQL connection string (`postgres://…` or `host=… dbname=…`, completed from the `PG*` variables), or the path of a SQLite file.";
     INSTANCE_KEY = "FORMWORK_INSTANCE_KEY", default "the file `instance.key` in the data directory", Secret,
         "The instance key, as 64 hexadecimal digits. Overrides the file.";
     LISTEN = "FORMWORK_LISTEN", default "the Unix socket only", Public,

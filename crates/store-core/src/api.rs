@@ -36,10 +36,10 @@ pub trait Store: Send + Sync + 'static {
     /// known whether the unit is durable. In each case the caller sends nothing more.
     async fn commit(&self, guard: &LeaseGuard, unit: Unit) -> Result<(), StoreError>;
 
-    /// Extends the guard's leases.
+    /// Extends the guard's leases, even if they have run out, as long as nobody has taken them over.
     ///
     /// # Errors
-    /// [`StoreError::LeaseLost`] if they are no longer held.
+    /// [`StoreError::LeaseLost`] if they were taken over or released.
     async fn renew(&self, guard: &LeaseGuard, ttl_millis: u64) -> Result<(), StoreError>;
 
     /// Takes over an unfinished operation whose leases have expired or whose owner is `dead`. The leases get new
@@ -177,8 +177,7 @@ pub struct LeaseGuard {
     pub operation: OperationId,
     /// Its stacks, in id order, with their fences.
     pub fences: Vec<(StackId, Fence)>,
-    /// When the leases run out, by the store's clock, unless renewed. A call starts only if this
-    /// is later than its `not_after`.
+    /// When the leases run out, by the store's clock, unless renewed.
     pub expires_at: Timestamp,
 }
 

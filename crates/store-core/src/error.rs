@@ -67,6 +67,25 @@ pub enum StoreError {
     Object(#[from] DomainError),
 }
 
+impl StoreError {
+    /// Whether the database can't be reached just now, so that the same request may succeed later.
+    pub fn is_unavailable(&self) -> bool {
+        Unavailable::caused(self)
+    }
+}
+
+/// Marks the cause of a [`StoreError::Fault`] as passing: the database is restarting, unreachable or blocked.
+#[derive(Debug, thiserror::Error)]
+#[error("the database is unavailable")]
+pub struct Unavailable(#[source] pub Box<dyn std::error::Error + Send + Sync>);
+
+impl Unavailable {
+    /// Whether this is among the causes of an error.
+    pub fn caused(error: &(dyn std::error::Error + 'static)) -> bool {
+        std::iter::successors(Some(error), |&error| error.source()).any(<dyn std::error::Error>::is::<Self>)
+    }
+}
+
 /// A row of another stack that refers to a row.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Referrer {

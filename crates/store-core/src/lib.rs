@@ -26,7 +26,7 @@ pub use api::{
 };
 pub use clock::{Clock, ManualClock, SystemClock};
 pub use domain::{DomainJob, DomainTx, Link, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
-pub use error::{DomainError, DomainFailure, Referrer, StoreError};
+pub use error::{DomainError, DomainFailure, Referrer, StoreError, Unavailable};
 pub use instance::InstanceRecord;
 pub use mem::{Durability, Fault, MemOptions, MemStore};
 pub use reader::{ListQuery, OpenOperation, Page, Reader};

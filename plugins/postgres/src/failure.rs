@@ -1,13 +1,15 @@
 //! What went wrong, in the protocol's codes.
 
+use formwork_libpq::{Rejection, tls_error};
 use formwork_plugin::OperationErrorCode::{
     self, AccessDenied, AlreadyExists, InternalFailure, InvalidRequest, NotFound, NotStabilized,
     ServiceUnavailable, Throttling,
 };
 use std::error::Error;
 use std::io;
-use tokio_postgres::error::{DbError, Severity};
-use tokio_rustls::rustls;
+use tokio_postgres::error::DbError;
+
+pub(crate) use formwork_libpq::is_lost;
 
 /// Why a call did not do what it should.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -77,7 +79,7 @@ impl From<tokio_postgres::Error> for Failure {
             }
             return Self::new(code_of(said), in_words(said));
         }
-        let advice = tls_error(&error).and_then(crate::trust::advice);
+        let advice = tls_error(&error).and_then(Rejection::of).map(crate::tls::advice);
         let cause = advice.map_or_else(|| innermost(&error), str::to_owned);
         let message = if cause.is_empty() { error.to_string() } else { format!("{error}: {cause}") };
         Self::new(code_of_client(&error), message)
@@ -154,24 +156,8 @@ fn causes(error: &tokio_postgres::Error) -> impl Iterator<Item = &(dyn Error + '
     std::iter::successors(error.source(), |&cause| cause.source())
 }
 
-fn tls_error(error: &tokio_postgres::Error) -> Option<&rustls::Error> {
-    causes(error).find_map(|cause| match cause.downcast_ref::<io::Error>() {
-        Some(io) => io.get_ref()?.downcast_ref(),
-        None => cause.downcast_ref(),
-    })
-}
-
 fn innermost(error: &tokio_postgres::Error) -> String {
     causes(error).last().map(ToString::to_string).unwrap_or_default()
-}
-
-/// Whether the connection is gone, so that the last statement may or may not have taken effect.
-pub(crate) fn is_lost(error: &tokio_postgres::Error) -> bool {
-    let Some(said) = error.as_db_error() else { return true };
-    let state = said.code().code();
-    // A connection pooler reports the loss of its server as class 08.
-    let is_of_connection = state.starts_with("08") || state.starts_with("57P") || state == "40003";
-    is_of_connection || matches!(said.parsed_severity(), Some(Severity::Fatal | Severity::Panic))
 }
 
 #[cfg(test)]

@@ -26,7 +26,6 @@ mod sql;
 mod system;
 mod target;
 mod tls;
-mod trust;
 mod type_names;
 
 pub use package::{ABOUT, FILES, serve};

@@ -3,14 +3,14 @@
 use crate::failure::{Failure, is_lost};
 use crate::session::{Limits, Session};
 use crate::target::{Target, TlsMode};
-use crate::tls::Tls;
+use formwork_libpq::Tls;
 use formwork_plugin::OperationErrorCode;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::{RwLock, Semaphore};
-use tokio_postgres::config::SslMode;
+use tokio_postgres::config::{ChannelBinding, SslMode};
 use tokio_postgres::{Client, Config};
 
 /// The most connections to one target, those of all its databases together.
@@ -96,7 +96,7 @@ impl Pools {
         if pools.len() >= MOST_TARGETS {
             pools.retain(|_, pool| Arc::strong_count(pool) > 1);
         }
-        let tls = Tls::of(&target)?;
+        let tls = crate::tls::of(&target)?;
         let key = target.key.clone();
         let permits = Arc::new(Semaphore::new(MOST_CONNECTIONS));
         let (idle, all, watched) = (Mutex::default(), Arc::downgrade(&self.0), AtomicBool::new(false));
@@ -166,6 +166,8 @@ impl Pool {
         let Target { host, port, user, password, .. } = &self.target;
         let mut config = Config::new();
         config.host(host).port(*port).user(user).dbname(database).application_name("formwork");
+        // It would fail behind a proxy that ends TLS, and a target has no setting for it.
+        config.channel_binding(ChannelBinding::Disable);
         config.connect_timeout(self.target.connect_timeout);
         if let Some(password) = password {
             config.password(password.expose());

@@ -54,15 +54,19 @@ pub async fn a_stale_fence_is_rejected_after_a_take_over(world: &dyn World) {
     assert_eq!(new.reader().lease(&"a".into()).await.unwrap().unwrap().owner, "heir".into());
 }
 
-/// By the store's clock, even if nobody took it over; then it can't be renewed either.
+/// By the store's clock, even if nobody took it over. Until somebody does, it can be renewed.
 pub async fn a_lease_that_ran_out_is_rejected(world: &dyn World) {
     let store = world.store();
     let guard = begun(&*store, short("op")).await;
     world.pass(AFTER_SHORT).await;
     assert!(is_lost(&*store, &guard).await);
-    assert!(matches!(store.renew(&guard, LONG).await, Err(StoreError::LeaseLost { .. })));
     assert_eq!(store.reader().journal(&id("op")).await.unwrap().len(), 1);
+    store.renew(&guard, LONG).await.unwrap();
+    assert_eq!(taken(&*store, "op", None).await, None);
+    store.renew(&guard, SHORT).await.unwrap();
+    world.pass(AFTER_SHORT).await;
     assert!(!is_lost(&*store, &taken(&*store, "op", None).await.unwrap()).await);
+    assert!(matches!(store.renew(&guard, LONG).await, Err(StoreError::LeaseLost { .. })));
 }
 
 /// A renewed lease outlives its first term.

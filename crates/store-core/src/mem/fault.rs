@@ -1,6 +1,6 @@
 //! Faults that tests can inject into the in-memory store.
 
-use crate::StoreError;
+use crate::{StoreError, Unavailable};
 
 /// A fault, for one write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -9,6 +9,10 @@ pub enum Fault {
     FailBefore,
     /// The write is durable, but the call fails, so the caller does not know its outcome.
     FailAfter,
+    /// As [`FailBefore`](Self::FailBefore), because the database is [`Unavailable`].
+    UnavailableBefore,
+    /// As [`FailAfter`](Self::FailAfter), because the database is [`Unavailable`].
+    UnavailableAfter,
     /// The process dies in the middle of the write. A transaction is atomic, so nothing of it is
     /// there afterwards; until [`MemStore::crash`](crate::MemStore::crash) every call fails.
     Torn,
@@ -26,6 +30,10 @@ pub(super) enum Injected {
 }
 
 impl Injected {
+    pub(super) fn outage(doing: &'static str) -> StoreError {
+        StoreError::Fault { doing, source: Box::new(Unavailable(Box::new(Self::Asked))) }
+    }
+
     pub(super) fn error(self, doing: &'static str) -> StoreError {
         StoreError::Fault { doing, source: Box::new(self) }
     }

@@ -170,12 +170,13 @@ impl Shared {
         let fault = inner.faults.remove(&number);
         match fault {
             Some(Fault::FailBefore) => return Err(Injected::Asked.error(write.doing).into()),
+            Some(Fault::UnavailableBefore) => return Err(Injected::outage(write.doing).into()),
             Some(Fault::Torn) => {
                 inner.gone = true;
                 return Err(Injected::Asked.error(write.doing).into());
             }
             Some(Fault::LeaseLost) => inner.estrange(&write.stacks, self.options.clock.now())?,
-            Some(Fault::FailAfter) | None => {}
+            Some(Fault::FailAfter | Fault::UnavailableAfter) | None => {}
         }
         let answer = job(&mut inner.tables(&self.options));
         if answer.is_err() {
@@ -184,11 +185,13 @@ impl Shared {
         }
         inner.volatile.keep();
         self.tell(&inner);
-        if fault == Some(Fault::FailAfter) {
-            inner.flush(self.options.durability);
-            return Err(Injected::Asked.error(write.doing).into());
-        }
-        answer
+        let error = match fault {
+            Some(Fault::FailAfter) => Injected::Asked.error(write.doing),
+            Some(Fault::UnavailableAfter) => Injected::outage(write.doing),
+            _ => return answer,
+        };
+        inner.flush(self.options.durability);
+        Err(error.into())
     }
 
     fn tell(&self, inner: &Inner) {

@@ -75,15 +75,23 @@ pub(super) fn grant(
 /// The guard's leases, if each is still under the guard's fence, belongs to its operation and has
 /// not run out by the store's clock.
 pub(super) fn held(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Lease>> {
-    let leases = tables.leases_of(&guard.operation)?;
-    if !tables.enforces_fences() {
-        return Ok(leases);
+    let leases = not_taken(tables, guard)?;
+    if tables.enforces_fences() {
+        let now = tables.now()?;
+        if !leases.iter().all(|lease| lease.is_running(now)) {
+            return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
+        }
     }
-    let now = tables.now()?;
+    Ok(leases)
+}
+
+/// The guard's leases, if each is still under the guard's fence and belongs to its operation.
+fn not_taken(tables: &mut dyn Tables, guard: &LeaseGuard) -> Stored<Vec<Lease>> {
+    let leases = tables.leases_of(&guard.operation)?;
     let as_guarded = leases.iter().map(|lease| (&lease.stack, lease.fence));
     let same = as_guarded.eq(guard.fences.iter().map(|(stack, fence)| (stack, *fence)));
     // A guard without a stack has nothing that could still be held.
-    if !same || leases.is_empty() || !leases.iter().all(|lease| lease.is_running(now)) {
+    if tables.enforces_fences() && (!same || leases.is_empty()) {
         return Err(StoreError::LeaseLost { operation: guard.operation.clone() });
     }
     Ok(leases)
@@ -106,7 +114,7 @@ pub(super) fn release(tables: &mut dyn Tables, leases: Vec<Lease>) -> Stored<()>
 /// [`Store::renew`](crate::Store::renew).
 pub(crate) fn renew(tables: &mut dyn Tables, guard: &LeaseGuard, ttl_millis: u64) -> Stored<()> {
     let expires_at = tables.now()?.plus(ttl_millis);
-    for mut lease in held(tables, guard)? {
+    for mut lease in not_taken(tables, guard)? {
         if let Some(holder) = &mut lease.holder {
             holder.expires_at = expires_at;
         }

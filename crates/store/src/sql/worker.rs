@@ -221,9 +221,9 @@ fn run_first(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tel
 /// Runs one job under a savepoint. An error here is one of the whole transaction.
 fn run_unit(connection: &mut impl Connection, job: WriteJob, told: &mut Vec<Tell>) -> Stored<Option<u64>> {
     if let Err(error) = connection.control(Control::Savepoint) {
-        let ran = job(Err(Lost::Closed));
-        told.push(ran.tell);
-        return Err(error);
+        let lost = Lost::Group(Arc::new(error));
+        told.push(job(Err(lost.clone())).tell);
+        return Err(lost.while_("beginning a unit"));
     }
     let (ran, last_event) = run(connection, job);
     if let Some(tell) = kept(connection, ran) {

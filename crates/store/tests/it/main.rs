@@ -3,6 +3,7 @@
 mod mem;
 mod migration;
 mod model;
+mod pooled;
 mod postgres;
 mod sigkill;
 mod sqlite;

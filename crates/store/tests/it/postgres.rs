@@ -5,7 +5,7 @@ use crate::migration;
 
 use async_trait::async_trait;
 use formwork_store::contract::World;
-use formwork_store::testing::TestPostgres;
+use formwork_store::testing::{NetworkPostgres, TestPostgres};
 use formwork_store::{PostgresOptions, PostgresStore, Store, StoreError};
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ struct Database {
     store: Arc<dyn Store>,
 }
 
-async fn open(address: &str) -> Result<PostgresStore, StoreError> {
+pub(crate) async fn open(address: &str) -> Result<PostgresStore, StoreError> {
     PostgresStore::open(address, &PostgresOptions::default()).await
 }
 
@@ -25,9 +25,12 @@ async fn fresh_database() -> Option<String> {
 }
 
 async fn world() -> Option<Box<dyn World>> {
-    let address = fresh_database().await?;
+    Some(world_at(fresh_database().await?).await)
+}
+
+pub(crate) async fn world_at(address: String) -> Box<dyn World> {
     let store = Arc::new(open(&address).await.unwrap());
-    Some(Box::new(Database { address, store }))
+    Box::new(Database { address, store })
 }
 
 #[async_trait]
@@ -54,7 +57,7 @@ impl World for Database {
 formwork_store::contract_suite!(world);
 
 /// Runs statements beside the store.
-async fn tamper(address: &str, statements: impl Into<String>) {
+pub(crate) async fn tamper(address: &str, statements: impl Into<String>) {
     let (address, statements) = (address.to_owned(), statements.into());
     let run = move || {
         let mut client = postgres::Client::connect(&address, postgres::NoTls).unwrap();
@@ -92,26 +95,39 @@ async fn a_newer_format_is_refused() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_connection_comes_back() {
+async fn a_restart_is_unavailability_and_costs_no_request_afterwards() {
+    let Some(mut server) = NetworkPostgres::create() else { return };
+    server.configure("host all all 127.0.0.1/32 trust", None, None).unwrap();
+    server.start().unwrap();
+    let store = open(&format!("postgres://postgres@127.0.0.1:{}/postgres", server.port())).await.unwrap();
+    let requests = async || {
+        let written = store.compact(formwork_model::Timestamp(0), 1).await.map(drop);
+        [written, store.reader().object("x").await.map(drop), store.reader().object("x").await.map(drop)]
+    };
+    server.start().unwrap();
+    requests().await.into_iter().for_each(Result::unwrap);
+    server.stop();
+    for result in requests().await {
+        assert!(result.as_ref().is_err_and(StoreError::is_unavailable), "{result:?}");
+    }
+    server.start().unwrap();
+    // Longer than a failure to connect is remembered.
+    tokio::time::sleep(Duration::from_millis(250)).await;
+    requests().await.into_iter().for_each(Result::unwrap);
+    server.execute("postgres", "DROP TABLE formwork.objects").unwrap();
+    assert!(!store.reader().object("x").await.unwrap_err().is_unavailable());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_role_needs_nothing_but_its_schema() {
     let Some(address) = fresh_database().await else { return };
-    let store = open(&address).await.unwrap();
-    store.compact(formwork_model::Timestamp(0), 1).await.unwrap();
-    tamper(
-        &address,
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
-         WHERE datname = current_database() AND pid <> pg_backend_pid()",
-    )
-    .await;
-    let mut attempts = 0;
-    while store.compact(formwork_model::Timestamp(0), 1).await.is_err() {
-        attempts += 1;
-        assert!(attempts < 20, "it never came back");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
-    let mut attempts = 0;
-    while store.reader().object("x").await.is_err() {
-        attempts += 1;
-        assert!(attempts < 20, "its readers never came back");
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+    tamper(&address, "CREATE USER narrow").await;
+    let narrow = format!("{address} user=narrow");
+    let rejection =
+        async || std::error::Error::source(&open(&narrow).await.unwrap_err()).unwrap().to_string();
+    assert!(rejection().await.contains("CREATE SCHEMA formwork AUTHORIZATION"));
+    tamper(&address, "CREATE SCHEMA formwork").await;
+    assert!(rejection().await.contains("may not use the schema"));
+    tamper(&address, "ALTER SCHEMA formwork OWNER TO narrow").await;
+    open(&narrow).await.unwrap().compact(formwork_model::Timestamp(0), 1).await.unwrap();
 }

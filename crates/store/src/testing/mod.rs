@@ -1,5 +1,9 @@
 //! A throw-away PostgreSQL server for tests.
 
+mod network;
+
+pub use network::{Bouncer, NetworkPostgres, free_port};
+
 use postgres::{Client, NoTls};
 use std::ffi::OsStr;
 use std::io;
@@ -59,7 +63,7 @@ impl From<io::Error> for SkipReason {
 }
 
 /// Who runs the server, where this is root.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Debug)]
 struct User {
     uid: u32,
     gid: u32,
@@ -96,13 +100,7 @@ impl TestPostgres {
         let binaries = binaries().ok_or(SkipReason::NotInstalled)?;
         let made = tempfile::Builder::new().prefix("formwork-pg-").tempdir()?;
         let user = user_for(made.path())?;
-        let mut initdb = Command::new(binaries.join("initdb"));
-        initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"]);
-        let made_cluster = run_as(&mut initdb, user).arg("-D").arg(made.path().join("data")).output()?;
-        if !made_cluster.status.success() {
-            let reason = String::from_utf8_lossy(&made_cluster.stderr).into_owned();
-            return Err(SkipReason::Failed(reason));
-        }
+        init_cluster(&binaries, made.path(), user)?;
         let mut keeper = Command::new("sh");
         keeper.arg("-c").arg(KEEPER).arg(&binaries).arg(made.path());
         keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -224,6 +222,17 @@ impl Drop for TestPostgres {
         drop(self.keeper.stdin.take());
         drop(self.keeper.wait());
     }
+}
+
+/// Creates a cluster in the folder `data` of a directory.
+fn init_cluster(binaries: &Path, directory: &Path, user: Option<User>) -> Result<(), SkipReason> {
+    let mut initdb = Command::new(binaries.join("initdb"));
+    initdb.args(["--no-sync", "--auth=trust", "--username=postgres", "--encoding=UTF8", "--locale=C"]);
+    let made = run_as(&mut initdb, user).arg("-D").arg(directory.join("data")).output()?;
+    if !made.status.success() {
+        return Err(SkipReason::Failed(String::from_utf8_lossy(&made.stderr).into_owned()));
+    }
+    Ok(())
 }
 
 /// The newest directory with the server's binaries.

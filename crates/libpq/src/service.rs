@@ -1,0 +1,57 @@
+//! The service file: named sets of parameters.
+
+use crate::conninfo::Parameters;
+use crate::keywords::keyword;
+use crate::surroundings::read;
+use crate::{SettingsError, Surroundings};
+use std::path::Path;
+
+/// Fills in the parameters of a service from the first file that has it.
+pub(crate) fn fill(
+    parameters: &mut Parameters,
+    service: &str,
+    surroundings: &Surroundings,
+) -> Result<(), SettingsError> {
+    let own = surroundings.file(surroundings.variable("PGSERVICEFILE"), ".pg_service.conf");
+    let system = surroundings.variable("PGSYSCONFDIR").map(|it| Path::new(it).join("pg_service.conf"));
+    for path in own.into_iter().chain(system) {
+        let Some(text) = read(&path)? else { continue };
+        match fill_from(parameters, service, text.expose()) {
+            Ok(true) => return Ok(()),
+            Ok(false) => {}
+            Err(line) => return Err(SettingsError::ServiceLine { path, line }),
+        }
+    }
+    Err(SettingsError::NoService(service.to_owned()))
+}
+
+/// Returns whether the text has the service, or the number of a line that is wrong.
+fn fill_from(parameters: &mut Parameters, service: &str, text: &str) -> Result<bool, usize> {
+    let header = format!("[{service}]");
+    let mut lines = (1_usize..).zip(text.lines().map(str::trim_ascii));
+    if !lines.any(|(_, line)| line.starts_with(&header)) {
+        return Ok(false);
+    }
+    let section = lines.take_while(|(_, line)| !line.starts_with('['));
+    for (number, line) in section.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')) {
+        let (word, value) = line.split_once('=').ok_or(number)?;
+        parameters.fall_back(keyword(word).filter(|it| *it != "service").ok_or(number)?, value);
+    }
+    Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_service_fills_only_what_is_missing() {
+        let text =
+            "[ab]\nhost=no\n[a]\n# why\n\n host=h\nuser=u v\n[b]\nport=1\n[c]\nservice=a\n[d]\nhost = h";
+        let mut found = Parameters::parse("host=given").unwrap();
+        assert_eq!(fill_from(&mut found, "a", text), Ok(true));
+        assert_eq!(["host", "user", "port"].map(|it| found.get(it)), [Some("given"), Some("u v"), None]);
+        let results = ["x", "c", "d"].map(|name| fill_from(&mut found, name, text));
+        assert_eq!(results, [Ok(false), Err(11), Err(13)]);
+    }
+}

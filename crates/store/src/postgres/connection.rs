@@ -1,0 +1,157 @@
+//! The transactions of one thread, over a session that is opened again when it is lost.
+
+use super::fault;
+use super::session::{Session, SessionError};
+use crate::sql::{Connection, Control, Param, SqlRow, SqlTx};
+use crate::{StoreError, Unavailable};
+use formwork_libpq::Settings;
+use formwork_model::Timestamp;
+use formwork_store_core::backend::Stored;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Begins a transaction. Nothing is set outside one, since behind a pooler the session is shared.
+///
+/// A commit is durable when it is acknowledged, whatever the server's default is; a process that stops in the middle
+/// of a transaction loses it, so that the others can go on.
+macro_rules! begin {
+    ($mode:literal, $then:literal) => {
+        concat!(
+            "BEGIN ISOLATION LEVEL ",
+            $mode,
+            "; SET LOCAL search_path TO formwork; SET LOCAL synchronous_commit TO on; \
+             SET LOCAL idle_in_transaction_session_timeout TO '30s'; SET LOCAL lock_timeout TO '60s'; \
+             SET LOCAL client_min_messages TO warning",
+            $then
+        )
+    };
+}
+
+/// The key of the lock is this program's name in ASCII.
+const WRITE: &str =
+    begin!("READ COMMITTED", "; SELECT pg_catalog.pg_advisory_xact_lock(x'666f726d776f726b'::bigint)");
+const READ: &str = begin!("REPEATABLE READ, READ ONLY", "");
+
+/// For how long a failure to connect also answers the next jobs. Otherwise each job in the queue would wait for a
+/// time-out of its own.
+const REST: Duration = Duration::from_millis(200);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Role {
+    Writer,
+    Reader,
+}
+
+pub(super) struct PostgresConnection {
+    settings: Arc<Settings>,
+    role: Role,
+    session: Option<Session>,
+    /// When connecting last failed, and why.
+    refused: Option<(Instant, Arc<SessionError>)>,
+    spoiled: bool,
+}
+
+impl PostgresConnection {
+    pub(super) fn open(settings: &Arc<Settings>, role: Role) -> Stored<Self> {
+        let session = Session::open(settings).map_err(|error| fault("connecting to the database", error))?;
+        Ok(Self { settings: settings.clone(), role, session: Some(session), refused: None, spoiled: false })
+    }
+
+    /// A session that was lost while it was idle shows only now. Nothing was done in it, so another one is tried.
+    fn begin(&mut self) -> Stored<()> {
+        let statement = if self.role == Role::Writer { WRITE } else { READ };
+        let attempt =
+            |this: &mut Self| this.with("beginning a transaction", |session| session.control(statement));
+        match attempt(self) {
+            Err(_) if self.session.is_none() => self.revive().and_then(|()| attempt(self)),
+            begun => begun,
+        }
+    }
+
+    fn with<T>(
+        &mut self,
+        doing: &'static str,
+        request: impl FnOnce(&mut Session) -> Result<T, SessionError>,
+    ) -> Stored<T> {
+        self.session.as_mut().ok_or(SessionError::Closed).and_then(request).map_err(|error| {
+            self.spoiled = true;
+            if error.ends_session() {
+                self.session = None;
+            }
+            if error.may_pass() { fault(doing, Unavailable(Box::new(error))) } else { fault(doing, error) }
+        })
+    }
+}
+
+impl SqlRow for tokio_postgres::Row {
+    fn maybe_text(&self, column: usize) -> Stored<Option<&str>> {
+        self.try_get(column).map_err(|error| fault("reading a record", error))
+    }
+
+    fn maybe_int(&self, column: usize) -> Stored<Option<i64>> {
+        self.try_get(column).map_err(|error| fault("reading a record", error))
+    }
+}
+
+impl SqlTx for PostgresConnection {
+    fn execute(&mut self, sql: &str, params: &[Param<'_>]) -> Stored<u64> {
+        self.with("writing a record", |session| session.execute(sql, params))
+    }
+
+    fn query(
+        &mut self,
+        sql: &str,
+        params: &[Param<'_>],
+        each: &mut dyn FnMut(&dyn SqlRow) -> Stored<()>,
+    ) -> Stored<()> {
+        let rows = self.with("reading a record", |session| session.query(sql, params))?;
+        rows.iter().try_for_each(|row| each(row))
+    }
+
+    fn now(&mut self) -> Stored<Timestamp> {
+        let mut now = Timestamp::default();
+        let sql = "SELECT CAST(EXTRACT(EPOCH FROM clock_timestamp()) * 1000 AS BIGINT)";
+        self.query(sql, &[], &mut |row| {
+            now = Timestamp(row.maybe_int(0)?.unwrap_or_default());
+            Ok(())
+        })?;
+        Ok(now)
+    }
+}
+
+impl Connection for PostgresConnection {
+    fn control(&mut self, control: Control) -> Stored<()> {
+        let mut run = |statement, doing| self.with(doing, |session| session.control(statement));
+        match control {
+            Control::Commit => run("COMMIT", "committing"),
+            Control::RollBack => run("ROLLBACK", "rolling back"),
+            Control::Savepoint => run("SAVEPOINT unit", "beginning a unit"),
+            Control::Release => run("RELEASE SAVEPOINT unit", "ending a unit"),
+            Control::RollBackTo => run("ROLLBACK TO SAVEPOINT unit", "rolling back a unit"),
+            Control::Begin => self.begin(),
+        }?;
+        self.spoiled = false;
+        Ok(())
+    }
+
+    fn revive(&mut self) -> Result<(), StoreError> {
+        if self.session.is_some() {
+            return Ok(());
+        }
+        let error = match self.refused.as_ref().filter(|(at, _)| at.elapsed() < REST) {
+            Some((_, error)) => error.clone(),
+            None => match Session::open(&self.settings) {
+                Ok(session) => {
+                    self.session = Some(session);
+                    return Ok(());
+                }
+                Err(error) => self.refused.insert((Instant::now(), Arc::new(error))).1.clone(),
+            },
+        };
+        Err(fault("connecting to the database", Unavailable(Box::new(error))))
+    }
+
+    fn is_spoiled(&self) -> bool {
+        self.spoiled
+    }
+}

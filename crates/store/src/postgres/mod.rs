@@ -1,0 +1,115 @@
+//! A store in PostgreSQL, in the schema `formwork` of a database.
+//!
+//! Writers of all processes take turns under one advisory lock, which a whole group commit holds.
+//! That keeps every rule as simple as with one process: no deadlocks, references can't appear
+//! behind a check, and events become visible in the order of their numbers.
+
+mod connection;
+mod session;
+
+use crate::StoreError;
+use crate::sql::{Connection as _, Control, Dialect, SqlStore, SqlTx as _, migrate};
+use connection::{PostgresConnection, Role};
+use formwork_libpq::{Settings, Surroundings};
+use formwork_store_core::backend::Stored;
+use std::error::Error;
+use std::sync::Arc;
+use std::thread;
+use tokio::sync::oneshot;
+
+/// A store in PostgreSQL.
+pub type PostgresStore = SqlStore<Postgres>;
+
+/// The database of a [`PostgresStore`].
+#[derive(Debug)]
+pub enum Postgres {}
+
+/// How a PostgreSQL store behaves.
+#[derive(Clone, Debug)]
+pub struct PostgresOptions {
+    /// How many connections read, at least one.
+    pub readers: usize,
+}
+
+impl Default for PostgresOptions {
+    fn default() -> Self {
+        Self { readers: 2 }
+    }
+}
+
+const DIALECT: Dialect = Dialect { text: "TEXT COLLATE \"C\"", clustered: "", serial: "BIGINT PRIMARY KEY" };
+
+/// Whether the role may use the schema, if there is one, and whether it may create one.
+const PRIVILEGES: &str = "SELECT (SELECT pg_catalog.has_schema_privilege(oid, 'USAGE')::int::bigint \
+    FROM pg_catalog.pg_namespace WHERE nspname = 'formwork'), \
+    pg_catalog.has_database_privilege(pg_catalog.current_database(), 'CREATE')::int::bigint";
+
+/// The role can neither use nor create the schema.
+#[derive(Debug, thiserror::Error)]
+enum NoSchema {
+    #[error(
+        "the schema `formwork` does not exist, and this role may not create it: have an administrator run \
+         `CREATE SCHEMA formwork AUTHORIZATION <role>`"
+    )]
+    Missing,
+    #[error(
+        "this role may not use the schema `formwork`: connect as its owner, or have an administrator run \
+         `GRANT <owner> TO <role>`"
+    )]
+    Foreign,
+}
+
+impl PostgresStore {
+    /// Opens the store in a database (`postgres://user:password@host/database`, or `host=… …`),
+    /// makes its schema if it is not there, and brings it to the newest format.
+    ///
+    /// What the string leaves out is found as libpq finds it: in this process's `PG*` variables and home directory.
+    /// Leases run by the server's clock. [`event_signal`](crate::Store::event_signal) rises with the
+    /// events of this process; those of others are seen by whoever reads again after a while.
+    ///
+    /// # Errors
+    /// [`StoreError::Newer`] for the store of a newer version, which is left as it is;
+    /// [`StoreError::Fault`].
+    pub async fn open(url: &str, options: &PostgresOptions) -> Result<Self, StoreError> {
+        let settings = Settings::resolve(url, &Surroundings::of_process());
+        let settings = Arc::new(settings.map_err(|error| fault("reading the connection settings", error))?);
+        let readers = options.readers.max(1);
+        let (answer, answered) = oneshot::channel();
+        // The client blocks, and must neither be made nor dropped where an async runtime runs.
+        thread::Builder::new()
+            .name("store-open".to_owned())
+            .spawn(move || drop(answer.send(connect(&settings, readers))))
+            .map_err(|error| fault("starting a thread", error))?;
+        answered.await.map_err(|error| fault("opening the store", error))?
+    }
+}
+
+fn connect(settings: &Arc<Settings>, readers: usize) -> Stored<PostgresStore> {
+    let mut writer = PostgresConnection::open(settings, Role::Writer)?;
+    writer.control(Control::Begin)?;
+    ensure_schema(&mut writer)?;
+    migrate(&mut writer, DIALECT)?;
+    writer.control(Control::Commit)?;
+    let reading =
+        (0..readers).map(|_| PostgresConnection::open(settings, Role::Reader)).collect::<Stored<_>>()?;
+    PostgresStore::over(writer, reading)
+}
+
+/// `CREATE SCHEMA IF NOT EXISTS` would need the right to create schemas even if this one exists.
+fn ensure_schema(writer: &mut PostgresConnection) -> Stored<()> {
+    let mut privileges = (None, None);
+    writer.query(PRIVILEGES, &[], &mut |row| {
+        privileges = (row.maybe_int(0)?, row.maybe_int(1)?);
+        Ok(())
+    })?;
+    match privileges {
+        (Some(1), _) => Ok(()),
+        (None, Some(1)) => writer.execute("CREATE SCHEMA formwork", &[]).map(drop),
+        (Some(_), _) => Err(fault("opening its schema", NoSchema::Foreign)),
+        (None, _) => Err(fault("creating its schema", NoSchema::Missing)),
+    }
+}
+
+fn fault(doing: &'static str, error: impl Error + Send + Sync + 'static) -> StoreError {
+    StoreError::Fault { doing, source: Box::new(error) }
+}
