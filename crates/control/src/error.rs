@@ -4,7 +4,7 @@ use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
 use formwork_model::{Diagnostic, Diagnostics, Json, StepId, WireCode};
 use formwork_platform::PlatformError;
-use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError};
+use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, Unavailable};
 
 /// A refusal or a fault, in the terms of the wire.
 #[derive(Debug)]
@@ -105,7 +105,15 @@ impl ControlError {
     }
 
     fn internal(message: &str, source: impl std::error::Error + Send + Sync + 'static) -> Self {
-        Self { source: Some(Box::new(source)), ..Self::new(WireCode::InternalError, message) }
+        let error = if Unavailable::caused(&source) {
+            let message = "The database that stores the state is unavailable. Try again later; a change that was \
+                 requested may still take effect.";
+            Self::new(WireCode::RequestTimeout, message)
+                .with_meta(serde_json::json!({ "unavailable": "database" }))
+        } else {
+            Self::new(WireCode::InternalError, message)
+        };
+        Self { source: Some(Box::new(source)), ..error }
     }
 }
 

@@ -18,6 +18,20 @@ impl Operation {
         self.caller_died = true;
     }
 
+    /// Notes that the operation was taken from a process that stopped renewing its lease, and may only be stalled.
+    /// Given between [`replay`](Self::replay) and [`resume`](Self::resume).
+    pub fn note_caller_may_live(&mut self) {
+        self.caller_may_live = true;
+    }
+
+    /// When a call that such a process may still make can no longer take effect, if that is in the future. Until then
+    /// its step waits, even if the call could be repeated: a late delete could hit the object that replaces its own.
+    pub(crate) fn stray_call_ends(&self, now: Timestamp, key: Key) -> Option<Timestamp> {
+        let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
+        let intent = self.intent(key).filter(|intent| self.caller_may_live && now < intent.not_after)?;
+        Some(intent.not_after.plus(settle))
+    }
+
     /// The current call was cut off. If its type says how long such a call can go on, its intent is journaled again
     /// with that earlier deadline, which lookups and decisions then wait for.
     pub(crate) fn cut_off(&mut self, now: Timestamp, key: Key) {

@@ -35,6 +35,8 @@ pub struct Operation {
     pub(crate) notes: BTreeMap<Key, String>,
     /// Whether the process that ran the operation before this one is known to be dead.
     pub(crate) caller_died: bool,
+    /// Whether that process may still be running, and so may its calls.
+    pub(crate) caller_may_live: bool,
     pub(crate) seed: u64,
     pub(crate) minted: Vec<RowId>,
     pub(crate) rows: IndexMap<RowId, Row>,
@@ -99,6 +101,7 @@ impl Operation {
             token_scopes: BTreeMap::new(),
             notes: BTreeMap::new(),
             caller_died: false,
+            caller_may_live: false,
             seed: spec.seed,
             minted: spec.minted,
             rows: spec.rows.into_iter().map(|row| (row.id.clone(), row)).collect(),
@@ -263,7 +266,10 @@ impl Operation {
                     formwork_model::WireCode::OutcomeUnknown,
                     "The process exited before the provider responded.",
                 );
-                self.doubt(now, key, failure, false);
+                match self.stray_call_ends(now, key) {
+                    Some(over) => self.put_in_doubt(now, key, over, failure),
+                    None => self.doubt(now, key, failure, false),
+                }
                 return;
             }
             Phase::Accepted { poll_at, .. } => (State::PollPause, TimerKey::Poll(key.step, kind), poll_at),

@@ -72,9 +72,20 @@ pub(crate) enum Beginning {
     Start,
     /// It was recovered from its journal.
     Resume {
-        /// Whether the process that ran it is known to be dead.
-        caller_died: bool,
+        /// Who ran it before.
+        caller: Caller,
     },
+}
+
+/// The process that an operation is taken from.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Caller {
+    /// This one, whose earlier calls may still be running.
+    Own,
+    /// One that is known to be dead.
+    Dead,
+    /// One whose lease ran out.
+    Silent,
 }
 
 /// Why a driver stopped.
@@ -171,9 +182,11 @@ impl Driver {
         let now = self.shared.clock.now();
         let mut batch = match self.beginning {
             Beginning::Start => self.operation.start(now),
-            Beginning::Resume { caller_died } => {
-                if caller_died {
-                    self.operation.note_caller_died();
+            Beginning::Resume { caller } => {
+                match caller {
+                    Caller::Own => {}
+                    Caller::Dead => self.operation.note_caller_died(),
+                    Caller::Silent => self.operation.note_caller_may_live(),
                 }
                 for (row, failure) in &ends.refused {
                     self.operation.refuse(row.clone(), failure.clone());
@@ -259,7 +272,7 @@ impl Driver {
     /// actions start. If the commit fails, nothing is started and the operation is dropped.
     async fn turn(&mut self, batch: Batch) -> Result<(), Stop> {
         let objects = self.last_writes(&batch).await?;
-        let Shared { key, registry, .. } = &*self.shared;
+        let Shared { key, registry, options, .. } = &*self.shared;
         let mut row_slots = self.keeping.follow(&batch.rows, &self.calls.slots, key);
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
@@ -267,7 +280,14 @@ impl Driver {
         let commit = |records: Records| {
             let Records { entries, rows, events, finish } = records;
             let finish = finish.map(|(status, failure)| Finish { status, failure, at });
-            store.commit(guard, Unit { entries, rows, events, row_slots, objects, finish })
+            let unit = Unit { entries, rows, events, row_slots, objects, finish };
+            async move {
+                if options.shares_store {
+                    crate::outage::commit(&**store, guard, options.lease_millis, unit).await
+                } else {
+                    store.commit(guard, unit).await
+                }
+            }
         };
         let monitored = self.shared.options.monitor.as_ref().map(|monitor| (monitor, batch.events.clone()));
         let acts = batch.after_commit(commit).await?;
@@ -297,10 +317,13 @@ impl Driver {
         self.shared.hooks.finishing(&ending).await
     }
 
-    /// Starts what a durable turn asks for. Calls start under a lease that outlives them all.
+    /// Starts what a durable turn asks for. Calls start under a lease that outlives them all, unless the store is
+    /// shared: there the next owner waits for each call's deadline, and goes on with the other steps.
     async fn start(&mut self, acts: Vec<Act>) -> Result<(), Stop> {
         self.work.permits_used();
-        if let Some(latest) = acts.iter().filter_map(not_after).max() {
+        if let Some(latest) = acts.iter().filter_map(not_after).max()
+            && !self.shared.options.shares_store
+        {
             self.lease.outlive(latest).await?;
         }
         let open = !self.shared.is_stopping();

@@ -2,7 +2,7 @@
 
 use crate::decisions;
 use crate::discover::{DiscoverRequest, Discoveries};
-use crate::driver::{Beginning, Driver, Parts};
+use crate::driver::{Beginning, Caller, Driver, Parts};
 use crate::observe::Observer;
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
@@ -77,7 +77,7 @@ impl Engine {
     ) -> Result<Vec<OperationHandle>, StoreError> {
         let mut recovered = Vec::new();
         for OpenOperation { id, holder, .. } in self.shared.store.reader().open_operations().await? {
-            if self.handle(&id).is_some() || self.shared.is_stopping() {
+            if self.shared.has_permit(&id) || self.shared.is_stopping() {
                 continue;
             }
             let dead = match &holder {
@@ -107,9 +107,12 @@ impl Engine {
             taken => taken?,
         };
         let TakenOver::Taken(guard) = taken else { return Ok(None) };
-        // Calls of this process's own earlier attempt may still be running.
-        let caller_died = dead.is_some_and(|dead| *dead != options.owner);
-        match load(shared, id, guard, asked_at, caller_died).await {
+        let caller = match dead {
+            Some(dead) if *dead == options.owner => Caller::Own,
+            Some(_) => Caller::Dead,
+            None => Caller::Silent,
+        };
+        match load(shared, id, guard, asked_at, caller).await {
             Ok((driver, plan)) => {
                 tracing::info!(operation = %id, "recovered");
                 Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver)))

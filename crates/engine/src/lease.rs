@@ -6,6 +6,7 @@
 //! than the store's.
 
 use crate::Clock;
+use crate::outage::OUTAGE;
 use formwork_model::Timestamp;
 use formwork_store_core::{LeaseGuard, Store, StoreError};
 use std::sync::Arc;
@@ -17,7 +18,7 @@ use tokio::task::JoinHandle;
 /// Why a lease can no longer be relied on.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LeaseEnd {
-    /// It is someone else's, or ran out.
+    /// It is someone else's.
     #[error("the lease is no longer held")]
     Lost,
     /// The store can't be reached, and it ran out meanwhile.
@@ -120,7 +121,9 @@ impl Keeper {
                 Err(StoreError::LeaseLost { .. }) => return LeaseEnd::Lost,
                 Err(error) => {
                     tracing::warn!(%error, "a lease could not be renewed; trying again");
-                    if self.clock.now().0 >= self.expires_at.load(Ordering::SeqCst) {
+                    // A lease that ran out is renewed when the database is back, unless it was taken first.
+                    let grace = if error.is_unavailable() { OUTAGE.as_secs() * 1000 } else { 0 };
+                    if self.clock.now() >= Timestamp(self.expires_at.load(Ordering::SeqCst)).plus(grace) {
                         return LeaseEnd::Unreachable;
                     }
                     self.ttl_millis / 12

@@ -24,6 +24,7 @@ mod observe;
 mod observe_by_list;
 mod opinions;
 mod options;
+mod outage;
 mod patch_document;
 mod private;
 mod rate;

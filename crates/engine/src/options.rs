@@ -20,6 +20,9 @@ pub struct EngineOptions {
     pub max_operations: usize,
     /// What records metrics and traces.
     pub monitor: Option<Arc<dyn Monitor>>,
+    /// Whether the store is a database server that other processes use too. Leases are then never longer than
+    /// `lease_millis`, so that another process can take over soon, and commits wait for a server that is restarting.
+    pub shares_store: bool,
 }
 
 impl EngineOptions {
@@ -32,6 +35,7 @@ impl EngineOptions {
             missing_plugin_millis: 10_000,
             max_operations: 256,
             monitor: None,
+            shares_store: false,
         }
     }
 }

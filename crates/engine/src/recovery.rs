@@ -1,6 +1,6 @@
 //! An operation from what the store has of it.
 
-use crate::driver::{Beginning, Driver, Parts};
+use crate::driver::{Beginning, Caller, Driver, Parts};
 use crate::shared::Shared;
 use crate::slots::{Keeping, SlotError, open_all};
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
@@ -54,7 +54,7 @@ pub(crate) async fn load(
     id: &OperationId,
     guard: LeaseGuard,
     asked_at: Timestamp,
-    caller_died: bool,
+    caller: Caller,
 ) -> Result<(Driver, Arc<Plan>), LoadError> {
     let unreadable = |source| LoadError::Unreadable { operation: id.clone(), source };
     let stored = |error| match error {
@@ -94,7 +94,7 @@ pub(crate) async fn load(
         keeping,
         guard,
         asked_at,
-        beginning: Beginning::Resume { caller_died },
+        beginning: Beginning::Resume { caller },
     };
     Ok((Driver::new(shared, parts), plan))
 }

@@ -72,6 +72,11 @@ impl Shared {
         self.lock().running.get(id).map(|(handle, _)| handle.clone())
     }
 
+    /// Whether an operation runs here, or is about to: one that was just stored has no handle yet.
+    pub(crate) fn has_permit(&self, id: &OperationId) -> bool {
+        self.lock().permits.contains(id)
+    }
+
     /// Notes an operation whose task `spawn` starts; the task can't end before it is noted.
     pub(crate) fn run_permit(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
         let mut state = self.lock();

@@ -1,7 +1,7 @@
 //! The life of an operation in this process: it is driven, and after a fault of the store dropped
 //! and recovered from its journal, with growing pauses and not for ever.
 
-use crate::driver::{Driver, Stop};
+use crate::driver::{Caller, Driver, Stop};
 use crate::handle::{Ends, Finished};
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
@@ -84,7 +84,7 @@ async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience)
         let taken =
             shared.store.take_over(id, &options.owner, Some(&options.owner), options.lease_millis).await;
         match taken {
-            Ok(TakenOver::Taken(guard)) => match load(shared, id, guard, asked_at, false).await {
+            Ok(TakenOver::Taken(guard)) => match load(shared, id, guard, asked_at, Caller::Own).await {
                 Ok((driver, _)) => return Ok(driver),
                 Err(LoadError::Store(error)) => tracing::warn!(%error, "the operation can't be loaded yet"),
                 Err(error) => {

@@ -148,7 +148,7 @@ impl Work {
         self.calling() > 0
     }
 
-    /// Starts a call. Its intent is durable and the lease outlives it.
+    /// Starts a call. Its intent is durable.
     pub(crate) fn call(
         &mut self,
         call: Call,

@@ -77,6 +77,8 @@ impl From<ControlError> for ApiFailure {
     fn from(error: ControlError) -> Self {
         if error.code == WireCode::InternalError {
             tracing::error!(error = &error as &dyn std::error::Error, "a use case failed");
+        } else if std::error::Error::source(&error).is_some() {
+            tracing::warn!(error = &error as &dyn std::error::Error, "a request cannot be served now");
         }
         let details = (!error.diagnostics.is_empty())
             .then(|| error.diagnostics.iter().map(Detail::from).collect::<Vec<_>>());

@@ -17,6 +17,8 @@ const ATTEMPTS: u32 = 8;
 const PAUSE: Duration = Duration::from_millis(100);
 /// The longest pause.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// How often a server that is unavailable is asked again, a second apart: longer than an operation waits for its database.
+const UNAVAILABLE_ATTEMPTS: u32 = 360;
 /// The most bytes of one event.
 const MAX_FRAME: usize = 4 << 20;
 /// The most bytes of an error answer.
@@ -73,10 +75,16 @@ impl OperationStream {
     ///
     /// # Errors
     /// What the server refused with; a transport error once opening the connection again has
-    /// failed several times in a row.
+    /// failed several times in a row. A server that answers 502, 503 or 504 is waited for, for six minutes.
     pub async fn next(&mut self) -> Result<Option<StreamItem>, ClientError> {
+        let mut unavailable = 0;
         while !self.ended {
             match self.attempt().await {
+                Err(error) if is_unavailable(&error) && unavailable < UNAVAILABLE_ATTEMPTS => {
+                    unavailable += 1;
+                    self.failures = 0;
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                }
                 Ok(Some(item)) => return Ok(Some(item)),
                 Ok(None) => self.connection = None,
                 Err(ClientError::Transport(error)) => {
@@ -138,6 +146,18 @@ impl OperationStream {
             }
         }
     }
+}
+
+/// Whether the server, or a load balancer in front of it, says to come back later.
+fn is_unavailable(error: &ClientError) -> bool {
+    let status = match error {
+        ClientError::Api(error) => error.status,
+        ClientError::Transport(
+            TransportError::NotJson { status, .. } | TransportError::Unexpected { status, .. },
+        ) => *status,
+        ClientError::Transport(_) => return false,
+    };
+    matches!(status, 502..=504)
 }
 
 async fn open(client: &Client, operation: &str, after: u64) -> Result<Connection, ClientError> {

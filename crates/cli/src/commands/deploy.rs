@@ -237,7 +237,12 @@ pub(super) async fn follow(
     let mut given_up = std::pin::pin!(session.given_up(operation));
     loop {
         let item = tokio::select! {
-            item = stream.next() => item?,
+            item = stream.next() => item.inspect_err(|error| {
+                if error.api().is_none_or(|refusal| refusal.status >= 500) {
+                    let program = args::program();
+                    progress.note(&format!("lost contact with {operation}; to follow it, run `{program} watch-operation {operation}`"));
+                }
+            })?,
             error = &mut given_up => return Err(error.into()),
             () = interrupts.next() => {
                 let Some(exit) = session.interrupted(operation).await else {

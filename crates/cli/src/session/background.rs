@@ -1,8 +1,10 @@
-//! The agent's periodic tasks: sync, discovery, stack policies and reaping. They run independently of each other.
+//! The agent's periodic tasks: sync, discovery, stack policies, reaping and purging. They run independently of each
+//! other, and each on one of the agents that share a store.
 //!
 //! Each can be cancelled at any time: an observation that was not stored is repeated, and an operation that has
 //! started continues by itself.
 
+use super::jobs::Jobs;
 use formwork_config::Settings;
 use formwork_control::{
     Cadence, Control, DiscoveryTimers, PolicyAction, PolicyTimers, ReapReport, SyncTimers, Synchronized,
@@ -15,20 +17,38 @@ const TICK: Duration = Duration::from_secs(2);
 /// Targets that are out of reach are tried as often as objects are looked at, within these bounds.
 const SOONEST_REAP: Duration = Duration::from_secs(30);
 const LATEST_REAP: Duration = Duration::from_secs(300);
+/// How often content that is kept no longer is looked for.
+const PURGE: Duration = Duration::from_secs(60 * 60);
 
-/// Does what is due, until it is dropped.
-pub(super) async fn keep_up(control: &Control, settings: &Settings) {
+/// Does what is due, until it is dropped. An agent does not take a job that its settings turn off.
+pub(super) async fn keep_up(control: &Control, settings: &Settings, jobs: &Jobs<'_>) {
+    let syncing = async {
+        if cadence(settings).is_on() {
+            jobs.run("sync", || sync(control, settings)).await;
+        }
+    };
+    let discovering = async {
+        if let Some(interval) = settings.discovery {
+            jobs.run("discovery", || discover(control, interval)).await;
+        }
+    };
     tokio::join!(
-        sync(control, settings),
-        discover(control, settings),
-        act_on_policies(control),
-        reap(control, settings)
+        syncing,
+        discovering,
+        jobs.run("policies", || act_on_policies(control)),
+        jobs.run("reaping", || reap(control, settings)),
+        jobs.run("purge", || purge_regularly(control)),
+        jobs.keep_leases(),
     );
 }
 
-async fn sync(control: &Control, settings: &Settings) {
+fn cadence(settings: &Settings) -> Cadence {
     let by_type = settings.sync.by_type.iter().map(|(types, every)| (types.clone(), every.map(millis)));
-    let cadence = Cadence { others: settings.sync.others.map(millis), by_type: by_type.collect() };
+    Cadence { others: settings.sync.others.map(millis), by_type: by_type.collect() }
+}
+
+async fn sync(control: &Control, settings: &Settings) {
+    let cadence = cadence(settings);
     let mut timers = SyncTimers::default();
     loop {
         sleep(TICK).await;
@@ -40,8 +60,7 @@ async fn sync(control: &Control, settings: &Settings) {
     }
 }
 
-async fn discover(control: &Control, settings: &Settings) {
-    let Some(interval) = settings.discovery else { return };
+async fn discover(control: &Control, interval: Duration) {
     let mut timers = DiscoveryTimers::default();
     loop {
         sleep(TICK).await;
@@ -81,6 +100,22 @@ async fn reap(control: &Control, settings: &Settings) {
             }
             Err(error) => warn(&error, "cannot check the health of targets"),
         }
+    }
+}
+
+async fn purge_regularly(control: &Control) {
+    loop {
+        purge(control).await;
+        sleep(PURGE).await;
+    }
+}
+
+/// Purges what its project keeps no longer.
+pub(super) async fn purge(control: &Control) {
+    match control.purge_expired_content().await {
+        Ok(0) => {}
+        Ok(count) => tracing::info!(count, "purged the content of old generations and traces"),
+        Err(error) => warn(&error, "cannot purge the content of old generations and traces"),
     }
 }
 

@@ -1,8 +1,9 @@
 //! A process that serves its data directory: for one command, or as the agent.
 
 use super::agents::Agents;
-use super::background::keep_up;
+use super::background::{keep_up, purge};
 use super::interrupt::StopRequest;
+use super::jobs::Jobs;
 use super::lock::{DataLock, Holder};
 use super::recovery::Awaited;
 use super::schema_source::InstalledSchemas;
@@ -25,8 +26,6 @@ use std::time::{Duration, Instant};
 const GRACE: Duration = Duration::from_secs(20);
 /// How often an agent looks for operations that nobody carries on.
 const RECOVER: Duration = Duration::from_secs(5);
-/// How often content that is kept no longer is looked for.
-const PURGE: Duration = Duration::from_secs(60 * 60);
 /// How often a process that is about to leave looks whether it may.
 const LOOK: Duration = Duration::from_millis(20);
 
@@ -90,7 +89,7 @@ impl Host {
         let (plugins, types) = outside_types(custom_types(settings)?, settings).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let (store, key) = (stores::nowhere(), InstanceKey::generate());
-        let (control, agents) = open_with(store, key, owner, types).await?;
+        let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
         control.admin_token(&token, "nowhere").await?;
         let client = in_process(&control, &agents, token.clone());
@@ -107,13 +106,17 @@ impl Host {
         settings.data_dir.prepare().map_err(SessionError::Config)?;
         let path = settings.data_dir.agent_lock();
         let taken = DataLock::take(&path, holder).map_err(|source| SessionError::Lock { path, source })?;
-        let Ok(lock) = taken else { return Ok(None) };
+        let Ok(mut lock) = taken else { return Ok(None) };
+        if is_shared(settings) {
+            lock.bind_to_place();
+        }
         let (plugins, types) = outside_types(custom, settings).await?;
         let store = stores::open(settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
         plugins.keep_receipts_in(&settings.data_dir.path().join("receipts"), &key);
-        let owner = lock.holder.owner();
-        let (control, agents) = open_with(store, key, owner, types).await?;
+        let mut options = options(lock.holder.owner());
+        options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
+        let (control, agents) = open_with(store, key, options, types).await?;
         let token = settings.data_dir.admin_token().map_err(SessionError::Config)?;
         control.admin_token(&token, &home(settings)).await?;
         prepare_users(&control, settings, lock.holder.resident).await?;
@@ -209,26 +212,27 @@ impl Host {
     /// what others leave: another machine's process that died, or an operation of its own that had to
     /// be given up while the store was away.
     pub(crate) async fn serve_until(self, settings: &Settings, stop: &mut StopRequest) {
+        let owner = self.holder().filter(|_| is_shared(settings)).map(Holder::owner);
+        let jobs = Jobs::new(&self.control, owner);
         tokio::select! {
-            () = self.recover_until(stop) => {}
-            () = Box::pin(keep_up(&self.control, settings)) => {}
+            () = stop.wait() => {}
+            () = self.keep_recovering() => {}
+            () = Box::pin(keep_up(&self.control, settings, &jobs)) => {}
             () = Box::pin(self.agents.serve()) => {}
         }
+        jobs.release().await;
         self.stop().await;
     }
 
-    async fn recover_until(&self, stop: &mut StopRequest) {
-        let mut purged: Option<Instant> = None;
+    async fn keep_recovering(&self) {
+        let mut was_away = false;
         loop {
-            if purged.is_none_or(|purged| purged.elapsed() > PURGE) {
-                purged = Some(Instant::now());
-                self.purge().await;
-            }
-            tokio::select! {
-                () = stop.wait() => return,
-                () = tokio::time::sleep(RECOVER) => {}
-            }
-            if let Err(error) = self.recover(false).await {
+            tokio::time::sleep(RECOVER).await;
+            // Leases run out while the database is away. Their owners get one round to renew them.
+            if was_away {
+                was_away = !self.control.reaches_store().await;
+            } else if let Err(error) = self.recover(false).await {
+                was_away = true;
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     "cannot look for interrupted operations"
@@ -239,14 +243,7 @@ impl Host {
 
     /// Purges what its project keeps no longer.
     pub(crate) async fn purge(&self) {
-        match self.control.purge_expired_content().await {
-            Ok(0) => {}
-            Ok(count) => tracing::info!(count, "purged the content of old generations and traces"),
-            Err(error) => tracing::warn!(
-                error = &error as &dyn std::error::Error,
-                "cannot purge the content of old generations and traces"
-            ),
-        }
+        purge(&self.control).await;
     }
 
     /// Brings what runs to rest, within a bound.
@@ -290,6 +287,11 @@ impl Serving {
         // A panic in it has been reported already; there is nothing left to stop then.
         let _ = self.task.await;
     }
+}
+
+/// Whether processes with other data directories can use the store: it is not the file inside this one.
+fn is_shared(settings: &Settings) -> bool {
+    !matches!(&settings.database, Database::Sqlite(path) if *path == settings.data_dir.database())
 }
 
 /// What tells the data directory from others that share its store: on other machines, or on this one.
@@ -346,10 +348,10 @@ fn custom_types(settings: &Settings) -> Result<CustomTypes, SessionError> {
 async fn open_with(
     store: Arc<dyn Store>,
     key: InstanceKey,
-    owner: OwnerId,
+    options: ControlOptions,
     types: OutsideTypes,
 ) -> Result<(Arc<Control>, Agents), SessionError> {
-    let (clock, options) = (Arc::new(SystemClock), options(owner.clone()));
+    let (clock, owner) = (Arc::new(SystemClock), options.engine.owner.clone());
     let control = Control::open_with(store.clone(), key.clone(), clock, options, types).await?;
     let agents = Agents::new(&control, store, key, owner);
     Ok((control, agents))

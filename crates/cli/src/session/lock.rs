@@ -6,7 +6,7 @@ use rustix::fs::{FlockOperation, flock};
 use serde::{Deserialize, Serialize};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Seek as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 /// Who holds a data directory.
@@ -86,6 +86,19 @@ impl DataLock {
         Ok(Ok(lock))
     }
 
+    /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
+    /// id, but its lock says nothing about the original's process, which may be using the same store.
+    pub(crate) fn bind_to_place(&mut self) {
+        let machine = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
+        let machine =
+            machine.unwrap_or_else(|_| rustix::system::uname().nodename().to_string_lossy().into_owned());
+        // Without an inode, no earlier holder counts as dead.
+        let inode = self.file.metadata().map(|about| format!("{} {}", about.dev(), about.ino()));
+        let inode = inode.unwrap_or_else(|_| self.holder.owner().to_string());
+        let place = format!("{} {machine} {inode}", self.holder.directory);
+        self.holder.directory = formwork_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
+    }
+
     fn announce(&mut self) -> io::Result<()> {
         let text = serde_json::to_vec(&self.holder)?;
         self.file.set_len(0)?;
@@ -134,6 +147,21 @@ mod tests {
         assert!(second.succeeds(&first));
         assert!(!second.succeeds(&second.owner()));
         assert!(!second.succeeds(&Holder { directory: "other".to_owned(), ..second.clone() }.owner()));
+    }
+
+    #[test]
+    fn a_copy_of_a_directory_does_not_take_the_original_for_dead() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let [original, copy] = ["original", "copy"].map(|name| directory.path().join(name));
+        let take = |path, since| {
+            let mut lock = DataLock::take(path, Holder::resident(since)).expect("writable").expect("free");
+            lock.bind_to_place();
+            lock.holder
+        };
+        let first = take(&original, 1).owner();
+        std::fs::copy(&original, &copy).expect("a copy");
+        assert!(!take(&copy, 2).succeeds(&first));
+        assert!(take(&original, 3).succeeds(&first));
     }
 
     #[test]

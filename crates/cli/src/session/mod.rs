@@ -6,6 +6,7 @@ mod background;
 mod error;
 mod host;
 mod interrupt;
+mod jobs;
 mod locator;
 mod lock;
 pub(crate) mod log;

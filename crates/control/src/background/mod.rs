@@ -2,6 +2,7 @@
 
 mod discovery;
 mod health;
+mod job_leases;
 mod policy_schedule;
 mod reap;
 mod stack_policies;

@@ -82,6 +82,7 @@ impl Control {
         let made = self.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
         if request.mode == Mode::Reconcile && !request.force {
+            self.demand_no_rival(&made).await?;
             demand_no_drift(&request.forma, &made)?;
         }
         let PreparedForma { prepared, records, drift, .. } = made;

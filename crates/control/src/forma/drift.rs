@@ -1,6 +1,7 @@
 //! The drift that a plan would overwrite.
 
 use super::plan::PreparedForma;
+use crate::deploy::outdated;
 use crate::{Control, ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_engine_core::NOT_READY;
 use formwork_forma_model::{Forma, stack_id};
@@ -26,6 +27,26 @@ impl Control {
         let touched = rows.iter().filter_map(|row| Some((row, effects.get(&row.id)?)));
         let drifted = touched.filter_map(|(row, steps)| self.overwritten(row, observed.get(&row.id)?, steps));
         drifted.collect()
+    }
+
+    /// Fails if what looks like drift may be the work of another operation, which has run since the rows were read.
+    ///
+    /// # Errors
+    /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
+    pub(super) async fn demand_no_rival(&self, made: &PreparedForma) -> Result<(), ControlError> {
+        if made.drift.is_empty() {
+            return Ok(());
+        }
+        let planned: BTreeMap<_, _> =
+            made.prepared.rows.iter().map(|row| (&row.id, row.generation)).collect();
+        for stack in &made.prepared.plan.stacks {
+            self.deployer.demand_idle(&stack.id).await?;
+            let rows = self.reader.rows(&stack.id).await?;
+            if rows.iter().any(|row| planned.get(&row.id).is_some_and(|before| *before != row.generation)) {
+                return Err(outdated("A stack"));
+            }
+        }
+        Ok(())
     }
 
     /// What of an object's drift these steps write over; `None`: nothing.

@@ -35,6 +35,44 @@ async fn a_fault_at_any_write_is_recovered_from_without_a_double_create() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_outage_of_a_shared_store_loses_no_answer_even_if_the_lease_runs_out() {
+    // 40 failed writes take longer than a lease.
+    for (first, more) in
+        [(Fault::UnavailableAfter, 0), (Fault::UnavailableBefore, 3), (Fault::UnavailableAfter, 40)]
+    {
+        let world = World { shares_store: true, ..World::new() };
+        world.provider.next(Operation::Create, "a", How::Gate);
+        let handle = begin(&world.engine(), "op", three_steps(), Vec::new()).await;
+        world.provider.saw(Operation::Create, "a").await;
+        world.store.fail_next(first);
+        (0..more).for_each(|_| world.store.fail_next(Fault::UnavailableBefore));
+        world.provider.open_gate();
+        assert_eq!(handle.finished().await, succeeded());
+        assert_eq!(world.provider.calls(Operation::Create), 3, "{first:?} and {more} more");
+        let journal = world.store.reader().journal(&"op".into()).await.expect("the store reads");
+        assert!(!journal.iter().any(|it| matches!(it.entry, formwork_model::Entry::Ambiguous { .. })));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_lease_on_a_shared_store_is_short_during_a_call_and_is_not_taken_while_it_is_renewed() {
+    let world = World { shares_store: true, ..World::new() };
+    world.provider.next(Operation::Create, "a", How::Gate);
+    let handle = begin(&world.engine(), "op", three_steps(), Vec::new()).await;
+    world.provider.saw(Operation::Create, "a").await;
+    let other = world.engine_as("owner-2", Arc::new(NoHooks));
+    for _ in 0..8 {
+        let lease =
+            world.store.reader().lease(&"stack".into()).await.expect("the store reads").expect("held");
+        assert!(lease.expires_at.since(formwork_engine::Clock::now(&*world.clock)) <= 3_000);
+        assert!(other.recover(&|_| false).await.expect("the store reads").is_empty());
+        tokio::time::sleep(Duration::from_secs(1)).await;
+    }
+    world.provider.open_gate();
+    assert_eq!(handle.finished().await, succeeded());
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_store_that_stays_broken_is_given_up_and_the_operation_is_recovered_later() {
     let world = World::new();
     world.provider.next(Operation::Create, "a", How::Gate);

@@ -81,3 +81,38 @@ fn what_a_killed_agent_leaves_the_other_finishes() {
     }
     assert_eq!(second.objects().len(), 301);
 }
+
+#[test]
+fn one_agent_runs_each_periodic_job_and_hands_it_over_when_it_stops() {
+    let Some([first, second]) = two() else { return };
+    let jobs = |home: &Home| {
+        let log = fs::read_to_string(home.path().join("agent.log")).expect("a log");
+        let taken = log.lines().filter(|line| line.contains("now runs a periodic job"));
+        ["sync", "policies", "reaping", "purge"].map(|job| taken.clone().any(|line| line.contains(job)))
+    };
+    let _agent = first.agent_with(&[], &[("FORMWORK_LOG", "info"), ("FORMWORK_SYNC_INTERVAL", "off")]);
+    wait_for("the first to take its jobs", || jobs(&first) == [false, true, true, true]);
+    let _other = second.agent_with(&[], &[("FORMWORK_LOG", "info")]);
+    wait_for("the second to take what is left", || jobs(&second)[0]);
+    assert_eq!(jobs(&second), [true, false, false, false]);
+    first.run(&["agent", "stop"]).ok();
+    wait_for("the second to take the rest", || jobs(&second) == [true; 4]);
+}
+
+#[test]
+fn a_string_of_parameters_is_completed_from_variables_and_never_names_a_file() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let home = Home::new();
+    let address = format!("{} password=canary", server.fresh_database().replace("user=postgres", ""));
+    let run = |url: &str, user| {
+        home.run_with(&["list-projects"], &[("FORMWORK_DATABASE_URL", url), ("PGUSER", user)])
+    };
+    run(&address, "postgres").ok();
+    let (unknown, quoted) =
+        (run(&address, "nobody").exits(1), run(&format!("\"{address}\""), "postgres").exits(1));
+    assert!(unknown.stderr.contains("role \"nobody\" does not exist"), "{}", unknown.stderr);
+    assert!(quoted.stderr.contains("looks like a connection string"), "{}", quoted.stderr);
+    assert!(!(unknown.stderr + &quoted.stderr).contains("canary"));
+    assert!(!home.data().join("formwork.db").exists());
+    assert_eq!(crate::common::canary::in_files(&["canary"], home.path()), Vec::<String>::new());
+}

@@ -47,13 +47,20 @@ pub struct World {
     pub store: MemStore,
     pub provider: Arc<Provider>,
     pub key: InstanceKey,
+    pub shares_store: bool,
 }
 
 impl World {
     pub fn new() -> Self {
         let clock = TokioClock::new();
         let store = MemStore::new(MemOptions { clock: clock.clone(), ..MemOptions::default() });
-        Self { clock, store, provider: Provider::new(0), key: InstanceKey::from_bytes([7; 32]) }
+        Self {
+            clock,
+            store,
+            provider: Provider::new(0),
+            key: InstanceKey::from_bytes([7; 32]),
+            shares_store: false,
+        }
     }
 
     pub fn with_rate(limit: u32) -> Self {
@@ -73,7 +80,12 @@ impl World {
     }
 
     pub fn engine_with(&self, owner: &str, hooks: Arc<dyn Hooks>, registry: Arc<Registry>) -> Arc<Engine> {
-        let options = EngineOptions { missing_plugin_millis: 5_000, ..EngineOptions::new(owner.into()) };
+        let options = EngineOptions {
+            missing_plugin_millis: 5_000,
+            shares_store: self.shares_store,
+            lease_millis: if self.shares_store { 3_000 } else { 15_000 },
+            ..EngineOptions::new(owner.into())
+        };
         let (store, clock) = (Arc::new(self.store.clone()), self.clock.clone());
         Engine::new(store, registry, self.key.clone(), clock, hooks, options)
     }

@@ -41,6 +41,26 @@ fn updating() -> World {
 }
 
 #[test]
+fn a_call_of_a_process_that_may_live_is_not_repeated_before_its_deadline() {
+    let mut world = world();
+    let row = world.existing("a", json!({"name": "a"}));
+    world.delete("a", &row, &[]);
+    let run = world.run(Provider::of(&world));
+    let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));
+    for may_live in [false, true] {
+        let cut = intent.expect("a call") + 1;
+        let mut recovered = Run::recovered_with(&world, &run, cut, Provider::of(&world), |operation| {
+            if may_live {
+                operation.note_caller_may_live();
+            }
+        });
+        recovered.finish();
+        assert_eq!(recovered.status(), (OperationStatus::Succeeded, None));
+        assert_eq!(took(&recovered) >= TIMEOUT_MILLIS, may_live, "{} ms", took(&recovered));
+    }
+}
+
+#[test]
 fn nothing_waits_for_the_deadline_of_a_call_that_is_known_to_be_over() {
     let mut creating = world();
     creating.create("a", &[]);

@@ -1,0 +1,95 @@
+//! Decides which of the agents on one store runs each periodic job.
+//!
+//! One record has the holder of each job and when its lease ends, by the store's clock. The leases save work and are
+//! no lock: a job that runs twice for a moment writes by compare-and-set, or under the lease of a stack.
+
+use crate::{Control, ControlError};
+use formwork_model::{Json, OwnerId, Timestamp};
+use formwork_store_core::{DomainTx, NewObject, ObjectChange};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+const ID: &str = "job_leases";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+struct JobLeases(BTreeMap<String, (OwnerId, Timestamp)>);
+
+impl JobLeases {
+    /// Renews or takes the wanted jobs that nobody else has, and gives up the owner's other jobs.
+    fn claim(&mut self, owner: &OwnerId, wanted: &BTreeSet<String>, now: Timestamp, until: Timestamp) {
+        self.0.retain(|_, (holder, ends)| holder != owner && *ends > now);
+        for job in wanted {
+            self.0.entry(job.clone()).or_insert_with(|| (owner.clone(), until));
+        }
+    }
+
+    fn held_by(&self, owner: &OwnerId) -> BTreeSet<String> {
+        self.0.iter().filter(|(_, (holder, _))| holder == owner).map(|(job, _)| job.clone()).collect()
+    }
+
+    /// A record that can't be read counts as empty, and is replaced.
+    fn read(doc: &Json) -> Self {
+        Self::deserialize(doc).unwrap_or_default()
+    }
+}
+
+impl Control {
+    /// Takes or renews the leases of periodic jobs, and releases the owner's other leases. Returns the jobs that the
+    /// owner has for the next `ttl_millis`.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn claim_jobs(
+        &self,
+        owner: &OwnerId,
+        wanted: BTreeSet<String>,
+        ttl_millis: u64,
+    ) -> Result<BTreeSet<String>, ControlError> {
+        let claimant = owner.clone();
+        let job = Box::new(move |tx: &mut dyn DomainTx| {
+            let (now, found) = (tx.now()?, tx.get(ID)?.map(|record| record.doc));
+            let mut leases = found.as_ref().map(JobLeases::read).unwrap_or_default();
+            leases.claim(&claimant, &wanted, now, now.plus(ttl_millis));
+            let answer = serde_json::json!(leases);
+            let (id, doc, keys, links) = (ID.to_owned(), answer.clone(), Vec::new(), Vec::new());
+            match found {
+                Some(found) if found == answer => {}
+                Some(_) => _ = tx.update(ObjectChange { id, expected_version: None, doc, keys, links })?,
+                None => {
+                    tx.insert(NewObject { id, type_name: ID.to_owned(), project: None, doc, keys, links })?;
+                }
+            }
+            Ok(answer)
+        });
+        Ok(JobLeases::read(&self.store.domain(None, None, job).await?).held_by(owner))
+    }
+
+    /// Whether the store answers a read.
+    pub async fn reaches_store(&self) -> bool {
+        self.reader.object(ID).await.is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_job_has_one_holder_until_its_lease_ends_or_is_released() {
+        let mut leases = JobLeases::default();
+        let mut claim = |owner: &str, wanted: &[&str], now: i64| {
+            let (owner, wanted) = (OwnerId::from(owner), wanted.iter().map(|&job| job.to_owned()).collect());
+            leases.claim(&owner, &wanted, Timestamp(now), Timestamp(now + 15));
+            leases = JobLeases::read(&serde_json::json!(leases));
+            leases.held_by(&owner).into_iter().collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(claim("a", &["sync"], 0), "sync");
+        assert_eq!(claim("b", &["sync", "reap"], 1), "reap");
+        assert_eq!(claim("a", &["sync", "reap"], 10), "sync");
+        assert_eq!(claim("b", &["sync", "reap"], 24), "reap", "the lease was renewed");
+        assert_eq!(claim("b", &["sync", "reap"], 25), "reap sync");
+        assert_eq!(claim("a", &["sync"], 26), "");
+        assert_eq!(claim("b", &[], 27), "");
+        assert_eq!(claim("a", &["sync"], 28), "sync");
+    }
+}
