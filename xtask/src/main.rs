@@ -17,6 +17,8 @@
 //!   metadata of its packages hash to;
 //! - `cargo xtask blackbox [--sequences N] [--seed FIRST] [--jobs N] [--shrink] [--keep-going] [--show]` plays random
 //!   sequences of commands, kills and failures against release builds;
+//! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
+//!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
 //!   checks that the same command finishes each;
 //! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies through the provider bridge, and
@@ -34,6 +36,7 @@ mod bridge_sweep;
 mod conventions;
 mod dist;
 mod docs;
+mod fleet;
 mod formae;
 mod k8s_project;
 mod k8s_sweep;
@@ -77,7 +80,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes] [--write] | webapp [--migrate] | blackbox | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes] [--write] | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -104,6 +107,7 @@ fn main() -> ExitCode {
         ["metamorphic", rest @ ..] => metamorphic::run(rest),
         ["semver", rest @ ..] => semver::run(rest),
         ["bridge-sweep", rest @ ..] => bridge_sweep::run(rest),
+        ["fleet", rest @ ..] => fleet::run(rest),
         ["pg-sweep", rest @ ..] => pg_sweep::run(rest),
         ["mutants", rest @ ..] => mutants(rest),
         ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),

@@ -16,6 +16,7 @@
 mod declared;
 mod dice;
 mod effects;
+mod fleet;
 mod forma;
 mod judge;
 mod person;
@@ -28,6 +29,7 @@ mod stage;
 mod violation;
 mod world;
 
+pub use fleet::{Fleet, FleetReport};
 pub use forma::FormaCase;
 pub use run::{Report, run, shrink};
 pub use sequence::{Sequence, Step, Weather, kept_seeds};

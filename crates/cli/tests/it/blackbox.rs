@@ -3,9 +3,10 @@
 //! `FORMWORK_SEQUENCES=1000` plays that many; `FORMWORK_SEED` is the first. `cargo xtask blackbox` does the same with
 //! release builds.
 
-use formwork_blackbox::{FormaCase, Report, Sequence, Stage, kept_seeds, run};
+use formwork_blackbox::{Fleet, FormaCase, Report, Sequence, Stage, kept_seeds, run};
 use formwork_plugin::About;
 use formwork_plugin_fake_cloud::FakeCloudProcess;
+use formwork_store::testing::NetworkPostgres;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -27,8 +28,12 @@ fn number(variable: &str) -> Option<u64> {
 }
 
 fn stage() -> Stage {
+    stage_with("")
+}
+
+fn stage_with(prefix: &str) -> Stage {
     let program = std::env::current_exe().expect("this program");
-    let plugin = format!("'{}' --ignored --exact --nocapture blackbox::serves", program.display());
+    let plugin = format!("{prefix} '{}' --ignored --exact --nocapture blackbox::serves", program.display());
     Stage::set(Path::new(env!("CARGO_BIN_EXE_formwork")), &plugin).expect("a stage")
 }
 
@@ -53,6 +58,17 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
     let broken = broken.into_inner().unwrap_or_else(PoisonError::into_inner);
     let told: Vec<String> = broken.iter().map(ToString::to_string).collect();
     assert!(broken.is_empty(), "{}", told.join("\n"));
+}
+
+/// One restart of the database and one kill; `cargo xtask fleet` goes on for two minutes with 20 clients.
+#[test]
+fn three_servers_lose_and_double_nothing_under_kills_and_restarts() {
+    let Some(postgres) = NetworkPostgres::create() else { return };
+    let fleet = Fleet { clients: 4, duration: std::time::Duration::ZERO };
+    match fleet.run(&stage_with(Fleet::PLUGIN_PREFIX), postgres) {
+        Ok(report) => println!("{report}"),
+        Err(error) => panic!("{error}"),
+    }
 }
 
 #[test]

@@ -1,0 +1,39 @@
+//! Three servers on one database under load, while servers are killed and the database is restarted.
+
+use crate::{TaskError, output, root};
+use formwork_blackbox::{Fleet, FleetReport, Stage};
+use formwork_store::testing::NetworkPostgres;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Plays one run, with release builds unless `--bin` names a directory with `formwork` and `fake-cloud`.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let (fleet, bin) = options(arguments).ok_or(TaskError::Usage)?;
+    if bin.is_none() {
+        let build = "build --quiet --release --locked --workspace --bin formwork --bin fake-cloud";
+        output("cargo", &build.split(' ').collect::<Vec<_>>())?;
+    }
+    let report = play(fleet, &bin.unwrap_or_else(|| root().join("target/release")));
+    println!("{}", report.map_err(|source| TaskError::Run { command: "fleet".to_owned(), source })?);
+    Ok(())
+}
+
+fn options(arguments: &[&str]) -> Option<(Fleet, Option<PathBuf>)> {
+    let (mut fleet, mut bin) = (Fleet { clients: 20, duration: Duration::from_secs(120) }, None);
+    for pair in arguments.chunks(2) {
+        match pair {
+            ["--clients", number] => fleet.clients = number.parse().ok()?,
+            ["--seconds", number] => fleet.duration = Duration::from_secs(number.parse().ok()?),
+            ["--bin", directory] => bin = Some(directory.into()),
+            _ => return None,
+        }
+    }
+    Some((fleet, bin))
+}
+
+fn play(fleet: Fleet, bin: &Path) -> io::Result<FleetReport> {
+    let plugin = format!("{} '{}'", Fleet::PLUGIN_PREFIX, bin.join("fake-cloud").canonicalize()?.display());
+    let stage = Stage::set(&bin.join("formwork"), &plugin).map_err(io::Error::other)?;
+    fleet.run(&stage, NetworkPostgres::create().ok_or(io::Error::other("it needs PostgreSQL"))?)
+}
