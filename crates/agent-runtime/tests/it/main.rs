@@ -1,0 +1,3 @@
+//! The runtime through its routes, against the scripted provider.
+
+mod world;
