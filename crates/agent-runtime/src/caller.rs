@@ -57,7 +57,7 @@ pub struct Caller {
 }
 
 /// An allowed decision, for [`Tx::audit`](crate::Tx::audit) in the transaction of its effect.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Permit(pub(crate) AuditRecord);
 
 impl Caller {

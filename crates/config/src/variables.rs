@@ -100,6 +100,12 @@ variables! {
         "The time limit for evaluating a forma, such as `30s` or `2h`. `--eval-timeout` overrides it.";
     EVAL_MEMORY = "FORMWORK_EVAL_MEMORY", default "`4GiB`", Public,
         "The memory limit for evaluating a forma, from `64MiB` to `4GiB`. `--eval-memory` overrides it.";
+    EGRESS_ALLOWED_HOSTS = "TOOL_EGRESS_ALLOWED_HOSTS", default "public addresses only", Public,
+        "The private hosts that tools, webhooks and AI providers [may reach](tools.md#egress), separated by commas: `host`, `host:port`, `*.suffix` or a network such as `10.0.0.0/8`.";
+    TOOL_CALL_TIMEOUT = "SOAT_TOOL_CALL_TIMEOUT_MS", default "`300000`", Public,
+        "The time limit for one tool call, in milliseconds.";
+    OLLAMA_BASE_URL = "OLLAMA_BASE_URL", default "`http://localhost:11434`", Public,
+        "The address of `ollama` providers that have no `base_url`. It may be private.";
     HTTPS_PROXY = "HTTPS_PROXY", default "`ALL_PROXY`", Public,
         "The [proxy](../how-to/use-a-proxy.md) for `https:` requests to a server, a handler or a Pkl package. For this and the next three, the lowercase name is also read and takes precedence.";
     HTTP_PROXY = "HTTP_PROXY", default "`ALL_PROXY`", Public,

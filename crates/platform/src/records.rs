@@ -9,8 +9,35 @@ use crate::{
 };
 use formwork_model::{ActorId, InstanceKey, Json, ProjectId, Timestamp};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, StoredObject};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::Map;
+
+/// In the system part of a generation or trace: when its content was purged, or withheld from the start.
+pub const PURGED: &str = "content_purged_at";
+/// In the system part of a generation: it is there while a process runs it.
+pub const RUNNING: &str = "running";
+/// In the system part of a generation or approval that waits: the encrypted state to go on from.
+pub const PAUSED: &str = "paused";
+
+/// The link by which objects with this member in their system part are listed.
+pub(crate) fn marks(system: &Map<String, Json>, member: &str) -> Option<Link> {
+    system.contains_key(member).then(|| mark(member))
+}
+
+fn mark(member: &str) -> Link {
+    Link { field: member.to_owned(), to: member.to_owned() }
+}
+
+/// The query for [`RUNNING`] generations or [`PAUSED`] approvals, in all projects.
+pub fn marked(type_name: &str, member: &str, limit: usize) -> ListQuery {
+    ListQuery {
+        type_name: type_name.to_owned(),
+        projects: Vec::new(),
+        linked: Some(mark(member)),
+        limit,
+        offset: 0,
+    }
+}
 
 fn entry(type_name: &str) -> Result<&'static TypeEntry, DomainError> {
     let found = PlatformCatalog::shared().entry(type_name).map(|entry| &**entry);
@@ -88,7 +115,7 @@ pub fn rewrite(
     change: impl FnOnce(&mut Json, &mut Map<String, Json>),
 ) -> Result<StoredObject, DomainError> {
     crate::rewrite::rewrite(tx, key, object, |document| {
-        change(&mut document.properties, &mut document.system)
+        change(&mut document.properties, &mut document.system);
     })
 }
 

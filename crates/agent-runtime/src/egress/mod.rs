@@ -1,6 +1,9 @@
 //! Outbound requests. A URL from a deployed resource must resolve to public addresses, unless the operator allows it.
 
+mod events;
 mod rule;
+
+pub(crate) use events::Events;
 
 use crate::{Error, Result};
 use bytes::Bytes;
@@ -23,6 +26,7 @@ pub const TIMEOUT: &str = "UPSTREAM_TIMEOUT";
 pub const UNREACHABLE: &str = "UPSTREAM_UNREACHABLE";
 
 const MOST_REDIRECTS: usize = 5;
+const DEEPEST: usize = 64;
 const CONNECT: Duration = Duration::from_secs(20);
 
 /// A request to send.
@@ -117,6 +121,13 @@ pub struct Arriving {
 }
 
 impl Arriving {
+    /// Whether the body is a stream of server-sent events.
+    pub fn is_event_stream(&self) -> bool {
+        self.headers
+            .get(header::CONTENT_TYPE)
+            .is_some_and(|kind| kind.as_bytes().starts_with(b"text/event-stream"))
+    }
+
     /// The next piece of the body; `None` at its end.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
         loop {
@@ -231,6 +242,18 @@ fn timed_out(timeout: Duration) -> Error {
 fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
     let message = format!("The request failed: {}", formwork_http::with_causes(error));
     Error::new(502, UNREACHABLE, message).transient(true)
+}
+
+/// JSON from outside. Anything else, and JSON that is nested too deeply to be stored, is a text.
+pub fn json_or_text(text: &str) -> Json {
+    let parsed = serde_json::from_str(text).ok().filter(|value| formwork_model::depth(value) <= DEEPEST);
+    parsed.unwrap_or_else(|| text.into())
+}
+
+/// At most the first `most` bytes of a text.
+pub fn excerpt(text: &str, most: usize) -> &str {
+    let end = (0..=most.min(text.len())).rev().find(|end| text.is_char_boundary(*end));
+    &text[..end.unwrap_or(0)]
 }
 
 /// Replaces known secrets in all texts and keys of a value.

@@ -1,18 +1,72 @@
 //! Generations: an agent's loop of model calls and tool calls, and its records.
 
+mod agent;
+mod answer;
+mod calls;
+mod messages;
+mod routes;
+mod run;
+mod state;
+mod store;
+mod tree;
 mod types;
 
+pub use messages::read_messages;
+pub(crate) use routes::routes;
+pub(crate) use state::FollowUp;
+pub use store::fail_abandoned;
 pub use types::{Outcome, Progress, Request};
 
-use crate::models::Message;
-use crate::route::{Reply, Route};
-use crate::{Caller, Error, Record, Result, Runtime};
-use formwork_model::Json;
-use std::future::ready;
+use crate::models::{Binding, Message, Models, ToolCall};
+use crate::route::Reply;
+use crate::usage::{self, Attribution};
+use crate::{Caller, Error, Record, Result, Runtime, Tx, guardrails};
+use agent::Agent;
+use formwork_model::{Json, WireCode};
+use formwork_platform::records::{PAUSED, new_id};
+use futures_util::{StreamExt as _, stream};
+use run::Run;
+use serde_json::json;
+use state::{Settings, Step};
+use std::sync::Arc;
+use std::time::Duration;
+use store::Opening;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 
-/// What is kept in memory.
-#[derive(Debug, Default)]
-pub struct State {}
+/// How many levels of work one request may start, unless it asks for fewer.
+pub(crate) const DEPTH: u32 = 10;
+/// How many generations one process runs at once.
+const MOST_AT_ONCE: usize = 1024;
+/// How often interrupted generations and expired approvals are looked for.
+const SWEEP: Duration = Duration::from_secs(15);
+
+/// The places for generations.
+#[derive(Debug)]
+pub struct State(Arc<Semaphore>);
+
+impl Default for State {
+    fn default() -> Self {
+        Self(Arc::new(Semaphore::new(MOST_AT_ONCE)))
+    }
+}
+
+fn place(runtime: &Runtime) -> Result<OwnedSemaphorePermit> {
+    if runtime.stopping.is_triggered() {
+        return Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true));
+    }
+    runtime.generations.0.clone().try_acquire_owned().map_err(|_| {
+        let message = format!("The server is running {MOST_AT_ONCE} generations already. Try again later.");
+        Error::wire(WireCode::RequestTimeout, message).transient(true)
+    })
+}
+
+pub(crate) fn too_deep() -> Error {
+    Error::new(
+        409,
+        "CALL_DEPTH_EXCEEDED",
+        "Agents and tools have called each other as deep as `max_call_depth` allows.",
+    )
+}
 
 /// A generation whose checks have passed and whose record exists.
 pub struct Started {
@@ -20,35 +74,191 @@ pub struct Started {
     pub generation_id: String,
     /// Its trace.
     pub trace_id: String,
-}
-
-fn not_yet<T>() -> Result<T> {
-    Err(Error::unsupported("Agents cannot generate yet"))
+    run: Box<Run>,
 }
 
 impl Started {
+    fn of(run: Run) -> Self {
+        let (generation_id, trace_id) = (run.state.generation_id.clone(), run.state.trace_id.clone());
+        Self { generation_id, trace_id, run: Box::new(run) }
+    }
+
+    /// Lets it run in the background. Its record says how it ends.
+    pub fn detach(self) {
+        self.run.runtime.clone().spawn(self.run.finish());
+    }
+
     /// Runs it to its end or its next pause. It goes on if this future is dropped.
     pub async fn run(self) -> Result<Outcome> {
-        ready(not_yet()).await
+        let task = self.run.runtime.clone().spawn(self.run.finish());
+        task.await.unwrap_or_else(|_| Err(Error::internal("a generation panicked")))
     }
 
     /// Runs it and answers with server-sent events. `then` gets the outcome before the last frame is sent.
-    pub fn stream<F>(self, _then: impl FnOnce(Result<Outcome>) -> F + Send + 'static) -> Reply
+    pub fn stream<F>(mut self, then: impl FnOnce(Result<Outcome>) -> F + Send + 'static) -> Reply
     where
         F: Future<Output = Result<Outcome>> + Send + 'static,
     {
-        Reply::Empty
+        // Unbounded, so that a slow client does not hold the generation up. The limits on answers bound it.
+        let (tell, mut told) = mpsc::unbounded_channel();
+        self.run.progress = Some(tell);
+        let ended = self.run.runtime.clone().spawn(async move { then(self.run().await).await });
+        let during = stream::poll_fn(move |context| told.poll_recv(context))
+            .map(|progress| frame(progress).to_string());
+        let last = stream::once(async move {
+            stream::iter(last_frames(
+                ended.await.unwrap_or_else(|_| Err(Error::internal("a generation panicked"))),
+            ))
+        });
+        Reply::Events(during.chain(last.flatten()).boxed())
     }
+}
+
+fn frame(progress: Progress) -> Json {
+    match progress {
+        Progress::Text(text) => json!({ "choices": [{ "delta": { "content": text } }] }),
+        Progress::Call(call) => json!({ "choices": [], "tool_call": call }),
+        Progress::Result { call, output } => {
+            json!({ "choices": [], "tool_result": { "id": call.id, "tool_name": call.tool_name, "output": output } })
+        }
+    }
+}
+
+fn last_frames(ended: Result<Outcome>) -> Vec<String> {
+    match ended {
+        Ok(outcome) => {
+            let generation = json!({
+                "id": outcome.generation_id,
+                "trace_id": outcome.trace_id,
+                "status": outcome.status(),
+                "stop_reason": Some(&outcome.stop_reason).filter(|reason| !reason.is_empty()),
+                "required_action": outcome.required_action(),
+            });
+            vec![json!({ "choices": [], "generation": generation }).to_string(), "[DONE]".to_owned()]
+        }
+        Err(error) => {
+            let shown = error.to_json();
+            vec![
+                json!({ "error": shown["message"], "code": shown["code"], "meta": shown["meta"] })
+                    .to_string(),
+            ]
+        }
+    }
+}
+
+async fn models_of(runtime: &Runtime, agent: &Agent, settings: &Settings) -> Result<Models> {
+    let binding = Binding::of(agent.0.expose());
+    let binding = Binding { model: settings.model.clone().or(binding.model), ..binding };
+    Models::of(runtime, &settings.attribution.caller.project, &binding).await
+}
+
+/// Makes all checks for a new generation, and writes nothing.
+async fn prepare(
+    runtime: &Runtime,
+    caller: &Caller,
+    record: &Record,
+    request: Request,
+) -> Result<(Run, Opening)> {
+    if caller.lineage.depth_left == Some(0) {
+        return Err(too_deep());
+    }
+    if request.messages.is_empty() {
+        return Err(Error::invalid("There is no message to answer"));
+    }
+    let subject = request.actor_id.as_deref().or(request.session_id.as_deref());
+    let version = request
+        .agent_version
+        .or_else(|| agent::released(&record.id, record.system("active_release"), subject));
+    let agent_version = version.or(record.system("version").as_u64()).unwrap_or(1);
+    let agent = Agent(match version {
+        Some(version) => runtime.open_version(record, version).await?,
+        None => runtime.open(record)?,
+    });
+    agent.check()?;
+    let schema = request.output_schema.as_ref().unwrap_or(agent.get("output_schema"));
+    if !schema.is_null() {
+        answer::read_schema(schema)?;
+        if request.stream {
+            let message = "An agent with an `output_schema` cannot stream. Leave `stream` out.";
+            return Err(Error::new(400, "OUTPUT_SCHEMA_STREAMING_UNSUPPORTED", message));
+        }
+    }
+    let (generation_id, trace_id) = (new_id("gen"), request.trace_id.unwrap_or_else(|| new_id("trace")));
+    let attribution = Attribution {
+        agent_id: Some(record.id.clone()),
+        generation_id: Some(generation_id.clone()),
+        trace_id: Some(trace_id.clone()),
+        session_id: request.session_id,
+        actor_id: request.actor_id,
+        action_id: request.action_id,
+        ..Attribution::new(caller, &record.project)
+    };
+    let settings = Settings {
+        attribution,
+        tool_context: caller.tool_context.clone(),
+        more_instructions: request.more_instructions,
+        model: request.model,
+        output_schema: request.output_schema,
+        knowledge_config: request.knowledge_config,
+        guardrail_context: request.guardrail_context,
+        extract: request.extract,
+    };
+    let models = models_of(runtime, &agent, &settings).await?;
+    usage::admit(runtime, &settings.attribution).await?;
+    let state = state::State {
+        idempotency_key: request.idempotency_key.unwrap_or_else(|| generation_id.clone()),
+        generation_id,
+        trace_id,
+        agent_version,
+        settings,
+        knowledge: None,
+        input: request.messages,
+        steps: Vec::new(),
+        held: Vec::new(),
+        follows: None,
+        follow_ups_left: agent.follow_ups(),
+        routing: Json::Null,
+    };
+    let opening = Opening::new(caller, &state, &request.metadata);
+    Ok((Run { cancel: request.cancel, ..run_of(runtime, caller.clone(), agent, models, state)? }, opening))
+}
+
+fn run_of(
+    runtime: &Runtime,
+    caller: Caller,
+    agent: Agent,
+    models: Models,
+    state: state::State,
+) -> Result<Run> {
+    Ok(Run {
+        runtime: runtime.handle(),
+        caller,
+        agent,
+        models,
+        state,
+        submitted: Vec::new(),
+        cancel: None,
+        progress: None,
+        unsaved: Vec::new(),
+        _place: place(runtime)?,
+    })
 }
 
 /// Checks depth, settings and quotas, and writes the generation's record. The caller checks the permission.
 pub async fn begin(
-    _runtime: &Runtime,
-    _caller: &Caller,
-    _agent: &Record,
-    _request: Request,
+    runtime: &Runtime,
+    caller: &Caller,
+    agent: &Record,
+    mut request: Request,
 ) -> Result<Started> {
-    ready(not_yet()).await
+    let permit = request.permit.take();
+    let (run, opening) = Box::pin(prepare(runtime, caller, agent, request)).await?;
+    let opened = runtime.write(move |tx| {
+        permit.map_or(Ok(()), |permit| tx.audit(permit))?;
+        opening.write(tx)
+    });
+    opened.await?;
+    Ok(Started::of(run))
 }
 
 /// [`begin`], then [`Started::run`].
@@ -61,30 +271,107 @@ pub async fn generate(
     begin(runtime, caller, agent, request).await?.run().await
 }
 
-/// Takes a paused generation up with the `tool_outputs` of a request. The caller checks the permission.
+/// Takes a paused generation up with the `tool_outputs` of a request. The caller checks the permission. It goes on
+/// with this caller's permissions, and with the first tool context only if this is who started it.
 pub async fn resume(
-    _runtime: &Runtime,
-    _caller: &Caller,
-    _generation: &Record,
-    _tool_outputs: &Json,
+    runtime: &Runtime,
+    caller: &Caller,
+    generation: &Record,
+    tool_outputs: &Json,
 ) -> Result<Started> {
-    ready(not_yet()).await
+    let sealed = generation.system(PAUSED).as_str().ok_or_else(|| store::not_paused(generation))?;
+    let mut state: state::State = serde_json::from_value(runtime.unseal(&generation.id, sealed)?)
+        .map_err(|_| Error::internal("the state of a paused generation cannot be read"))?;
+    let submitted = messages::read_outputs(tool_outputs, &state.unanswered())?;
+    let Settings { attribution, tool_context, .. } = &mut state.settings;
+    if attribution.caller.actor != *caller.actor() {
+        attribution.caller.actor = caller.actor().clone();
+        tool_context.clear();
+    }
+    tool_context.extend(caller.tool_context.clone());
+    let lineage = &mut attribution.caller.lineage;
+    lineage.policy_ids.extend(caller.lineage.policy_ids.iter().cloned());
+    lineage.policy_ids.sort_unstable();
+    lineage.policy_ids.dedup();
+    lineage.depth_left = lineage.depth_left.into_iter().chain(caller.lineage.depth_left).min();
+    let caller = Caller {
+        principal: caller.principal.clone(),
+        lineage: lineage.clone(),
+        tool_context: tool_context.clone(),
+    };
+    let record =
+        runtime.get(&generation.project, "agent", generation.text("agent_id").unwrap_or_default()).await?;
+    let agent = Agent(runtime.open_version(&record, state.agent_version).await?);
+    let models = models_of(runtime, &agent, &state.settings).await?;
+    usage::admit(runtime, &state.settings.attribution).await?;
+    let run = Run { submitted, ..run_of(runtime, caller, agent, models, state)? };
+    let generation = generation.clone();
+    runtime.write(move |tx| store::reopen(tx, &generation)).await?;
+    Ok(Started::of(run))
 }
 
-/// Reads the `messages` of a request: roles `user` and `assistant`, with documents and tool outputs resolved.
-pub async fn read_messages(
-    _runtime: &Runtime,
-    _caller: &Caller,
-    _project: &formwork_model::ProjectId,
-    _messages: &Json,
-) -> Result<Vec<Message>> {
-    ready(not_yet()).await
+/// What became of a call that waited for an approval.
+pub(crate) enum Decided {
+    /// It runs, with these arguments.
+    Run(Json),
+    /// It does not, and the model is told this.
+    Tell(String),
 }
 
-pub(crate) async fn serve(_runtime: &Runtime) {
-    ready(()).await;
+/// Starts the generation that follows a decision, as the first caller. `settle` gets its id, in its first transaction.
+pub(crate) async fn follow_up(
+    runtime: &Runtime,
+    FollowUp { settings, mut history, held, follow_ups_left }: FollowUp,
+    decided: Decided,
+    settle: impl FnOnce(&mut Tx<'_>, &str) -> Result<Record> + Send + 'static,
+) -> Result<Record> {
+    let attribution = settings.attribution;
+    let mut caller =
+        Caller { tool_context: settings.tool_context, ..runtime.restore(&attribution.caller).await? };
+    caller.lineage.generation_id = attribution.generation_id;
+    caller.lineage.root_trace_id = caller.lineage.root_trace_id.take().or(attribution.trace_id.clone());
+    caller.lineage.parent_trace_id = attribution.trace_id;
+    let agent_id = attribution.agent_id.unwrap_or_default();
+    let agent = runtime.get(&attribution.caller.project, "agent", &agent_id).await?;
+    let mut steps = Vec::new();
+    match decided {
+        Decided::Tell(text) => history.push(Message::user(text)),
+        Decided::Run(args) => {
+            let call = ToolCall { id: new_id("call"), tool_name: held.call.tool_name.clone(), args };
+            steps.push(Step { approved: true, ..Step::of_call(call) });
+        }
+    }
+    let request = Request {
+        messages: history,
+        more_instructions: settings.more_instructions,
+        model: settings.model,
+        output_schema: settings.output_schema,
+        knowledge_config: settings.knowledge_config,
+        guardrail_context: settings.guardrail_context,
+        session_id: attribution.session_id,
+        actor_id: attribution.actor_id,
+        action_id: attribution.action_id,
+        extract: settings.extract,
+        idempotency_key: Some(held.approval_id.clone()),
+        ..Request::default()
+    };
+    let (mut run, opening) = Box::pin(prepare(runtime, &caller, &agent, request)).await?;
+    run.state = state::State { steps, follows: Some(held), follow_ups_left, ..run.state };
+    let id = run.state.generation_id.clone();
+    let settled = runtime.write(move |tx| opening.write(tx).and_then(|()| settle(tx, &id))).await?;
+    Started::of(run).detach();
+    Ok(settled)
 }
 
-pub(crate) fn routes() -> Vec<Route> {
-    Vec::new()
+/// Ends interrupted generations and expired approvals, for ever.
+pub(crate) async fn serve(runtime: &Runtime) {
+    loop {
+        let abandoned = fail_abandoned(runtime, runtime.now()).await;
+        if let Err(error) =
+            abandoned.and(Box::pin(guardrails::expire_approvals(runtime, runtime.now())).await)
+        {
+            tracing::warn!(%error, "cannot look for interrupted generations and expired approvals");
+        }
+        tokio::time::sleep(SWEEP).await;
+    }
 }

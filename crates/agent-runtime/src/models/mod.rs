@@ -1,19 +1,22 @@
 //! Calls of models: providers, their protocols, and routes between them.
 
+mod anthropic;
 mod chat;
+mod openai;
+mod provider;
+mod routing;
 
 pub use chat::{Completion, Message, Prompt, Tokens, ToolCall, ToolChoice, ToolSpec};
 
-use crate::usage::Attribution;
-use crate::{Error, Result, Runtime};
+pub use routing::State;
+pub(crate) use routing::{Answered, Models};
+
+use crate::usage::{self, Attribution};
+use crate::{Result, Runtime};
 use formwork_model::Json;
 
 /// Gets each piece of an answer's text as it arrives.
 pub type OnText<'a> = &'a (dyn Fn(&str) + Send + Sync);
-
-/// What is kept in memory.
-#[derive(Debug, Default)]
-pub struct State {}
 
 /// Where a consumer's model comes from. With neither a provider nor a route it is the project's default route.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,11 +43,26 @@ impl Binding {
 
 /// One call of a model outside any generation. It checks quotas and records usage, but checks no permission.
 pub async fn complete(
-    _runtime: &Runtime,
-    _attribution: &Attribution,
-    _binding: &Binding,
-    _prompt: &Prompt,
-    _on_text: Option<OnText<'_>>,
+    runtime: &Runtime,
+    attribution: &Attribution,
+    binding: &Binding,
+    prompt: &Prompt,
+    on_text: Option<OnText<'_>>,
 ) -> Result<Completion> {
-    std::future::ready(Err(Error::unsupported("Models cannot be called yet"))).await
+    let models = Models::of(runtime, &attribution.caller.project, binding).await?;
+    usage::admit(runtime, attribution).await?;
+    let Answered { completion, used, .. } = Box::pin(models.ask(runtime, prompt, on_text)).await?;
+    let attribution = attribution.clone();
+    runtime.write(move |tx| usage::record(tx, &attribution, &used)).await?;
+    Ok(completion)
+}
+
+/// The items of a list; none for any other value.
+pub(crate) fn items(value: &Json) -> &[Json] {
+    value.as_array().map_or(&[], Vec::as_slice)
+}
+
+/// A text as it is, and any other value as JSON.
+pub(crate) fn as_text(value: &Json) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }

@@ -4,6 +4,7 @@ use crate::{Error, Result};
 use formwork_model::{Json, WireCode};
 use std::collections::{BTreeMap, BTreeSet};
 
+const RESERVED: [&str; 3] = ["sessionId", "actorId", "actorExternalId"];
 const MOST_KEYS: usize = 64;
 const LONGEST_VALUE: usize = 8192;
 
@@ -35,4 +36,34 @@ pub fn parse(given: &Json) -> Result<BTreeMap<String, String>> {
         context.insert(key.clone(), value.to_owned());
     }
     Ok(context)
+}
+
+/// Rejects the keys that only a session sets, since tools trust them.
+pub(crate) fn refuse_reserved(given: &Json) -> Result<()> {
+    let is_reserved = |key: &&String| RESERVED.iter().any(|reserved| reserved.eq_ignore_ascii_case(key));
+    match given.as_object().and_then(|members| members.keys().find(is_reserved)) {
+        Some(key) => Err(Error::wire(
+            WireCode::InvalidToolContextKey,
+            format!("The `tool_context` key `{key}` is set by sessions only. Use another name."),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// The part of a context that a tool's `context_keys` let it be sent; all of it if there are none.
+pub(super) fn narrowed(context: &BTreeMap<String, String>, keys: &Json) -> BTreeMap<String, String> {
+    let lets = |key: &str| {
+        keys.as_array()
+            .is_none_or(|keys| keys.iter().filter_map(Json::as_str).any(|k| k.eq_ignore_ascii_case(key)))
+    };
+    context.iter().filter(|(key, _)| lets(key)).map(|(key, value)| (key.clone(), value.clone())).collect()
+}
+
+/// The value for a `{{context:key}}` token.
+pub(super) fn value<'c>(context: &'c BTreeMap<String, String>, key: &str) -> Result<&'c str> {
+    let found = context.iter().find(|(known, _)| known.eq_ignore_ascii_case(key));
+    found.map(|(_, value)| value.as_str()).ok_or_else(|| {
+        let message = format!("The tool needs the context key `{key}`. Send it in `tool_context`.");
+        Error::new(400, "MISSING_TOOL_CONTEXT_KEY", message).with("key", key)
+    })
 }

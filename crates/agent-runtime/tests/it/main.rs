@@ -1,3 +1,7 @@
 //! The runtime through its routes, against the scripted provider.
 
+mod generations;
+mod guardrails;
+mod providers;
+mod tools;
 mod world;

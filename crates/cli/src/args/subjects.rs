@@ -135,7 +135,7 @@ const SUBJECTS: &[Subject] = &[
         page: Page::Platform,
         heading: "Tools, secrets and guardrails",
         commands: &[],
-        types: &["tool", "secret", "guardrail", "guardrail_version"],
+        types: &["tool", "secret", "guardrail", "guardrail_version", "approval"],
     },
     Subject {
         page: Page::Platform,

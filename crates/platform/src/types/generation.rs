@@ -1,7 +1,7 @@
-//! `generation`: what an agent was asked and answered: a record that the routes make. The runtime
-//! that runs agents reports it here; nothing in Formwork generates.
+//! `generation`: what an agent was asked and answered.
 
-use super::reported::{self, PURGED, purge};
+use super::reported::{self, purge, shown};
+use crate::records::{PURGED, RUNNING, marks};
 use crate::{Act, Definition, Extra, PlatformType, Refusal, document::Document, scene::Scene};
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link};
@@ -11,6 +11,22 @@ pub(super) struct Generation;
 
 /// What was said.
 pub(super) const CONTENT: &[&str] = &["input", "output", "error"];
+
+static EXTRAS: [Extra; 13] = [
+    shown!(PURGED, "string"),
+    shown!("agent_version", "integer"),
+    shown!("started_by_principal_type", "string"),
+    shown!("started_by_principal_id", "string"),
+    shown!("trigger_id", "string"),
+    shown!("orchestration_run_id", "string"),
+    shown!("node_id", "string"),
+    shown!("session_id", "string"),
+    shown!("action_id", "string"),
+    shown!("routing", "object"),
+    shown!("extraction", "object"),
+    shown!("started_at", "string"),
+    shown!("completed_at", "string"),
+];
 
 impl PlatformType for Generation {
     fn define(&self) -> Definition {
@@ -53,6 +69,7 @@ impl PlatformType for Generation {
                         "no_executor",
                         "stream_response_started",
                         "depth_limit",
+                        "pending_approval",
                     ]),
                 ),
                 ("input", PropertySchema::new(Kind::Array, "The messages that it was given.").nullable()),
@@ -71,7 +88,7 @@ impl PlatformType for Generation {
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
         match act.operation {
             reported::PURGE_GENERATION => purge(tx, &act, CONTENT),
-            _ => transcript(&act),
+            _ => transcript(tx, &act),
         }
     }
 
@@ -89,16 +106,16 @@ impl PlatformType for Generation {
     }
 
     fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
-        reported::links(system)
+        reported::links(system).into_iter().chain(marks(system, RUNNING)).collect()
     }
 
     fn extras(&self) -> &'static [Extra] {
-        &reported::EXTRAS
+        &EXTRAS
     }
 }
 
-/// The conversation as it was: what came in, and the answer.
-fn transcript(act: &Act<'_>) -> Result<Json, DomainError> {
+/// The conversation as it was: what came in, the steps of its trace, and the answer.
+fn transcript(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let id = &act.object.id;
     let document = Document::of(&act.object)?;
     if document.system.contains_key(PURGED) {
@@ -110,5 +127,22 @@ fn transcript(act: &Act<'_>) -> Result<Json, DomainError> {
     if let Some(content) = shown.get("output").and_then(|output| output.get("content")) {
         messages.push(json!({ "role": "assistant", "content": content }));
     }
-    Ok(json!({ "generation_id": id, "status": shown.get("status"), "messages": messages }))
+    let trace = shown["trace_id"].as_str().map(|id| tx.get(id)).transpose()?.flatten();
+    let trace = trace.as_ref().map(Document::of).transpose()?.map(|trace| trace.masked()).unwrap_or_default();
+    let steps = trace["steps"].as_array().map_or(&[][..], Vec::as_slice);
+    let mut transcript = json!({
+        "generation_id": id,
+        "status": shown["status"],
+        "messages": messages,
+        "project_id": act.object.project,
+        "step_count": steps.len(),
+        "steps": steps,
+    });
+    for name in ["trace_id", "agent_id", "stop_reason", "input", "output", "error"] {
+        transcript[name] = shown[name].clone();
+    }
+    for name in ["agent_version", "started_at", "completed_at"] {
+        transcript[name] = document.system.get(name).cloned().unwrap_or_default();
+    }
+    Ok(transcript)
 }

@@ -4,6 +4,7 @@ mod actor;
 mod agent;
 mod ai_provider;
 mod api_key;
+mod approval;
 mod chat;
 mod conversation;
 mod dataset;
@@ -81,6 +82,7 @@ pub(crate) const RECORDS: &[&dyn PlatformType] = &[
     &message::Message,
     &generation::Generation,
     &trace::Trace,
+    &approval::Approval,
     &trigger_firing::TriggerFiring,
     &orchestration::OrchestrationRun,
     &eval::EvalRun,

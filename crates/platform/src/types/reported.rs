@@ -1,10 +1,11 @@
-//! What the runtime that runs agents reports: the routes of generations and traces, and the purge of
-//! what was said, which both have.
+//! The routes of generations and traces, and the purge of what was said, which both have. The agent runtime writes
+//! these records, and another runtime may report them through the routes.
 
 use crate::{
-    Act, Extra, Listed, ProjectSettings, RestAction, RestRoute, TraceContentMode, UpdateMode,
+    Act, Listed, ProjectSettings, RestAction, RestRoute, TraceContentMode, UpdateMode,
     document::Document,
     draft::CHANGED_BY,
+    records::{PAUSED, PURGED},
     rewrite::{clear, rewrite},
     scene::Scene,
     view::{iso, representation},
@@ -13,8 +14,6 @@ use formwork_model::{InstanceKey, Json, ProjectId, Timestamp};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
 use serde_json::{Map, json};
 
-/// When the content was purged.
-pub(super) const PURGED: &str = "content_purged_at";
 pub(super) const PURGE_GENERATION: &str = "PurgeGenerationContent";
 pub(super) const PURGE_TRACE: &str = "PurgeTraceContent";
 /// The link of what may still have content.
@@ -57,12 +56,18 @@ pub(super) static TRACE: RestRoute = RestRoute {
     ..reported(["trace", "/traces", "trace_id", "traces"], ["RecordTrace", "ListTraces", "GetTrace"])
 };
 
-pub(super) static EXTRAS: [Extra; 1] = [Extra {
-    name: PURGED,
-    kind: "string",
-    nullable: true,
-    value: |system| system.get(PURGED).cloned().unwrap_or_default(),
-}];
+/// A member of the system part that answers show under its own name.
+macro_rules! shown {
+    ($name:expr, $kind:literal) => {
+        $crate::Extra {
+            name: $name,
+            kind: $kind,
+            nullable: true,
+            value: |system| system.get($name).cloned().unwrap_or_default(),
+        }
+    };
+}
+pub(super) use shown;
 
 /// Takes the content out of a record; what it was about stays. Purging twice is purging once.
 pub(super) fn purge(tx: &mut dyn DomainTx, act: &Act<'_>, content: &[&str]) -> Result<Json, DomainError> {
@@ -81,6 +86,8 @@ fn take_out(document: &mut Document, content: &[&str], now: &str) {
     for name in content {
         clear(document, name);
     }
+    // What a paused generation would go on from is content too.
+    document.system.shift_remove(PAUSED);
     document.system.insert(PURGED.to_owned(), json!(now));
 }
 

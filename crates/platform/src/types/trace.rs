@@ -1,6 +1,7 @@
-//! `trace`: the steps that an agent took, as reported through the routes by the runtime that ran it.
+//! `trace`: the steps that an agent took in one generation.
 
-use super::reported::{self, purge};
+use super::reported::{self, purge, shown};
+use crate::records::PURGED;
 use crate::{Act, Definition, Extra, PlatformType, scene::Scene};
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, Link};
@@ -11,6 +12,8 @@ pub(super) struct Trace;
 /// What was done and said.
 pub(super) const CONTENT: &[&str] = &["steps"];
 
+static EXTRAS: [Extra; 2] = [shown!(PURGED, "string"), shown!("step_count", "integer")];
+
 impl PlatformType for Trace {
     fn define(&self) -> Definition {
         let text = |doc: &'static str| PropertySchema::new(Kind::String, doc);
@@ -19,7 +22,7 @@ impl PlatformType for Trace {
             title: "trace",
             noun: "Trace",
             id_prefix: "trace",
-            doc: "The steps that an agent took, as its runtime reports them.",
+            doc: "The steps that an agent took in one generation.",
             properties: vec![
                 ("agent_id", text("The agent.").required().refers_to("agent")),
                 ("parent_trace_id", text("The trace it was called from.").nullable().refers_to("trace")),
@@ -56,7 +59,15 @@ impl PlatformType for Trace {
         reported::links(system)
     }
 
+    /// A trace that was reported has no count of its own.
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        if members.get("step_count").is_none_or(Json::is_null) {
+            members
+                .insert("step_count".to_owned(), properties["steps"].as_array().map_or(0, Vec::len).into());
+        }
+    }
+
     fn extras(&self) -> &'static [Extra] {
-        &reported::EXTRAS
+        &EXTRAS
     }
 }

@@ -35,7 +35,15 @@ async fn a_generation_is_reported_completed_and_told_as_a_transcript() {
     let transcript = world.rest_act("generation", id, "GetGenerationTranscript").await.expect("told");
     let messages =
         json!([{ "role": "user", "content": "what?" }, { "role": "assistant", "content": "that" }]);
-    assert_eq!(transcript, json!({ "generation_id": id, "status": "completed", "messages": messages }));
+    assert_eq!(
+        json!([
+            transcript["generation_id"],
+            transcript["status"],
+            transcript["messages"],
+            transcript["output"]
+        ]),
+        json!([id, "completed", messages, { "content": "that" }])
+    );
     let page = world.rest_list(list_of("generation", &[("status", "completed")])).await.expect("a page");
     assert_eq!(page.total, 1);
     let trace = made["trace_id"].as_str().expect("a trace");

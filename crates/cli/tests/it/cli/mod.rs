@@ -10,6 +10,8 @@ mod eval_limits;
 mod example_templates;
 mod failure;
 mod files;
+#[cfg(feature = "agents")]
+mod generations;
 mod help;
 mod hostile;
 mod import;

@@ -41,7 +41,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 6] = [
+static DEPENDENTS: [Dependents; 7] = [
     Dependents {
         type_name: "generation",
         fields: &["agent_id"],
@@ -65,6 +65,7 @@ static DEPENDENTS: [Dependents; 6] = [
             force: false,
         },
     },
+    Dependents { type_name: "approval", fields: &["agent_id"], rule: DependentRule::Cascade },
     Dependents { type_name: "session", fields: &["agent_id"], rule: DependentRule::Cascade },
     Dependents { type_name: "eval", fields: &["agent_id"], rule: DependentRule::Cascade },
     Dependents { type_name: "actor", fields: &["agent_id"], rule: DependentRule::Detach },

@@ -1,0 +1,67 @@
+//! What a model's last text is checked for. No I/O.
+
+use crate::egress::json_or_text;
+use crate::{Error, Result};
+use formwork_json_schema::{Faults, JsonSchema, Verdict};
+use formwork_model::{Json, WireCode};
+
+/// The JSON in a text, which may be inside a code fence or `<tool_call>` tags.
+pub(super) fn json_in(text: &str) -> Json {
+    let text = text.trim();
+    let between = |open: &str, close: &str| text.strip_prefix(open)?.strip_suffix(close);
+    let inner = between("```json", "```").or_else(|| between("```", "```"));
+    json_or_text(inner.or_else(|| between("<tool_call>", "</tool_call>")).unwrap_or(text))
+}
+
+/// The name of the tool that a text calls, where a model wrote its call instead of making it.
+pub(super) fn written_call(text: &str) -> Option<String> {
+    let json = json_in(text);
+    let call = json.as_array().and_then(|calls| calls.first()).unwrap_or(&json);
+    let call = call.get("function").unwrap_or(call);
+    let has_arguments =
+        ["arguments", "parameters", "args", "input"].iter().any(|name| call.get(name).is_some());
+    let name = ["name", "tool_name", "tool"].iter().find_map(|name| call[name].as_str());
+    name.filter(|_| has_arguments).map(str::to_owned)
+}
+
+pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {
+    JsonSchema::read(schema)
+        .map_err(|error| Error::wire(WireCode::InvalidOutputSchema, format!("The `output_schema` {error}")))
+}
+
+/// The object in an answer, if it follows the schema.
+pub(super) fn object(schema: &Json, text: &str) -> Result<Json> {
+    let (schema, object) = (read_schema(schema)?, json_in(text));
+    let problem = match schema.judge(&object) {
+        _ if !object.is_object() => Some("it is not a JSON object".to_owned()),
+        Verdict::Fits => None,
+        Verdict::Unfit(Faults::Told(faults)) => {
+            let told = faults
+                .iter()
+                .take(3)
+                .map(|fault| format!("{} at `{}`", fault.masked(), fault.instance_path()));
+            Some(told.collect::<Vec<_>>().join("; "))
+        }
+        Verdict::Unfit(Faults::Untold) | Verdict::TooLarge => Some("it is too large".to_owned()),
+    };
+    let Some(problem) = problem else { return Ok(object) };
+    let message = format!("The model's answer does not follow the `output_schema`: {problem}");
+    Err(Error::new(502, "OUTPUT_SCHEMA_VALIDATION_FAILED", message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_text_that_is_nothing_but_a_call_counts_as_one() {
+        for (text, expected) in [
+            ("<tool_call>\n{\"name\": \"f\", \"arguments\": {}}\n</tool_call>", Some("f")),
+            ("```json\n[{\"function\": {\"name\": \"f\", \"arguments\": \"{}\"}}]\n```", Some("f")),
+            ("{\"name\": \"f\"}", None),
+            ("Send {\"name\": \"f\", \"arguments\": {}} to call it.", None),
+        ] {
+            assert_eq!(written_call(text).as_deref(), expected, "{text}");
+        }
+    }
+}

@@ -1,0 +1,211 @@
+//! The tool calls of one step.
+
+use super::Progress;
+use super::run::Run;
+use super::state::{Held, Returned, Step};
+use crate::guardrails::{self, Decision, Gate, Verdict};
+use crate::models::{ToolCall, ToolSpec, as_text};
+use crate::tools::{Offer, Scope, Tool};
+use crate::{Error, Result, egress, knowledge};
+use formwork_model::{Json, WireCode};
+use formwork_platform::records::{iso, new_id};
+use futures_util::future::join_all;
+use serde_json::json;
+
+/// The most calls of one step that are run.
+const MOST_CALLS: usize = 32;
+/// The most bytes of one result that a model is given.
+const LARGEST_RESULT: usize = 256 << 10;
+const WRITE_MEMORY: &str = "write_memory";
+
+enum Handled {
+    Done(Json),
+    /// The client must run it.
+    Client,
+    /// A person must approve it.
+    Held(Verdict),
+}
+
+fn within_limit(result: Json) -> Json {
+    let text = as_text(&result);
+    if text.len() <= LARGEST_RESULT {
+        return result;
+    }
+    format!("{}\n[Cut off: the result has {} bytes.]", egress::excerpt(&text, LARGEST_RESULT), text.len())
+        .into()
+}
+
+fn returned(result: Result<Json>) -> Returned {
+    result.map_or_else(
+        |error| Returned::Error(error.to_json()),
+        |result| Returned::Result(within_limit(result)),
+    )
+}
+
+impl Run {
+    pub(super) fn memory_id(&self) -> Option<&str> {
+        self.agent.get("knowledge_config")["write_memory_id"].as_str()
+    }
+
+    /// Everything that the model can call at some step.
+    pub(super) async fn offers(&self) -> Result<Vec<Offer>> {
+        let (gate, mut offers) = (Gate::default(), Vec::new());
+        let scope = Scope::new(&self.runtime, &self.caller, self.project(), &gate);
+        for id in self.agent.tool_ids() {
+            Offer::add(&mut offers, &scope, Tool::load(&self.runtime, self.project(), id).await?).await?;
+        }
+        if self.memory_id().is_some() {
+            let content = json!({ "type": "string", "description": "One fact, in a full sentence." });
+            let spec = ToolSpec {
+                name: WRITE_MEMORY.to_owned(),
+                description: "Remember a fact for later conversations.".to_owned(),
+                parameters: json!({ "type": "object", "properties": { "content": content }, "required": ["content"] }),
+            };
+            Offer::push(&mut offers, spec, None, None);
+        }
+        Ok(offers)
+    }
+
+    /// Gives the last step's calls what the client returned for them.
+    pub(super) fn take_submitted(&mut self, offers: &[Offer]) {
+        let Some(step) = self.state.steps.last_mut() else { return };
+        for (id, output) in std::mem::take(&mut self.submitted) {
+            let Some((call, slot)) = step.calls.iter_mut().find(|(call, _)| call.id == id) else { continue };
+            let offer = offers.iter().find(|offer| offer.spec.name == call.tool_name);
+            *slot = Some(returned(match offer.and_then(|offer| offer.tool.as_ref()) {
+                Some(tool) => tool.reshape(&output, &call.args.as_object().cloned().unwrap_or_default()),
+                None => Ok(output),
+            }));
+        }
+    }
+
+    /// Runs the calls of the last step that have no result, side by side, with the permissions of this moment.
+    pub(super) async fn run_calls(&mut self, offers: &[Offer]) -> Result<()> {
+        if self.state.unanswered().is_empty() {
+            return Ok(());
+        }
+        let last = self.state.steps.len() - 1;
+        let active = self.agent.active(self.rule_number(last), offers);
+        let handled = self.handle_all(&self.state.steps[last], &active).await?;
+        for (index, handled) in handled.into_iter().enumerate() {
+            let call = self.state.steps[last].calls[index].0.clone();
+            let offer = active.iter().find(|offer| offer.spec.name == call.tool_name);
+            let result = match handled {
+                Ok(Handled::Client) => {
+                    // The client runs it, so it must see the presets.
+                    if let Some(tool) = offer.and_then(|offer| offer.tool.as_ref()) {
+                        self.state.steps[last].calls[index].0.args =
+                            tool.arguments(&self.caller, call.args)?.into();
+                    }
+                    continue;
+                }
+                Ok(Handled::Done(result)) => Ok(result),
+                Ok(Handled::Held(verdict)) => self.hold(&call, offer.copied(), verdict),
+                Err(error) => Err(error),
+            };
+            let result = returned(result);
+            self.tell(|| Progress::Result { call, output: result.told() });
+            self.state.steps[last].calls[index].1 = Some(result);
+        }
+        Ok(())
+    }
+
+    async fn handle_all(&self, step: &Step, active: &[&Offer]) -> Result<Vec<Result<Handled>>> {
+        let mut caller = self.runtime.refresh(&self.caller, self.project()).await?;
+        let lineage = &mut caller.lineage;
+        lineage.generation_id = Some(self.state.generation_id.clone());
+        lineage.parent_trace_id = Some(self.state.trace_id.clone());
+        lineage.root_trace_id.get_or_insert_with(|| self.state.trace_id.clone());
+        let settings = &self.state.settings;
+        let gate = Gate::of_project(&self.runtime, self.project()).await?.with_agent(
+            settings.attribution.agent_id.clone(),
+            self.agent.get("guardrail_ids"),
+            settings.guardrail_context.clone(),
+        );
+        let scope = Scope::new(&self.runtime, &caller, self.project(), &gate);
+        let scope = Scope { boundary: self.agent.get("boundary_policy"), approved: step.approved, ..scope };
+        let mut running = Vec::new();
+        for (index, (call, _)) in step.calls.iter().enumerate() {
+            self.tell(|| Progress::Call(call.clone()));
+            let key = format!("{}:{}:{index}", self.state.idempotency_key, self.state.steps.len());
+            let scope = Scope { idempotency_key: Some(key), ..scope.clone() };
+            running.push(Box::pin(self.handle(scope, active, call, index)));
+        }
+        Ok(join_all(running).await)
+    }
+
+    async fn handle(
+        &self,
+        scope: Scope<'_>,
+        active: &[&Offer],
+        call: &ToolCall,
+        index: usize,
+    ) -> Result<Handled> {
+        if index >= MOST_CALLS {
+            return Err(Error::invalid(format!(
+                "A step can make {MOST_CALLS} calls at most. This one did not run."
+            )));
+        }
+        let approved = self.state.follows.as_ref().filter(|_| scope.approved);
+        let offer = active.iter().find(|offer| match approved {
+            Some(held) => {
+                offer.tool.as_ref().and_then(|tool| tool.id.clone()) == held.tool_id
+                    && offer.action == held.action
+            }
+            None => offer.spec.name == call.tool_name,
+        });
+        let Some(offer) = offer else {
+            return Err(Error::wire(
+                WireCode::ToolNotFound,
+                format!("There is no tool `{}`", call.tool_name),
+            ));
+        };
+        let (tool, action) = (offer.tool.as_deref(), offer.action.as_deref());
+        let arguments = match tool {
+            Some(tool) => tool.model_arguments(scope.caller, action, call.args.clone())?,
+            None => call.args.as_object().cloned().unwrap_or_default(),
+        };
+        let named = action.or(tool.is_none().then_some(WRITE_MEMORY));
+        let verdict = guardrails::judge(&scope, tool, named, &arguments).await?;
+        match (verdict.decision, tool) {
+            (Decision::Approval, _) => Ok(Handled::Held(verdict)),
+            (Decision::Tripwire | Decision::Blocked, _) => Ok(Handled::Done(verdict.told())),
+            (Decision::Execute, Some(tool)) if tool.kind() == "client" => Ok(Handled::Client),
+            (Decision::Execute, Some(tool)) => {
+                tool.execute(&scope, action, arguments).await.map(Handled::Done)
+            }
+            (Decision::Execute, None) => {
+                let content = call.args["content"].as_str();
+                let content = content.ok_or_else(|| Error::invalid("The argument `content` is missing"))?;
+                let (caller, memory) =
+                    (scope.caller.bounded(scope.boundary), self.memory_id().unwrap_or_default());
+                let (attribution, agent) = (&self.state.settings.attribution, self.agent.0.expose());
+                let written =
+                    knowledge::write_memory(&self.runtime, &caller, attribution, agent, memory, content);
+                Box::pin(written).await.map(Handled::Done)
+            }
+        }
+    }
+
+    /// Keeps a call for an approval, and returns what the model is told.
+    fn hold(&mut self, call: &ToolCall, offer: Option<&Offer>, verdict: Verdict) -> Result<Json> {
+        if self.state.held.len() as u64 >= self.state.follow_ups_left {
+            let message =
+                "The call needs an approval, but this request has led to as many generations as it may.";
+            return Err(Error::new(409, "GENERATION_CHAIN_EXCEEDED", message));
+        }
+        let (approval_id, expires_at) =
+            (new_id("apr"), self.runtime.now().plus(verdict.expires_in.saturating_mul(1000)));
+        let told = json!({ "status": "pending_approval", "approval_id": approval_id, "expires_at": iso(expires_at) });
+        self.state.held.push(Held {
+            approval_id,
+            guardrail_id: verdict.guardrail_id,
+            expires_at: expires_at.0,
+            call: call.clone(),
+            tool_id: offer.and_then(|offer| offer.tool.as_ref()?.id.clone()),
+            action: offer.and_then(|offer| offer.action.clone()),
+            reasoning: self.state.steps.last().map(|step| step.text.clone()).unwrap_or_default(),
+        });
+        Ok(told)
+    }
+}

@@ -1,0 +1,354 @@
+//! The loop: ask the model, run its calls, repeat.
+
+use super::agent::Agent;
+use super::state::{State, Step};
+use super::store::{self, Closing, GENERATION, Steps};
+use super::{Outcome, Progress, answer};
+use crate::guardrails::approvals;
+use crate::knowledge::{self, Turn};
+use crate::models::{Completion, Message, Models, OnText, Prompt, Tokens, ToolCall, ToolChoice};
+use crate::tools::Offer;
+use crate::usage::ModelUse;
+use crate::{Caller, Error, Result, Runtime};
+use formwork_model::{Json, ProjectId, WireCode};
+use formwork_platform::records::new_id;
+use formwork_server::Shutdown;
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{OwnedSemaphorePermit, mpsc};
+
+/// How long a generation may run without a pause.
+const LONGEST: Duration = Duration::from_secs(3600);
+/// How long it may go on after its process was told to stop.
+const GRACE: Duration = Duration::from_secs(15);
+/// The most bytes of all its steps.
+const LARGEST: usize = 16 << 20;
+
+pub(super) struct Run {
+    pub(super) runtime: Arc<Runtime>,
+    pub(super) caller: Caller,
+    pub(super) agent: Agent,
+    pub(super) models: Models,
+    pub(super) state: State,
+    /// What a client returned for the last step's calls, by their ids.
+    pub(super) submitted: Vec<(String, Json)>,
+    pub(super) cancel: Option<Shutdown>,
+    pub(super) progress: Option<mpsc::UnboundedSender<Progress>>,
+    /// The model calls that have no usage event yet.
+    pub(super) unsaved: Vec<ModelUse>,
+    pub(super) _place: OwnedSemaphorePermit,
+}
+
+/// Why the loop ended, and the answer's object. A loop that pauses has no reason.
+type End = (Option<&'static str>, Option<Json>);
+
+impl Run {
+    pub(super) fn project(&self) -> &ProjectId {
+        &self.state.settings.attribution.caller.project
+    }
+
+    pub(super) fn tell(&self, progress: impl FnOnce() -> Progress) {
+        if let Some(listener) = &self.progress {
+            // A generation goes on when its client is gone.
+            let _ = listener.send(progress());
+        }
+    }
+
+    /// The number under which the rules know a step. A follow-up goes on from a turn that had its rules.
+    pub(super) fn rule_number(&self, index: usize) -> usize {
+        if self.state.follows.is_some() { 0 } else { index + 1 }
+    }
+
+    /// Runs to the end or to a pause, and stores that.
+    pub(super) async fn finish(mut self) -> Result<Outcome> {
+        let (runtime, project) = (self.runtime.clone(), self.project().clone());
+        let (id, trace_id) = (self.state.generation_id.clone(), self.state.trace_id.clone());
+        let cancel = self.cancel.take().unwrap_or_default();
+        let stopped = async {
+            runtime.stopping.triggered().await;
+            tokio::time::sleep(GRACE).await;
+        };
+        let ended = tokio::select! {
+            biased;
+            () = cancel.triggered() => Err(Error::new(409, "GENERATION_CANCELED", "The generation was canceled.")),
+            ended = Box::pin(self.drive()) => ended,
+            () = stopped => Err(Error::wire(WireCode::ShuttingDown, "The server is shutting down.").transient(true)),
+            () = tokio::time::sleep(LONGEST) => {
+                Err(Error::new(504, "GENERATION_TIMEOUT", "The generation did not end within an hour."))
+            }
+            () = store::keep_alive(&runtime, &project, &id) => Err(Error::internal("a heartbeat ended")),
+        };
+        let outcome = ended.map(|end| self.outcome(end));
+        let saved = self.close(&outcome).await;
+        let outcome = outcome.and_then(|outcome| saved.map(|()| outcome));
+        if let Ok(outcome) = &outcome {
+            self.remember(outcome);
+        }
+        outcome.map_err(|error| error.with("generation_id", id).with("trace_id", trace_id))
+    }
+
+    async fn drive(&mut self) -> Result<End> {
+        let offers = self.offers().await?;
+        self.take_submitted(&offers);
+        self.look_up().await?;
+        loop {
+            if !self.state.steps.is_empty() {
+                self.run_calls(&offers).await?;
+                if !self.state.unanswered().is_empty() {
+                    return Ok((None, None));
+                }
+                if let Some(reason) = self.stop_reason(&offers) {
+                    return self.stopped(reason).await;
+                }
+            }
+            let step = self.next_step(&offers).await?;
+            let is_answer = step.calls.is_empty();
+            self.state.steps.push(step);
+            if is_answer {
+                return Ok((Some("end_turn"), self.check_answer(&offers).await?));
+            }
+            if self.state.shown_steps().to_string().len() > LARGEST {
+                let message = format!("The steps of the generation are larger than {} MiB.", LARGEST >> 20);
+                return Err(Error::new(422, "GENERATION_TOO_LARGE", message));
+            }
+            let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
+            self.runtime.write(move |tx| steps.write(tx)).await?;
+        }
+    }
+
+    /// Searches the knowledge for the last user message, before the first step.
+    async fn look_up(&mut self) -> Result<()> {
+        let (config, more) = (self.agent.get("knowledge_config"), &self.state.settings.knowledge_config);
+        let is_new = self.state.steps.iter().all(|step| step.approved) && self.state.knowledge.is_none();
+        let query = self.state.input.iter().rev().find_map(|message| match message {
+            Message::User { content } => Some(content),
+            _ => None,
+        });
+        if let Some(query) = query.filter(|_| is_new && !(config.is_null() && more.is_null())) {
+            let caller = self.runtime.refresh(&self.caller, self.project()).await?;
+            let found =
+                knowledge::context(&self.runtime, &caller, self.project(), config, more, query).await?;
+            self.state.knowledge = found;
+        }
+        Ok(())
+    }
+
+    fn stop_reason(&self, offers: &[Offer]) -> Option<&'static str> {
+        let calls = &self.state.steps.last()?.calls;
+        let was_called = |offer: &&Offer| calls.iter().any(|(call, _)| call.tool_name == offer.spec.name);
+        if !self.state.held.is_empty() {
+            Some("pending_approval")
+        } else if offers.iter().filter(was_called).any(|offer| self.agent.stops_at(offer)) {
+            Some("stop_condition")
+        } else {
+            (self.state.steps.len() >= self.agent.max_steps()).then_some("max_steps")
+        }
+    }
+
+    /// Ends a loop that has no answer. With an output schema, the model is asked for one.
+    async fn stopped(&mut self, reason: &'static str) -> Result<End> {
+        let schema = self.schema().filter(|_| reason != "pending_approval");
+        match schema {
+            Some(schema) => Ok((Some(reason), Some(self.ask_for_object(schema).await?))),
+            None => Ok((Some(reason), None)),
+        }
+    }
+
+    fn schema(&self) -> Option<Json> {
+        let schema = self.state.settings.output_schema.as_ref().unwrap_or(self.agent.get("output_schema"));
+        Some(schema.clone()).filter(|schema| !schema.is_null())
+    }
+
+    fn prompt(&self) -> Prompt {
+        let shape = self.schema().map(|schema| {
+            format!("Give your final answer as one JSON object that follows this JSON Schema:\n{schema}")
+        });
+        let more = self.state.settings.more_instructions.as_deref();
+        let parts = [self.agent.get("instructions").as_str(), more, shape.as_deref()];
+        let parts: Vec<&str> = parts.into_iter().flatten().filter(|part| !part.is_empty()).collect();
+        Prompt {
+            instructions: (!parts.is_empty()).then(|| parts.join("\n\n")),
+            messages: self.state.conversation(),
+            temperature: self.agent.get("temperature").as_f64(),
+            ..Prompt::default()
+        }
+    }
+
+    async fn ask(&mut self, prompt: &Prompt, aloud: bool) -> Result<Step> {
+        let tell = |text: &str| self.tell(|| Progress::Text(text.to_owned()));
+        let on_text: Option<OnText<'_>> = if aloud && self.progress.is_some() { Some(&tell) } else { None };
+        let answered = Box::pin(self.models.ask(&self.runtime, prompt, on_text)).await?;
+        self.unsaved.push(answered.used);
+        self.state.routing = answered.routing;
+        let Completion { content, tool_calls, finish_reason, model, tokens } = answered.completion;
+        let mut calls: Vec<(ToolCall, _)> = Vec::new();
+        for mut call in tool_calls {
+            let mut earlier = self.state.steps.iter().flat_map(|step| &step.calls).chain(&calls);
+            if call.id.is_empty() || earlier.any(|(other, _)| other.id == call.id) {
+                call.id = new_id("call");
+            }
+            calls.push((call, None));
+        }
+        Ok(Step {
+            text: content,
+            finish_reason: finish_reason.to_owned(),
+            model,
+            tokens,
+            calls,
+            approved: false,
+        })
+    }
+
+    async fn next_step(&mut self, offers: &[Offer]) -> Result<Step> {
+        let number = self.rule_number(self.state.steps.len());
+        let active = self.agent.active(number, offers);
+        let unmet = |what: String| {
+            let names: Vec<&str> = active.iter().map(|offer| offer.spec.name.as_str()).collect();
+            let message = format!(
+                "The agent's `tool_choice` demands {what}. Its active tools are: [{}]",
+                names.join(", ")
+            );
+            Error::wire(WireCode::ToolNotFound, message)
+        };
+        let tool_choice = match (self.agent.choice(number), &active[..]) {
+            (ToolChoice::Named(name), _) => {
+                let named = active.iter().find(|offer| offer.is(&name));
+                return self.forced(named.ok_or_else(|| unmet(format!("the tool `{name}`")))?).await;
+            }
+            (ToolChoice::Required, []) => return Err(unmet("a tool".to_owned())),
+            (ToolChoice::Required, [only]) => return self.forced(only).await,
+            (choice, _) => choice,
+        };
+        let tools: Vec<_> = active.iter().map(|offer| offer.spec.clone()).collect();
+        // A local server that is given a schema can no longer call tools.
+        let schema = self.schema().filter(|_| tools.is_empty());
+        let prompt = Prompt { tools, tool_choice, schema, ..self.prompt() };
+        self.ask(&prompt, true).await
+    }
+
+    /// A step that calls this tool, also with a server that ignores `tool_choice`, as Ollama and llama-server do.
+    async fn forced(&mut self, offer: &Offer) -> Result<Step> {
+        let name = &offer.spec.name;
+        let call = |args| ToolCall { id: new_id("call"), tool_name: name.clone(), args };
+        if offer.is_complete() {
+            return Ok(Step::of_call(call(json!({}))));
+        }
+        let tool_choice = ToolChoice::Named(name.clone());
+        let prompt = Prompt { tools: vec![offer.spec.clone()], tool_choice, ..self.prompt() };
+        let first = self.ask(&prompt, false).await?;
+        if !first.calls.is_empty() {
+            return Ok(first);
+        }
+        let (about, schema) = (&offer.spec.description, &offer.spec.parameters);
+        let mut prompt = Prompt { schema: Some(schema.clone()), ..self.prompt() };
+        prompt.messages.push(Message::user(format!(
+            "Reply with the arguments for the tool `{name}` and nothing else, as one JSON object. {about}\n\
+             Their JSON Schema: {schema}"
+        )));
+        let Step { text, model, mut tokens, .. } = self.ask(&prompt, false).await?;
+        tokens += first.tokens;
+        Ok(Step { model, tokens, ..Step::of_call(call(answer::json_in(&text))) })
+    }
+
+    /// Checks the last step's text, and returns its object if there is an output schema.
+    async fn check_answer(&mut self, offers: &[Offer]) -> Result<Option<Json>> {
+        let text = self.state.steps.last().map_or("", |step| &step.text);
+        let written = answer::written_call(text).filter(|name| offers.iter().any(|offer| offer.is(name)));
+        if let Some(name) = written {
+            let message = format!(
+                "The model wrote its call of `{name}` as text, so the tool did not run. Use a model and a server \
+                 that support tool calls."
+            );
+            return Err(Error::new(502, "TEXT_ENCODED_TOOL_CALL", message).with("tool_name", name));
+        }
+        let Some(schema) = self.schema() else { return Ok(None) };
+        match answer::object(&schema, text) {
+            // With tools on offer, the provider was not given the schema.
+            Err(_) if !offers.is_empty() => self.ask_for_object(schema).await.map(Some),
+            object => object.map(Some),
+        }
+    }
+
+    async fn ask_for_object(&mut self, schema: Json) -> Result<Json> {
+        let mut prompt = Prompt { schema: Some(schema.clone()), ..self.prompt() };
+        prompt
+            .messages
+            .push(Message::user("Now give your final answer as the JSON object, and nothing else."));
+        let step = Step { calls: Vec::new(), ..self.ask(&prompt, false).await? };
+        let object = answer::object(&schema, &step.text);
+        self.state.steps.push(step);
+        object
+    }
+
+    fn outcome(&self, (stop_reason, object): End) -> Outcome {
+        let steps = &self.state.steps;
+        let mut tokens = Tokens::default();
+        for step in steps {
+            tokens += step.tokens;
+        }
+        let model = steps.iter().rev().map(|step| &step.model).find(|model| !model.is_empty());
+        Outcome {
+            generation_id: self.state.generation_id.clone(),
+            trace_id: self.state.trace_id.clone(),
+            agent_version: self.state.agent_version,
+            model: model.cloned().unwrap_or_default(),
+            content: steps.last().map(|step| step.text.clone()).unwrap_or_default(),
+            object,
+            finish_reason: steps.last().map(|step| step.finish_reason.clone()).unwrap_or_default(),
+            stop_reason: stop_reason.unwrap_or_default().to_owned(),
+            response_messages: self.state.response_messages(),
+            pending: self.state.unanswered(),
+            tokens,
+        }
+    }
+
+    /// Stores the steps, the usage, the end, the approvals and the event in one transaction.
+    async fn close(&mut self, outcome: &Result<Outcome>) -> Result<()> {
+        let (id, routing) = (self.state.generation_id.clone(), self.state.routing.clone());
+        let mut filings = Vec::new();
+        let closing = match outcome {
+            Err(error) => Closing::failed(error),
+            Ok(outcome) if outcome.pending.is_empty() => {
+                let follow_ups = self.state.follow_ups();
+                filings.extend(follow_ups.iter().map(|it| approvals::Filing::new(&self.runtime, it)));
+                let Outcome { model, content, finish_reason, object, .. } = outcome;
+                let output = json!({ "model": model, "content": content, "finish_reason": finish_reason, "object": object });
+                let stop_reason = Some(outcome.stop_reason.clone());
+                Closing { status: outcome.status(), stop_reason, output, routing, ..Closing::default() }
+            }
+            Ok(outcome) => {
+                let output = json!({ "required_action": outcome.required_action() });
+                let paused = Some(self.runtime.seal(&id, &json!(self.state)));
+                Closing { status: outcome.status(), output, routing, paused, ..Closing::default() }
+            }
+        };
+        let steps = Steps::new(&self.state, std::mem::take(&mut self.unsaved));
+        let project = self.project().clone();
+        let closed = self.runtime.write(move |tx| {
+            steps.write(tx)?;
+            // Its agent may have been deleted by force meanwhile.
+            let Some(generation) = tx.find(&project, GENERATION, &id)? else { return Ok(()) };
+            filings.into_iter().try_for_each(|filing| filing.write(tx))?;
+            closing.write(tx, &generation)
+        });
+        closed.await.inspect_err(|error| tracing::error!(%error, "cannot store the end of a generation"))
+    }
+
+    /// Lets facts be extracted from a completed turn, in the background.
+    fn remember(&self, outcome: &Outcome) {
+        if !outcome.pending.is_empty() || self.memory_id().is_none() {
+            return;
+        }
+        let turn = Turn {
+            caller: self.caller.clone(),
+            attribution: self.state.settings.attribution.clone(),
+            agent: self.agent.0.expose().clone(),
+            extract: self.state.settings.extract,
+            messages: self.state.input.clone(),
+            outcome: outcome.clone(),
+        };
+        let runtime = self.runtime.clone();
+        self.runtime.spawn(async move { Box::pin(knowledge::after_turn(&runtime, turn)).await });
+    }
+}

@@ -1,0 +1,169 @@
+//! A generation so far. One that pauses is stored as this, encrypted.
+
+use crate::models::{Message, Tokens, ToolCall};
+use crate::usage::Attribution;
+use formwork_model::Json;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::collections::BTreeMap;
+
+/// What a request set, beside its messages. A follow-up generation inherits it.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Settings {
+    pub(crate) attribution: Attribution,
+    pub(crate) tool_context: BTreeMap<String, String>,
+    pub(crate) more_instructions: Option<String>,
+    pub(crate) model: Option<String>,
+    pub(crate) output_schema: Option<Json>,
+    pub(crate) knowledge_config: Json,
+    pub(crate) guardrail_context: Json,
+    pub(crate) extract: Option<bool>,
+}
+
+/// What came of a tool call.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(super) enum Returned {
+    Result(Json),
+    Error(Json),
+}
+
+impl Returned {
+    /// What the model is told.
+    pub(super) fn told(&self) -> Json {
+        match self {
+            Self::Result(result) => result.clone(),
+            Self::Error(error) => json!({ "error": error }),
+        }
+    }
+}
+
+/// One answer of the model, and the results of its calls.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Step {
+    pub(super) text: String,
+    pub(super) finish_reason: String,
+    /// Empty for a call that was made without the model.
+    pub(super) model: String,
+    pub(super) tokens: Tokens,
+    pub(super) calls: Vec<(ToolCall, Option<Returned>)>,
+    /// Whether a person has approved its call.
+    pub(super) approved: bool,
+}
+
+impl Step {
+    /// A step that calls a tool without the model.
+    pub(super) fn of_call(call: ToolCall) -> Self {
+        Self { finish_reason: "tool-calls".to_owned(), calls: vec![(call, None)], ..Self::default() }
+    }
+
+    fn messages(&self) -> impl Iterator<Item = Message> {
+        let tool_calls = self.calls.iter().map(|(call, _)| call.clone()).collect();
+        let results = self.calls.iter().filter_map(|(call, returned)| {
+            let (tool_call_id, tool_name) = (call.id.clone(), call.tool_name.clone());
+            Some(Message::Tool { tool_call_id, tool_name, content: returned.as_ref()?.told() })
+        });
+        std::iter::once(Message::Assistant { content: self.text.clone(), tool_calls }).chain(results)
+    }
+
+    fn shown(&self, index: usize) -> Json {
+        let results = self.calls.iter().filter_map(|(call, returned)| {
+            let (result, error) = match returned.as_ref()? {
+                Returned::Result(result) => (Some(result), None),
+                Returned::Error(error) => (None, Some(error)),
+            };
+            Some(json!({ "tool_call_id": call.id, "tool_name": call.tool_name, "result": result, "error": error }))
+        });
+        let input = self.tokens.input_tokens.saturating_add(self.tokens.cached_tokens);
+        let output = self.tokens.output_tokens;
+        json!({
+            "index": index,
+            "model": Some(&self.model).filter(|model| !model.is_empty()),
+            "text": self.text,
+            "finish_reason": self.finish_reason,
+            "tool_calls": self.calls.iter().map(|(call, _)| call).collect::<Vec<_>>(),
+            "tool_results": results.collect::<Json>(),
+            "usage": { "input_tokens": input, "output_tokens": output, "total_tokens": input.saturating_add(output) },
+        })
+    }
+}
+
+/// A call that waits for an approval.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct Held {
+    pub(crate) approval_id: String,
+    pub(crate) guardrail_id: String,
+    /// In milliseconds since the epoch.
+    pub(crate) expires_at: i64,
+    pub(crate) call: ToolCall,
+    pub(crate) tool_id: Option<String>,
+    pub(crate) action: Option<String>,
+    /// What the model said with the call.
+    pub(crate) reasoning: String,
+}
+
+/// What the generation after an approval's decision starts from.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct FollowUp {
+    pub(crate) settings: Settings,
+    pub(crate) history: Vec<Message>,
+    pub(crate) held: Held,
+    /// How many more follow-ups it may lead to.
+    pub(crate) follow_ups_left: u64,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct State {
+    pub(super) generation_id: String,
+    pub(super) trace_id: String,
+    pub(super) agent_version: u64,
+    pub(super) settings: Settings,
+    pub(super) idempotency_key: String,
+    /// What was found for the last user message.
+    pub(super) knowledge: Option<String>,
+    pub(super) input: Vec<Message>,
+    pub(super) steps: Vec<Step>,
+    /// The approvals to file when the turn ends.
+    pub(super) held: Vec<Held>,
+    /// For a follow-up: the call that was decided on.
+    pub(super) follows: Option<Held>,
+    pub(super) follow_ups_left: u64,
+    /// The decisions of the model route, at the last step.
+    pub(super) routing: Json,
+}
+
+impl State {
+    /// What the model and the tools have added.
+    pub(super) fn response_messages(&self) -> Vec<Message> {
+        self.steps.iter().flat_map(Step::messages).collect()
+    }
+
+    /// The whole conversation, as the model is shown it.
+    pub(super) fn conversation(&self) -> Vec<Message> {
+        let knowledge = self.knowledge.iter().map(Message::user);
+        knowledge.chain(self.input.iter().cloned()).chain(self.response_messages()).collect()
+    }
+
+    /// The steps as a trace keeps them.
+    pub(super) fn shown_steps(&self) -> Json {
+        self.steps.iter().enumerate().map(|(index, step)| step.shown(index)).collect()
+    }
+
+    /// The calls that have no result.
+    pub(super) fn unanswered(&self) -> Vec<ToolCall> {
+        let calls = self.steps.last().into_iter().flat_map(|step| &step.calls);
+        calls.filter(|(_, returned)| returned.is_none()).map(|(call, _)| call.clone()).collect()
+    }
+
+    /// What each approval of the turn goes on from. They share the follow-ups that are left.
+    pub(super) fn follow_ups(&self) -> Vec<FollowUp> {
+        let share = self.follow_ups_left.checked_div(self.held.len() as u64).unwrap_or(0);
+        let follow_up = |held: &Held| FollowUp {
+            settings: self.settings.clone(),
+            history: self.input.iter().cloned().chain(self.response_messages()).collect(),
+            held: held.clone(),
+            follow_ups_left: share.saturating_sub(1),
+        };
+        self.held.iter().map(follow_up).collect()
+    }
+}

@@ -1,0 +1,233 @@
+//! The records of a generation: itself and its trace. One without tool calls takes two transactions.
+
+use super::state::State;
+use crate::jobs::{self, Event};
+use crate::usage::{self, Attribution, ModelUse};
+use crate::{Caller, Error, Record, Result, Runtime, Tx};
+use formwork_model::{Json, ProjectId};
+use formwork_platform::records::{PAUSED, PURGED, RUNNING, iso, marked};
+use serde_json::json;
+use std::time::Duration;
+
+pub(super) const GENERATION: &str = "generation";
+const TRACE: &str = "trace";
+/// How often a running generation shows that its process is alive.
+pub(super) const HEARTBEAT: Duration = Duration::from_secs(30);
+/// After how many milliseconds without a sign of life a generation counts as interrupted.
+const ABANDONED: u64 = 120_000;
+
+/// The records to make for a new generation.
+pub(super) struct Opening {
+    project: ProjectId,
+    ids: (String, String),
+    actor: formwork_model::ActorId,
+    trace: Json,
+    generation: Json,
+    system: Json,
+}
+
+impl Opening {
+    pub(super) fn new(caller: &Caller, state: &State, metadata: &Json) -> Self {
+        let Attribution { caller: stored, agent_id, session_id, action_id, .. } = &state.settings.attribution;
+        let lineage = &stored.lineage;
+        Self {
+            project: stored.project.clone(),
+            ids: (state.generation_id.clone(), state.trace_id.clone()),
+            actor: stored.actor.clone(),
+            trace: json!({
+                "agent_id": agent_id,
+                "parent_trace_id": lineage.parent_trace_id,
+                "root_trace_id": lineage.root_trace_id,
+                "steps": [],
+            }),
+            generation: json!({
+                "agent_id": agent_id,
+                "trace_id": state.trace_id,
+                "initiator_generation_id": lineage.generation_id,
+                "input": state.input,
+                "metadata": metadata,
+            }),
+            system: json!({
+                "agent_version": state.agent_version,
+                "started_by_principal_type": caller.kind(),
+                "started_by_principal_id": stored.actor,
+                "trigger_id": lineage.trigger_id,
+                "orchestration_run_id": lineage.orchestration_run_id,
+                "node_id": lineage.node_id,
+                "session_id": session_id,
+                "action_id": action_id,
+            }),
+        }
+    }
+
+    pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
+        let Self { project, ids: (generation_id, trace_id), actor, mut trace, mut generation, system } = self;
+        if tx.raw.get(&trace_id)?.is_some() {
+            return Err(Error::invalid(format!(
+                "The trace '{trace_id}' exists already. Leave `trace_id` out."
+            )));
+        }
+        // What came before may have been deleted with its agent, such as during the wait for an approval.
+        for field in ["parent_trace_id", "root_trace_id"] {
+            forget_if_gone(tx, &project, TRACE, &mut trace[field])?;
+        }
+        forget_if_gone(tx, &project, GENERATION, &mut generation["initiator_generation_id"])?;
+        tx.create(&project, TRACE, Some(&trace_id), trace, &actor)?;
+        let generation = tx.create(&project, GENERATION, Some(&generation_id), generation, &actor)?;
+        let now = iso(tx.now()?);
+        tx.rewrite(&generation, |_, kept| {
+            kept.extend(system.as_object().cloned().unwrap_or_default());
+            kept.extend([("started_at".to_owned(), json!(now)), (RUNNING.to_owned(), json!(true))]);
+        })?;
+        Ok(())
+    }
+}
+
+fn forget_if_gone(tx: &mut Tx<'_>, project: &ProjectId, type_name: &str, id: &mut Json) -> Result<()> {
+    if let Some(named) = id.as_str()
+        && tx.find(project, type_name, named)?.is_none()
+    {
+        *id = Json::Null;
+    }
+    Ok(())
+}
+
+/// The steps so far, and the model calls that have no usage event yet.
+pub(super) struct Steps {
+    attribution: Attribution,
+    trace_id: String,
+    shown: Json,
+    used: Vec<ModelUse>,
+}
+
+impl Steps {
+    pub(super) fn new(state: &State, used: Vec<ModelUse>) -> Self {
+        let (attribution, trace_id) = (state.settings.attribution.clone(), state.trace_id.clone());
+        Self { attribution, trace_id, shown: state.shown_steps(), used }
+    }
+
+    pub(super) fn write(self, tx: &mut Tx<'_>) -> Result<()> {
+        for used in &self.used {
+            usage::record(tx, &self.attribution, used)?;
+        }
+        let Some(trace) = tx.find(&self.attribution.caller.project, TRACE, &self.trace_id)? else {
+            return Ok(());
+        };
+        tx.rewrite(&trace, |properties, system| {
+            system.insert("step_count".to_owned(), json!(self.shown.as_array().map_or(0, Vec::len)));
+            if !system.contains_key(PURGED) {
+                properties["steps"] = self.shown;
+            }
+        })?;
+        Ok(())
+    }
+}
+
+/// How a generation ends or pauses.
+#[derive(Default)]
+pub(super) struct Closing {
+    pub(super) status: &'static str,
+    pub(super) stop_reason: Option<String>,
+    pub(super) output: Json,
+    pub(super) error: Json,
+    pub(super) routing: Json,
+    /// The encrypted state of one that pauses.
+    pub(super) paused: Option<String>,
+}
+
+impl Closing {
+    pub(super) fn failed(error: &Error) -> Self {
+        Self {
+            status: "failed",
+            error: error.to_json(),
+            routing: error.meta["routing"].clone(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn write(self, tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
+        let now = iso(tx.now()?);
+        let closed = tx.rewrite(generation, |properties, system| {
+            properties["status"] = json!(self.status);
+            let keeps_content = !system.contains_key(PURGED);
+            let stated = [
+                ("stop_reason", json!(self.stop_reason), true),
+                ("output", self.output, keeps_content),
+                ("error", self.error, keeps_content),
+            ];
+            for (name, value, _) in stated.into_iter().filter(|(_, value, kept)| *kept && !value.is_null()) {
+                properties[name] = value;
+            }
+            if !self.routing.is_null() {
+                system.insert("routing".to_owned(), self.routing);
+            }
+            system.shift_remove(RUNNING);
+            match self.paused {
+                Some(state) => system.insert(PAUSED.to_owned(), json!(state)),
+                None => system.insert("completed_at".to_owned(), json!(now)),
+            };
+        })?;
+        let mut data = closed.shown()?;
+        if let Some(members) = data.as_object_mut() {
+            members.shift_remove("input");
+        }
+        let name = format!("agents.generation.{}", self.status);
+        let (project, resource_id) = (&closed.project, closed.id.as_str());
+        jobs::emit(tx, &Event { project, name: &name, resource_type: GENERATION, resource_id, data })
+    }
+}
+
+/// Turns a paused generation into a running one. Of two requests at once, the second finds its record stale.
+pub(super) fn reopen(tx: &mut Tx<'_>, generation: &Record) -> Result<()> {
+    let current = tx.get(&generation.project, GENERATION, &generation.id)?;
+    if current.system(PAUSED) != generation.system(PAUSED) {
+        return Err(not_paused(&current));
+    }
+    tx.rewrite(&current, |properties, system| {
+        properties["status"] = json!("in_progress");
+        if let Some(members) = properties.as_object_mut() {
+            members.shift_remove("output");
+        }
+        system.shift_remove(PAUSED);
+        system.insert(RUNNING.to_owned(), json!(true));
+    })?;
+    Ok(())
+}
+
+pub(super) fn not_paused(generation: &Record) -> Error {
+    let message = format!("Generation '{}' is not waiting for tool outputs.", generation.id);
+    Error::new(409, "GENERATION_NOT_AWAITING_OUTPUTS", message)
+        .with("status", generation.get("status").clone())
+}
+
+/// Shows that a generation's process is alive, for ever.
+pub(super) async fn keep_alive(runtime: &Runtime, project: &ProjectId, id: &str) {
+    loop {
+        tokio::time::sleep(HEARTBEAT).await;
+        let (project, id) = (project.clone(), id.to_owned());
+        let touched = runtime.write(move |tx| {
+            let generation = tx.get(&project, GENERATION, &id)?;
+            tx.rewrite(&generation, |_, _| {})
+        });
+        if let Err(error) = touched.await {
+            tracing::warn!(%error, "cannot mark a generation as running");
+        }
+    }
+}
+
+/// Fails the generations whose process has died. Their tool calls may have had effects, so they are not run again.
+pub async fn fail_abandoned(runtime: &Runtime, now: formwork_model::Timestamp) -> Result<()> {
+    let running = runtime.reader.objects(&marked(GENERATION, RUNNING, 200)).await?.items;
+    let silent = running.into_iter().filter(|object| now.since(object.updated_at) > ABANDONED);
+    for seen in silent.filter_map(Record::of).collect::<Vec<_>>() {
+        let failing = runtime.write(move |tx| {
+            if tx.find(&seen.project, GENERATION, &seen.id)?.is_none_or(|it| it.version != seen.version) {
+                return Ok(());
+            }
+            let message = "The process that ran this generation stopped. Send the request again.";
+            Closing::failed(&Error::new(503, "GENERATION_INTERRUPTED", message)).write(tx, &seen)
+        });
+        failing.await?;
+    }
+    Ok(())
+}

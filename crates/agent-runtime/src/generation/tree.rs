@@ -1,0 +1,95 @@
+//! `GET /traces/{id}/tree`: the server's page of a trace and those below it, and beside it the whole tree, nested.
+
+use crate::route::{Call, Reply, Route};
+use crate::{Caller, Error, Record, Result, Runtime};
+use formwork_http::Method;
+use formwork_model::Json;
+use formwork_platform::rest_routes;
+use serde_json::json;
+use std::sync::Arc;
+
+/// The most traces and levels of the nested tree. The page reaches the rest.
+const MOST_TRACES: usize = 1000;
+const DEEPEST: usize = 24;
+
+pub(super) fn route() -> Route {
+    let trace = json!({ "$ref": "#/components/schemas/Trace" });
+    let count = json!({ "type": "integer", "minimum": 0 });
+    let item = json!({ "type": "object", "required": ["depth", "trace"], "properties": { "depth": count, "trace": trace } });
+    let schema = json!({
+        "type": "object",
+        "description": "A page of the trace and those below it. The other fields are the root of its tree.",
+        "required": ["data", "total", "limit", "offset"],
+        "properties": {
+            "data": { "type": "array", "items": item },
+            "total": count,
+            "limit": count,
+            "offset": count,
+            "children": { "type": "array", "items": { "type": "object" } },
+        },
+    });
+    Route::new(Method::GET, "/traces/{trace_id}/tree", "getTraceTree", "Get the tree of a trace", tree)
+        .permission("traces:GetTraceTree")
+        .query("limit", "integer", "How many items: 1 to 100, 50 if not given.")
+        .query("offset", "integer", "How many items to pass over.")
+        .answers_with(200, Some(schema))
+}
+
+fn number(call: &Call, name: &str, default: usize) -> Result<usize> {
+    let malformed = |_| Error::invalid(format!("`{name}` must be a whole number, 0 or more"));
+    call.request.query.get(name).map_or(Ok(default), |text| text.parse().map_err(malformed))
+}
+
+async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let caller = call.caller()?;
+    let (limit, offset) = (number(&call, "limit", 50)?.min(100), number(&call, "offset", 0)?);
+    if limit == 0 {
+        return Err(Error::invalid("`limit` must be between 1 and 100"));
+    }
+    let mut actions =
+        rest_routes().iter().filter(|route| route.type_name == "trace").flat_map(|route| route.actions);
+    let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));
+    let listing = listing.ok_or_else(|| Error::internal("traces have no tree"))?;
+    let (principal, id) = (&caller.principal, call.id(0));
+    let page = runtime.control.list_related(principal, &"trace".into(), id, listing, (limit, offset)).await?;
+    let trace = runtime.named(&caller, "trace", id).await?;
+    let root = runtime.find(&trace.project, "trace", trace.text("root_trace_id").unwrap_or(id)).await?;
+    let root = root.filter(|root| caller.may("traces:GetTraceTree", root)).unwrap_or(trace);
+    let mut answer = nested(&runtime, &caller, root).await?;
+    answer["data"] = page.items.into();
+    (answer["total"], answer["limit"], answer["offset"]) = (json!(page.total), json!(limit), json!(offset));
+    Ok(Reply::Json(200, answer))
+}
+
+/// The traces that the caller may read, without their steps. Breadth first, so each comes after its parent.
+async fn nested(runtime: &Runtime, caller: &Caller, root: Record) -> Result<Json> {
+    let node = |trace: &Record| -> Result<Json> {
+        let mut shown = trace.shown()?;
+        shown.as_object_mut().map(|members| members.shift_remove("steps"));
+        shown["children"] = json!([]);
+        Ok(shown)
+    };
+    if !caller.may("traces:GetTrace", &root) {
+        return Ok(json!({}));
+    }
+    // Each with the index of its parent, and its depth.
+    let mut nodes = vec![(node(&root)?, 0, 0)];
+    let mut next = 0;
+    while next < nodes.len() && nodes[next].2 < DEEPEST {
+        let (id, depth) = (nodes[next].0["id"].as_str().unwrap_or_default().to_owned(), nodes[next].2);
+        let room = MOST_TRACES - nodes.len();
+        for child in runtime.list(&root.project, "trace", Some(("parent_trace_id", &id)), room).await? {
+            if caller.may("traces:GetTrace", &child) {
+                nodes.push((node(&child)?, next, depth + 1));
+            }
+        }
+        next += 1;
+    }
+    while let Some((child, parent, _)) = nodes.pop() {
+        match nodes.get_mut(parent).and_then(|(parent, ..)| parent["children"].as_array_mut()) {
+            Some(children) => children.insert(0, child),
+            None => return Ok(child),
+        }
+    }
+    Ok(json!({}))
+}

@@ -1,0 +1,68 @@
+//! The values of `runtime.usage.*`, summed from the usage events when a guardrail reads them.
+
+use crate::Result;
+use crate::models::items;
+use crate::tools::Scope;
+use formwork_model::Json;
+use formwork_platform::records::variables;
+use formwork_store_core::{Link, ListQuery};
+use serde_json::{Map, json};
+
+/// The most events in one sum. A larger sum has no value, so the guardrail falls back to its default.
+const MOST_EVENTS: usize = 20_000;
+const PAGE: usize = 500;
+const HOUR: u64 = 3_600_000;
+
+/// The values that a guardrail names.
+pub(super) async fn read(scope: &Scope<'_>, guardrail: &Json) -> Result<Json> {
+    let paths = [variables(&guardrail["class"]), variables(&guardrail["guard"])].concat();
+    let mut values = Map::new();
+    for name in paths {
+        let Some(name) = name.strip_prefix("runtime.usage.").filter(|name| !values.contains_key(*name))
+        else {
+            continue;
+        };
+        let (hours, run) = match (name.rsplit('_').next(), &scope.caller.lineage.orchestration_run_id) {
+            (Some("1h"), _) => (1, None),
+            (Some("24h"), _) => (24, None),
+            (Some("7d"), _) => (7 * 24, None),
+            (Some("30d"), _) => (30 * 24, None),
+            (_, Some(run)) => (u64::MAX, Some(run.as_str())),
+            (_, None) => continue,
+        };
+        if let Some((tokens, cost)) = sum(scope, hours.saturating_mul(HOUR), run).await? {
+            values.insert(name.to_owned(), if name.contains("tokens") { json!(tokens) } else { json!(cost) });
+        }
+    }
+    Ok(values.into())
+}
+
+/// The tokens and the cost of the project, or of a run, in the last `millis`. Use without a price has no cost.
+async fn sum(scope: &Scope<'_>, millis: u64, run: Option<&str>) -> Result<Option<(u64, Option<f64>)>> {
+    let mut query = ListQuery {
+        type_name: "usage_event".to_owned(),
+        projects: vec![scope.project.clone()],
+        linked: run.map(|run| Link { field: "orchestration_run_id".to_owned(), to: run.to_owned() }),
+        limit: 1,
+        offset: 0,
+    };
+    let (now, total) = (scope.runtime.now(), scope.runtime.reader.objects(&query).await?.total);
+    let (mut end, mut tokens, mut cost) = (total, 0_u64, Some(0.0));
+    while end > 0 {
+        if total - end >= MOST_EVENTS {
+            return Ok(None);
+        }
+        query.offset = end.saturating_sub(PAGE);
+        query.limit = end - query.offset;
+        for event in scope.runtime.reader.objects(&query).await?.items.iter().rev() {
+            if now.since(event.created_at) > millis {
+                return Ok(Some((tokens, cost)));
+            }
+            let quantities = items(&event.doc["components"]).iter().filter_map(|it| it["quantity"].as_u64());
+            tokens = quantities.fold(tokens, u64::saturating_add);
+            cost = cost.zip(event.doc["cost_usd"].as_f64()).map(|(sum, more)| sum + more);
+        }
+        end = query.offset;
+    }
+    Ok(Some((tokens, cost)))
+}

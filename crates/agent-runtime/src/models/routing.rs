@@ -1,0 +1,200 @@
+//! Which models are asked, in which order and how often.
+
+use super::provider::{Endpoint, FAILED};
+use super::{Binding, Completion, OnText, Prompt, items};
+use crate::usage::ModelUse;
+use crate::{Error, Result, Runtime};
+use formwork_model::{Json, ProjectId, WireCode};
+use serde_json::json;
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+/// How long one request may take, unless its target says otherwise. A local model can be this slow.
+const TIMEOUT: Duration = Duration::from_secs(600);
+/// How often a provider is asked again without a route.
+const RETRIES: u64 = 2;
+const MOST_ATTEMPTS: usize = 10;
+const FIRST_PAUSE: Duration = Duration::from_millis(250);
+const LONGEST_PAUSE: Duration = Duration::from_secs(20);
+
+/// For each provider and model of a route: its failures in a row, and the time of the last.
+#[derive(Debug, Default)]
+pub struct State(Mutex<HashMap<(String, String), (u64, Instant)>>);
+
+impl State {
+    fn lock(&self) -> MutexGuard<'_, HashMap<(String, String), (u64, Instant)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Target {
+    endpoint: Endpoint,
+    timeout: Duration,
+    retries: u64,
+}
+
+impl Target {
+    fn key(&self) -> (String, String) {
+        (self.endpoint.record.id.clone(), self.endpoint.model.clone())
+    }
+}
+
+struct Route {
+    id: String,
+    retry_on: Vec<Json>,
+    failure_threshold: u64,
+    cooldown: Duration,
+}
+
+/// The models of a binding.
+pub(crate) struct Models {
+    targets: Vec<Target>,
+    route: Option<Route>,
+}
+
+/// A model's answer, and how it came about.
+pub(crate) struct Answered {
+    pub(crate) completion: Completion,
+    pub(crate) used: ModelUse,
+    /// The route's decisions; null without a route.
+    pub(crate) routing: Json,
+}
+
+async fn endpoint(runtime: &Runtime, project: &ProjectId, id: &str, model: Option<&str>) -> Result<Endpoint> {
+    let missing = || Error::wire(WireCode::AiProviderNotFound, format!("AI provider '{id}' not found."));
+    Endpoint::of(runtime, runtime.find(project, "ai_provider", id).await?.ok_or_else(missing)?, model)
+}
+
+impl Models {
+    /// Looks up the route or provider, and checks its settings.
+    pub(crate) async fn of(runtime: &Runtime, project: &ProjectId, binding: &Binding) -> Result<Self> {
+        let id = match (&binding.model_route_id, &binding.ai_provider_id) {
+            (Some(route), _) => route.clone(),
+            (None, Some(provider)) => {
+                let endpoint = endpoint(runtime, project, provider, binding.model.as_deref()).await?;
+                let targets = vec![Target { endpoint, timeout: TIMEOUT, retries: RETRIES }];
+                return Ok(Self { targets, route: None });
+            }
+            (None, None) => runtime.settings(project).await?.default_model_route_id.ok_or_else(|| {
+                let message = "There is no model to ask: name an `ai_provider_id` or a `model_route_id`, or set the \
+                               project's `default_model_route_id`";
+                Error::new(400, "AI_PROVIDER_MISCONFIGURED", message)
+            })?,
+        };
+        if binding.model.is_some() {
+            return Err(Error::invalid(
+                "`model` cannot be used with a model route: each target names its own",
+            ));
+        }
+        let missing = || Error::wire(WireCode::ModelRouteNotFound, format!("Model route '{id}' not found."));
+        let opened = runtime.open(&runtime.find(project, "model_route", &id).await?.ok_or_else(missing)?)?;
+        let (route, mut targets) = (opened.expose(), Vec::new());
+        for target in items(&route["targets"]) {
+            let provider = target["ai_provider_id"].as_str().unwrap_or_default();
+            let seconds = target["timeout_seconds"].as_f64().map(|seconds| seconds.clamp(0.001, 3600.0));
+            targets.push(Target {
+                endpoint: endpoint(runtime, project, provider, target["model"].as_str()).await?,
+                timeout: seconds.map_or(TIMEOUT, Duration::from_secs_f64),
+                retries: target["max_retries"].as_u64().unwrap_or(0),
+            });
+        }
+        let route = Route {
+            id,
+            retry_on: items(&route["retry_on"]).to_vec(),
+            failure_threshold: route["failure_threshold"].as_u64().unwrap_or(3),
+            cooldown: Duration::from_secs(route["cooldown_seconds"].as_u64().unwrap_or(60)),
+        };
+        Ok(Self { targets, route: Some(route) })
+    }
+
+    /// The indexes of the targets that do not rest; the first one if all do.
+    fn awake(&self, state: &State) -> Vec<usize> {
+        let failures = state.lock();
+        let rests = |target: &Target| {
+            let known = self.route.as_ref().zip(failures.get(&target.key()));
+            known.is_some_and(|(route, (count, last))| {
+                *count >= route.failure_threshold && last.elapsed() < route.cooldown
+            })
+        };
+        let awake: Vec<usize> =
+            (0..self.targets.len()).filter(|index| !rests(&self.targets[*index])).collect();
+        if awake.is_empty() { (0..self.targets.len()).take(1).collect() } else { awake }
+    }
+
+    /// Notes an attempt's outcome, and says whether another may follow.
+    fn note(&self, state: &State, target: &Target, class: &Json) -> bool {
+        let Some(route) = &self.route else { return !class.is_null() };
+        if class.is_null() {
+            state.lock().remove(&target.key());
+        } else {
+            let mut failures = state.lock();
+            let (count, last) = failures.entry(target.key()).or_insert((0, Instant::now()));
+            (*count, *last) = (*count + 1, Instant::now());
+        }
+        route.retry_on.contains(class)
+    }
+
+    /// Asks until a model answers. A stream that has delivered text is not tried again.
+    pub(crate) async fn ask(
+        &self,
+        runtime: &Runtime,
+        prompt: &Prompt,
+        on_text: Option<OnText<'_>>,
+    ) -> Result<Answered> {
+        let spoke = AtomicBool::new(false);
+        let tell = |text: &str| {
+            spoke.store(true, Ordering::Relaxed);
+            if let Some(on_text) = on_text {
+                on_text(text);
+            }
+        };
+        let tell: Option<OnText<'_>> = if on_text.is_some() { Some(&tell) } else { None };
+        let mut attempts = Vec::new();
+        let mut last = Error::new(502, FAILED, "The model route has no targets");
+        'targets: for (fallbacks, index) in self.awake(&runtime.models).into_iter().enumerate() {
+            let target = &self.targets[index];
+            let (ai_provider_id, model) = target.key();
+            for retry in 0..=target.retries {
+                if retry > 0 {
+                    tokio::time::sleep(pause(retry, &last)).await;
+                }
+                let answered = target.endpoint.ask(runtime, prompt, tell, target.timeout).await;
+                let class =
+                    answered.as_ref().err().map_or(Json::Null, |error| error.meta["error_class"].clone());
+                let goes_on = self.note(&runtime.models, target, &class);
+                attempts.push(json!({
+                    "target_index": index, "ai_provider_id": ai_provider_id, "model": model, "error_class": class,
+                }));
+                match answered {
+                    Ok(completion) => {
+                        let (provider, tokens) = (target.endpoint.kind.clone(), completion.tokens);
+                        let used = ModelUse { ai_provider_id, provider, model, tokens };
+                        let routing = self.routing(Some(index), fallbacks, &attempts);
+                        return Ok(Answered { completion, used, routing });
+                    }
+                    Err(error) if self.route.is_some() => {
+                        last = error.with("routing", self.routing(None, fallbacks, &attempts));
+                    }
+                    Err(error) => last = error,
+                }
+                if !goes_on || spoke.load(Ordering::Relaxed) || attempts.len() >= MOST_ATTEMPTS {
+                    break 'targets;
+                }
+            }
+        }
+        Err(last)
+    }
+
+    fn routing(&self, index: Option<usize>, fallbacks: usize, attempts: &[Json]) -> Json {
+        let Some(route) = &self.route else { return Json::Null };
+        json!({ "route_id": route.id, "target_index": index, "fallbacks": fallbacks, "attempts": attempts })
+    }
+}
+
+/// The pause before a retry, counted from 1: what the provider asked for, else twice the one before.
+fn pause(retry: u64, last: &Error) -> Duration {
+    let asked = last.meta["retry_after_seconds"].as_u64().map(Duration::from_secs);
+    asked.unwrap_or(FIRST_PAUSE * (1_u32 << (retry - 1).min(8))).min(LONGEST_PAUSE)
+}

@@ -1,0 +1,218 @@
+//! `builtin` tools: the API's own operations, called in this process with the caller's permissions.
+
+use super::{Arguments, Scope, context, http, template};
+use crate::generation::{DEPTH, too_deep};
+use crate::models::{ToolSpec, items};
+use crate::{Error, Result, egress};
+use formwork_http::Method;
+use formwork_model::Json;
+use formwork_server::{Carried, Inner, dispatch};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+/// The largest answer, in bytes.
+const LARGEST: usize = 4 << 20;
+const GENERATE: &str = "create-agent-generation";
+/// Fields that only a tool's presets may set. A model that could would choose its own guardrails and credentials.
+const NOT_FOR_MODELS: [&str; 3] = ["tool_context", "guardrail_context", "stream"];
+
+/// SOAT's names of actions, and ours.
+const ALIASES: [(&str, &str); 8] = [
+    ("add-session-message", "send-session-message"),
+    ("cancel-orchestration-run", "cancel-run"),
+    ("get-orchestration-run", "get-run"),
+    ("get-task-history", "list-task-history"),
+    ("list-orchestration-runs", "list-runs"),
+    ("patch-agent", "update-agent"),
+    ("start-eval-run", "run-eval"),
+    ("start-orchestration-run", "start-run"),
+];
+
+struct Operation {
+    method: Method,
+    path: String,
+    summary: String,
+    query: Vec<String>,
+    has_body: bool,
+    /// The schema of its path, query and body fields together.
+    input: Json,
+}
+
+static OPERATIONS: LazyLock<BTreeMap<String, Operation>> = LazyLock::new(|| {
+    let document = crate::route::openapi_document();
+    let mut operations = BTreeMap::new();
+    for (path, methods) in document["paths"].as_object().into_iter().flatten() {
+        // A route that takes no token would not act as the caller.
+        let methods = methods.as_object().into_iter().flatten();
+        for (method, operation) in methods.filter(|(_, operation)| operation.get("security").is_none()) {
+            let name = kebab(operation["operationId"].as_str().unwrap_or_default());
+            operations.insert(name.clone(), Operation::of(&document, &name, (method, path), operation));
+        }
+    }
+    operations
+});
+
+fn kebab(operation_id: &str) -> String {
+    let mut name = String::new();
+    for letter in operation_id.chars() {
+        if letter.is_ascii_uppercase() && !name.is_empty() {
+            name.push('-');
+        }
+        name.push(letter.to_ascii_lowercase());
+    }
+    name
+}
+
+/// A schema with its references replaced, as far as `depth` allows.
+fn inlined(document: &Json, schema: &Json, depth: usize) -> Json {
+    match schema {
+        Json::Object(members) => match members.get("$ref").and_then(Json::as_str) {
+            Some(reference) => match document.pointer(reference.trim_start_matches('#')) {
+                Some(target) if depth > 0 => inlined(document, target, depth - 1),
+                _ => json!({}),
+            },
+            None => members
+                .iter()
+                .map(|(name, member)| (name.clone(), inlined(document, member, depth)))
+                .collect(),
+        },
+        Json::Array(items) => items.iter().map(|item| inlined(document, item, depth)).collect(),
+        other => other.clone(),
+    }
+}
+
+impl Operation {
+    fn of(document: &Json, name: &str, (method, path): (&str, &str), operation: &Json) -> Self {
+        let body = inlined(document, &operation["requestBody"]["content"]["application/json"]["schema"], 3);
+        let mut properties = body["properties"].as_object().cloned().unwrap_or_default();
+        let (mut required, mut query) = (items(&body["required"]).to_vec(), Vec::new());
+        for parameter in items(&operation["parameters"]) {
+            let name = parameter["name"].as_str().unwrap_or_default();
+            let mut schema = parameter["schema"].clone();
+            if let Some(description) = parameter.get("description") {
+                schema["description"] = description.clone();
+            }
+            properties.insert(name.to_owned(), schema);
+            if parameter["in"] == "query" {
+                query.push(name.to_owned());
+            } else if !required.contains(&parameter["name"]) {
+                required.push(name.into());
+            }
+        }
+        properties.retain(|field, _| is_for_models(name, field));
+        for schema in properties.values_mut().filter(|schema| schema["type"] == "array") {
+            // OpenAI rejects a list without `items`.
+            if schema.get("items").is_none() {
+                schema["items"] = json!({});
+            }
+        }
+        Self {
+            method: method.to_ascii_uppercase().parse().unwrap_or(Method::GET),
+            path: path.to_owned(),
+            summary: operation["summary"].as_str().unwrap_or_default().to_owned(),
+            query,
+            has_body: !body.is_null(),
+            input: json!({ "type": "object", "properties": properties, "required": required }),
+        }
+    }
+
+    /// The path and query, with their arguments taken out of `arguments`.
+    fn uri(&self, arguments: &mut Arguments) -> Result<String> {
+        let mut segments = Vec::new();
+        for segment in self.path.split('/') {
+            segments.push(match segment.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+                Some(name) => template::segment(name, arguments.shift_remove(name).as_ref())?,
+                None => segment.to_owned(),
+            });
+        }
+        let (query, body): (Arguments, Arguments) = std::mem::take(arguments)
+            .into_iter()
+            .partition(|(name, _)| !self.has_body || self.query.contains(name));
+        *arguments = body;
+        let (path, query) = (segments.join("/"), template::query(&query));
+        Ok(if query.is_empty() { path } else { format!("{path}?{query}") })
+    }
+}
+
+/// Whether a model may set a field of an action.
+pub(super) fn is_for_models(action: &str, field: &str) -> bool {
+    if action == GENERATE {
+        ["agent_id", "messages"].contains(&field)
+    } else {
+        !NOT_FOR_MODELS.contains(&field)
+    }
+}
+
+fn operation(action: &str) -> Result<&'static Operation> {
+    let alias = ALIASES.iter().find(|(theirs, _)| *theirs == action);
+    OPERATIONS
+        .get(alias.map_or(action, |(_, ours)| ours))
+        .ok_or_else(|| Error::unsupported(format!("There is no built-in action `{action}`")))
+}
+
+/// An action as a model sees it.
+pub(super) fn spec(action: &str) -> Result<ToolSpec> {
+    let operation = operation(action)?;
+    Ok(ToolSpec {
+        name: action.to_owned(),
+        description: operation.summary.clone(),
+        parameters: operation.input.clone(),
+    })
+}
+
+pub(super) async fn call(
+    scope: &Scope<'_>,
+    tool: &Json,
+    action: &str,
+    mut arguments: Arguments,
+) -> Result<Json> {
+    let operation = operation(action)?;
+    let mut caller = scope.caller.bounded(scope.boundary);
+    caller.lineage.depth_left =
+        Some(caller.lineage.depth_left.unwrap_or(DEPTH).checked_sub(1).ok_or_else(too_deep)?);
+    caller.tool_context = context::narrowed(&caller.tool_context, &tool["context_keys"]);
+    caller.principal.scope = Some(scope.project.clone());
+    caller.principal.default_project = Some(scope.project.clone());
+    arguments.shift_remove("stream");
+    if action == GENERATE {
+        arguments.insert("wait".to_owned(), json!(true));
+    }
+    let inner = Inner {
+        principal: caller.principal.clone(),
+        method: operation.method.clone(),
+        uri: operation.uri(&mut arguments)?,
+        body: operation.has_body.then(|| arguments.into()),
+        carried: Carried(Arc::new(caller)),
+    };
+    let name = tool["name"].as_str().unwrap_or_default();
+    let failed = |problem| Error::new(502, "TOOL_HTTP_ERROR", format!("The tool `{name}` failed: {problem}"));
+    let (status, body) = dispatch(scope.runtime.router(), inner, LARGEST).await.map_err(failed)?;
+    let text = String::from_utf8_lossy(&body);
+    match status {
+        204 => Ok(Json::Null),
+        200..300 => Ok(egress::json_or_text(&text)),
+        _ => Err(http::failure(name, status, &text)
+            .with("tool_url", operation.path.as_str())
+            .with("tool_method", operation.method.as_str())),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_action_shows_a_model_a_reference_or_a_field_that_it_may_not_set() {
+        assert!(OPERATIONS.contains_key("update-document") && !OPERATIONS.contains_key("login"));
+        assert!(ALIASES.iter().all(|(theirs, _)| operation(theirs).is_ok()));
+        for (name, operation) in &*OPERATIONS {
+            assert!(!operation.input.to_string().contains("#/components"), "{name}");
+            assert!(
+                NOT_FOR_MODELS.iter().all(|field| operation.input["properties"].get(field).is_none()),
+                "{name}"
+            );
+        }
+        assert_eq!(OPERATIONS[GENERATE].input["required"], json!(["messages", "agent_id"]));
+    }
+}

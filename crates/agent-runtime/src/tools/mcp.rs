@@ -1,0 +1,217 @@
+//! `mcp` tools. `rmcp` speaks the protocol; the Streamable HTTP transport is ours, so that the egress rule and the size
+//! limit hold. Each listing and each call has a session of its own.
+
+use super::{Arguments, Scope, http};
+use crate::egress::{self, Egress, Events, Outbound};
+use crate::models::{ToolSpec, items};
+use crate::{Error, Result};
+use formwork_http::header::HeaderMap;
+use formwork_http::{Method, Url};
+use formwork_model::Json;
+use formwork_secret::Redactor;
+use rmcp::model::{CallToolRequestParams, ClientJsonRpcMessage, ServerJsonRpcMessage};
+use rmcp::service::RunningService;
+use rmcp::transport::Transport;
+use rmcp::{RoleClient, ServiceExt as _};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::mpsc;
+
+const SESSION: &str = "mcp-session-id";
+/// The most pages of a server's tools.
+const MOST_PAGES: usize = 20;
+/// How long ending a session may take.
+const FAREWELL: Duration = Duration::from_secs(2);
+
+/// What the requests of a session share.
+struct Link {
+    egress: Egress,
+    name: String,
+    url: Url,
+    timeout: Duration,
+    secrets: Redactor,
+    /// The tool's headers, and those that the handshake adds.
+    headers: Mutex<HeaderMap>,
+    /// Why a request failed. `rmcp` would keep only its text.
+    failure: Mutex<Option<Error>>,
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Link {
+    fn request(&self, method: Method, timeout: Duration) -> Outbound {
+        Outbound {
+            headers: locked(&self.headers).clone(),
+            timeout,
+            ..Outbound::new(method, self.url.clone())
+        }
+    }
+
+    fn error(&self, problem: &dyn std::fmt::Display) -> Error {
+        locked(&self.failure).take().unwrap_or_else(|| {
+            let problem = self.secrets.redact(&problem.to_string()).into_owned();
+            let (name, problem) = (&self.name, egress::excerpt(&problem, 4096));
+            Error::new(
+                502,
+                "MCP_TOOL_ERROR",
+                format!("The MCP server of the tool `{name}` failed: {problem}"),
+            )
+        })
+    }
+
+    /// Posts a message, and passes on what comes back until a request has its response.
+    async fn post(&self, message: &Json, inbox: &mpsc::Sender<ServerJsonRpcMessage>) -> Result<()> {
+        let request = self.request(Method::POST, self.timeout).json(message);
+        let request = request.header("accept", "application/json, text/event-stream")?;
+        let mut arriving = self.egress.open(request).await?;
+        if !arriving.status.is_success() {
+            let answer = arriving.whole().await?;
+            let body = String::from_utf8_lossy(&answer.body);
+            return Err(http::failure(&self.name, answer.status.as_u16(), &self.secrets.redact(&body)));
+        }
+        if let Some(session) = arriving.headers.get(SESSION) {
+            locked(&self.headers).insert(SESSION, session.clone());
+        }
+        if message.get("method").is_none() || message.get("id").is_none() {
+            return Ok(());
+        }
+        if arriving.is_event_stream() {
+            let mut events = Events::default();
+            while let Some(piece) = arriving.next().await? {
+                for data in events.feed(&piece) {
+                    if self.pass(data.as_bytes(), message, inbox).await? {
+                        return Ok(());
+                    }
+                }
+            }
+        } else if self.pass(&arriving.whole().await?.body, message, inbox).await? {
+            return Ok(());
+        }
+        Err(self.error(&"it did not respond to the request").transient(true))
+    }
+
+    /// Passes a message on, and says whether it is the response to `request`.
+    async fn pass(
+        &self,
+        bytes: &[u8],
+        request: &Json,
+        inbox: &mpsc::Sender<ServerJsonRpcMessage>,
+    ) -> Result<bool> {
+        let json: Json = serde_json::from_slice(bytes).map_err(|_| self.error(&"its answer is not JSON"))?;
+        let is_response = json.get("method").is_none() && json["id"] == request["id"];
+        if request["method"] == "initialize" {
+            // Nobody reads the inbox before the handshake's request is done.
+            if !is_response {
+                return Ok(false);
+            }
+            if let Some(version) =
+                json["result"]["protocolVersion"].as_str().and_then(|text| text.parse().ok())
+            {
+                locked(&self.headers).insert("mcp-protocol-version", version);
+            }
+        }
+        let message = serde_json::from_slice(bytes).map_err(|_| self.error(&"its answer is not JSON-RPC"))?;
+        Ok(inbox.send(message).await.is_err() || is_response)
+    }
+}
+
+struct Http {
+    link: Arc<Link>,
+    inbox: mpsc::Sender<ServerJsonRpcMessage>,
+    arrived: mpsc::Receiver<ServerJsonRpcMessage>,
+}
+
+impl Transport<RoleClient> for Http {
+    type Error = Error;
+
+    fn send(&mut self, item: ClientJsonRpcMessage) -> impl Future<Output = Result<()>> + Send + 'static {
+        let (link, inbox) = (self.link.clone(), self.inbox.clone());
+        let message = serde_json::to_value(item).unwrap_or_default();
+        async move {
+            let posted = link.post(&message, &inbox).await.map_err(|error| error.redacted(&link.secrets));
+            posted.inspect_err(|error| *locked(&link.failure) = Some(error.clone()))
+        }
+    }
+
+    async fn receive(&mut self) -> Option<ServerJsonRpcMessage> {
+        self.arrived.recv().await
+    }
+
+    async fn close(&mut self) -> Result<()> {
+        let request = self.link.request(Method::DELETE, FAREWELL);
+        if request.headers.contains_key(SESSION) {
+            // A server need not support it, and ends idle sessions itself.
+            let _ = self.link.egress.send(request).await;
+        }
+        Ok(())
+    }
+}
+
+async fn connect(
+    scope: &Scope<'_>,
+    tool: &Json,
+    secrets: &mut Redactor,
+) -> Result<(RunningService<RoleClient, ()>, Arc<Link>)> {
+    let request = http::request(scope, tool, "mcp", &mut Arguments::new(), secrets).await?;
+    let link = Arc::new(Link {
+        egress: scope.runtime.egress.clone(),
+        name: tool["name"].as_str().unwrap_or_default().to_owned(),
+        url: request.url,
+        timeout: request.timeout,
+        secrets: secrets.clone(),
+        headers: Mutex::new(request.headers),
+        failure: Mutex::new(None),
+    });
+    let (inbox, arrived) = mpsc::channel(16);
+    let service = Box::pin(().serve(Http { link: link.clone(), inbox, arrived })).await;
+    Ok((service.map_err(|error| link.error(&error))?, link))
+}
+
+/// Whether a tool lets one of its server's actions be called.
+pub(super) fn allows(tool: &Json, action: &str) -> bool {
+    let has = |list: &Json| items(list).iter().any(|known| known == action);
+    (tool["actions"].is_null() || has(&tool["actions"])) && !has(&tool["denied_actions"])
+}
+
+/// The server's actions that the tool allows.
+pub(super) async fn list(scope: &Scope<'_>, tool: &Json, secrets: &mut Redactor) -> Result<Vec<ToolSpec>> {
+    let (service, link) = connect(scope, tool, secrets).await?;
+    let listed = service.list_all_tools_with_max_pages(MOST_PAGES).await.map_err(|error| link.error(&error));
+    let _ = service.cancel().await;
+    let mut listed = serde_json::to_value(listed?.items).unwrap_or_default();
+    egress::redact(secrets, &mut listed);
+    let specs = items(&listed).iter().map(|action| ToolSpec {
+        name: action["name"].as_str().unwrap_or_default().to_owned(),
+        description: action["description"].as_str().unwrap_or_default().to_owned(),
+        parameters: action["inputSchema"].clone(),
+    });
+    Ok(specs.filter(|spec| allows(tool, &spec.name)).collect())
+}
+
+pub(super) async fn call(
+    scope: &Scope<'_>,
+    tool: &Json,
+    action: &str,
+    arguments: Arguments,
+    secrets: &mut Redactor,
+) -> Result<Json> {
+    let (service, link) = connect(scope, tool, secrets).await?;
+    let mut params = CallToolRequestParams::new(action.to_owned());
+    params.arguments = Some(arguments);
+    let result = Box::pin(service.call_tool(params)).await.map_err(|error| link.error(&error));
+    let _ = service.cancel().await;
+    let result = serde_json::to_value(result?).unwrap_or_default();
+    let texts: Vec<&str> =
+        items(&result["content"]).iter().filter_map(|part| part["text"].as_str()).collect();
+    if result["isError"] == true {
+        return Err(link.error(&texts.join("\n")));
+    }
+    let text = if texts.is_empty() {
+        result.get("structuredContent").unwrap_or(&result["content"]).to_string()
+    } else {
+        texts.join("\n")
+    };
+    Ok(egress::json_or_text(&text))
+}

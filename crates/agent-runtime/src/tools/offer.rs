@@ -1,0 +1,134 @@
+//! An agent's tools as its model sees them.
+
+use super::{Scope, Tool, builtin, mcp};
+use crate::Result;
+use crate::models::{ToolSpec, items};
+use formwork_model::{Json, sha256_hex};
+use serde_json::json;
+use std::sync::Arc;
+
+/// The longest name that providers accept.
+const LONGEST_NAME: usize = 64;
+
+/// One thing that a model can call.
+pub(crate) struct Offer {
+    /// What the model is shown.
+    pub(crate) spec: ToolSpec,
+    /// `name` or `name_action` as declared, which rules may use instead of the name that was made fit for providers.
+    pub(crate) declared: String,
+    /// `None` for the agent's own `write_memory`.
+    pub(crate) tool: Option<Arc<Tool>>,
+    pub(crate) action: Option<String>,
+}
+
+impl Offer {
+    /// Whether a rule's `tool_name` means this one.
+    pub(crate) fn is(&self, name: &str) -> bool {
+        self.spec.name == name || self.declared == name
+    }
+
+    /// Whether the model has no argument to choose.
+    pub(crate) fn is_complete(&self) -> bool {
+        let schema = &self.spec.parameters;
+        let is_declared = self.tool.as_ref().is_some_and(|tool| {
+            self.action.is_some() || tool.definition()["parameters"]["properties"].is_object()
+        });
+        is_declared && schema["properties"].as_object().is_some_and(serde_json::Map::is_empty)
+    }
+
+    /// Adds the offers of a tool. An `mcp` tool's server is asked for its actions.
+    pub(crate) async fn add(offers: &mut Vec<Self>, scope: &Scope<'_>, tool: Tool) -> Result<()> {
+        let tool = Arc::new(tool);
+        let definition = tool.definition();
+        let description = definition["description"].as_str().unwrap_or_default();
+        let actions = match tool.kind() {
+            "builtin" => {
+                let actions = items(&definition["actions"]).iter().filter_map(Json::as_str);
+                actions.map(builtin::spec).collect::<Result<Vec<_>>>()?
+            }
+            "mcp" => {
+                let mut secrets = tool.secrets.clone();
+                let listed = scope.in_time(&tool, Box::pin(mcp::list(scope, definition, &mut secrets))).await;
+                listed.map_err(|error| error.redacted(&secrets))?
+            }
+            _ => {
+                let parameters = visible(definition["parameters"].clone(), &definition["preset_parameters"]);
+                let spec = ToolSpec {
+                    name: tool.name().to_owned(),
+                    description: description.to_owned(),
+                    parameters,
+                };
+                Self::push(offers, spec, Some(tool.clone()), None);
+                return Ok(());
+            }
+        };
+        for action in actions {
+            let spec = ToolSpec {
+                name: format!("{}_{}", tool.name(), action.name),
+                description: format!("{description}\n{}", action.description).trim().to_owned(),
+                parameters: visible(action.parameters, &definition["preset_parameters"]),
+            };
+            Self::push(offers, spec, Some(tool.clone()), Some(action.name));
+        }
+        Ok(())
+    }
+
+    /// Adds an offer under a name that providers accept and no other offer has.
+    pub(crate) fn push(
+        offers: &mut Vec<Self>,
+        mut spec: ToolSpec,
+        tool: Option<Arc<Tool>>,
+        action: Option<String>,
+    ) {
+        let declared = std::mem::take(&mut spec.name);
+        spec.name = fit(&declared);
+        let mut number = 1;
+        while offers.iter().any(|offer| offer.spec.name == spec.name) {
+            number += 1;
+            spec.name = fit(&format!("{declared}_{number}"));
+        }
+        offers.push(Self { spec, declared, tool, action });
+    }
+}
+
+/// A name of at most 64 letters, digits, `_` and `-`.
+fn fit(name: &str) -> String {
+    let fitted: String =
+        name.chars().map(|c| if c.is_ascii_alphanumeric() || c == '-' { c } else { '_' }).collect();
+    if (1..=LONGEST_NAME).contains(&fitted.len()) {
+        return fitted;
+    }
+    format!("{}_{}", &fitted[..fitted.len().min(LONGEST_NAME - 9)], &sha256_hex(name.as_bytes())[..8])
+}
+
+/// The schema of an object, without the arguments that are preset.
+fn visible(schema: Json, presets: &Json) -> Json {
+    let mut schema = if schema.is_object() { schema } else { json!({}) };
+    schema["type"] = json!("object");
+    let mut properties = schema["properties"].as_object().cloned().unwrap_or_default();
+    properties.retain(|name, _| presets.get(name).is_none());
+    schema["properties"] = properties.into();
+    if let Some(required) = schema.get_mut("required").and_then(Json::as_array_mut) {
+        required.retain(|name| name.as_str().is_none_or(|name| presets.get(name).is_none()));
+    }
+    schema
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn names_fit_the_providers_and_stay_apart() {
+        let mut offers = Vec::new();
+        let long = "x".repeat(70);
+        for name in ["get weather", "get_weather", "poem-read_get-document", &long, &long] {
+            let spec = ToolSpec { name: name.to_owned(), description: String::new(), parameters: json!({}) };
+            Offer::push(&mut offers, spec, None, None);
+        }
+        let names: Vec<&str> = offers.iter().map(|offer| offer.spec.name.as_str()).collect();
+        assert_eq!(names[..3], ["get_weather", "get_weather_2", "poem-read_get-document"]);
+        assert!(names[3] != names[4] && names[3].len() == 64 && names[4].len() == 64, "{names:?}");
+        assert!(offers[0].is("get weather"));
+    }
+}

@@ -1,0 +1,246 @@
+//! Each type of tool, and the rules for what leaves the process.
+
+use crate::generations::{bound, echo_tool, id};
+use crate::world::{Answer, World};
+use formwork_model::Json;
+use formwork_scripted_provider::{Provider, Reply, Seen};
+use formwork_store::{MemOptions, MemStore};
+use serde_json::json;
+use std::sync::Arc;
+use std::time::Duration;
+
+const TOKEN: &str = "tok-5f2c9a71-secret";
+
+async fn call(world: &World, tool: &str, body: Json) -> Answer {
+    world.post(&format!("/tools/{tool}/call"), body).await
+}
+
+async fn secret(world: &World) -> String {
+    format!("{{{{secret:{}}}}}", world.create("/secrets", json!({ "name": "t", "value": TOKEN })).await)
+}
+
+async fn world_with(provider: Provider, variables: &[(&str, &str)]) -> World {
+    World::over(Arc::new(MemStore::new(MemOptions::default())), Arc::new(provider), variables).await
+}
+
+#[tokio::test]
+async fn an_http_tool_fills_its_own_texts_and_never_the_arguments() {
+    let world = World::new().await;
+    let token = secret(&world).await;
+    let tool = json!({
+        "name": "order",
+        "execute": {
+            "method": "GET",
+            "url": format!("{}/orders/{{id}}?shop=1", world.provider.origin()),
+            "headers": { "Authorization": format!("Bearer {token}"), "X-Tenant": "{{context:tenant}}" },
+        },
+        "context_keys": ["tenant"],
+        "preset_parameters": { "scope": "own" },
+        "output_mapping": { "cat": [{ "var": "output.method" }, " ", { "var": "input.id" }] },
+    });
+    let tool = world.create("/tools", tool).await;
+    let input = json!({ "id": "a/b", "note": token, "scope": "all", "shop": 2 });
+    let context = json!({ "tenant": "acme", "other": "hidden" });
+    assert_eq!(call(&world, &tool, json!({ "input": input, "tool_context": context })).await.ok(), "GET a/b");
+    let seen = &world.provider.requests()[0];
+    assert_eq!(seen.path, "/orders/a%2Fb");
+    assert!(
+        seen.query.starts_with("shop=1&note=%7B%7Bsecret%3Asec_") && seen.query.ends_with("&scope=own"),
+        "{}",
+        seen.query
+    );
+    assert_eq!(
+        ["authorization", "x-tenant", "x-soat-context-tenant", "x-soat-context-other"]
+            .map(|name| seen.header(name)),
+        [&format!("Bearer {TOKEN}"), "acme", "acme", ""]
+    );
+    call(&world, &tool, json!({ "input": input })).await.refused(400, "MISSING_TOOL_CONTEXT_KEY");
+    call(&world, &tool, json!({ "tool_context": context })).await.refused(400, "VALIDATION_FAILED");
+    assert_eq!(world.provider.requests().len(), 1);
+}
+
+#[tokio::test]
+async fn an_http_tool_has_limits_and_its_errors_say_what_came_back() {
+    let world = World::new().await;
+    let tool = echo_tool(&world, "find", json!({})).await;
+    world.provider.serve("/find", |seen| match seen.body["q"].as_str() {
+        Some("text") => Reply::raw(200, "plain words"),
+        Some("huge") => Reply::raw(200, "x".repeat(5 << 20)),
+        Some("slow") => Reply::raw(200, "late").after(Duration::from_secs(600)),
+        _ => Reply::raw(418, "teapot"),
+    });
+    let with = |q: &str| json!({ "input": { "q": q } });
+    assert_eq!(call(&world, &tool, with("text")).await.ok(), "plain words");
+    call(&world, &tool, with("huge")).await.refused(502, "UPSTREAM_RESPONSE_TOO_LARGE");
+    let error = call(&world, &tool, with("")).await.refused(502, "TOOL_HTTP_ERROR");
+    let url = format!("{}/find", world.provider.origin());
+    let meta = json!({ "tool_status_code": 418, "tool_response_body": "teapot", "tool_url": url, "tool_method": "POST" });
+    assert_eq!(error["meta"], meta);
+    let variables = [("SOAT_TOOL_CALL_TIMEOUT_MS", "50")];
+    let hasty = World::over(world.runtime.store.clone(), world.provider.clone(), &variables).await;
+    call(&hasty, &tool, with("slow")).await.refused(504, "UPSTREAM_TIMEOUT");
+}
+
+#[tokio::test]
+async fn egress_is_checked_on_the_resolved_address_and_on_each_redirect() {
+    let (first, second, forbidden) = (Provider::start(), Provider::start(), Provider::start());
+    for (path, to) in [("/same", &first), ("/other", &second), ("/out", &forbidden)] {
+        let location = format!("{}/end", to.origin());
+        first.serve(path, move |_| Reply::raw(307, "").header("location", &location));
+    }
+    first.serve("/loop", |_| Reply::raw(302, "").header("location", "/loop"));
+    let allowed = format!("{},{}", first.address(), second.address());
+    let world = world_with(first, &[("TOOL_EGRESS_ALLOWED_HOSTS", &allowed)]).await;
+    let send = async |url: String| {
+        let execute =
+            json!({ "url": url, "headers": { "Authorization": "Bearer abcdefgh", "X-Api-Key": "abcdefgh" } });
+        call(&world, &world.create("/tools", json!({ "name": "t", "execute": execute })).await, json!({}))
+            .await
+    };
+    let origin = world.provider.origin();
+    let credentials = |seen: &Seen| [seen.header("authorization"), seen.header("x-api-key")].concat();
+    send(format!("{origin}/same")).await.ok();
+    assert_eq!(credentials(&world.provider.requests_to("/end")[0]), "Bearer abcdefghabcdefgh");
+    send(format!("{origin}/other")).await.ok();
+    assert_eq!(credentials(&second.requests()[0]), "");
+    send(format!("{origin}/loop")).await.refused(502, "UPSTREAM_UNREACHABLE");
+    for url in
+        [format!("{origin}/out"), forbidden.origin(), forbidden.origin().replace("127.0.0.1", "localhost")]
+    {
+        send(url).await.refused(403, "TOOL_EGRESS_BLOCKED");
+    }
+    assert!(forbidden.requests().is_empty());
+}
+
+/// An API key that may do only these actions.
+pub(crate) async fn key_for(world: &World, actions: &[&str]) -> (World, String) {
+    let document = json!({ "statement": [{ "effect": "Allow", "action": actions }] });
+    let policy = world.create("/policies", json!({ "name": "p", "document": document })).await;
+    let key = world.post("/api-keys", json!({ "name": "k", "policy_ids": [policy] })).await.ok();
+    (world.bearing(id(&key, "key")), policy)
+}
+
+#[tokio::test]
+async fn a_builtin_tool_acts_as_the_caller_of_that_moment_within_the_boundary() {
+    let world = World::new().await;
+    let document = world.create("/documents", json!({ "content": "old" })).await;
+    let tool = json!({
+        "name": "doc",
+        "type": "builtin",
+        "actions": ["get-document", "update-document"],
+        "preset_parameters": { "document_id": document },
+    });
+    let tool = world.create("/tools", tool).await;
+    world.provider.respond(|seen| match &seen.tool_results()[..] {
+        [] => Reply::call("doc_get-document", json!({}))
+            .and_call("doc_update-document", json!({ "content": "new" })),
+        results => Reply::text(
+            results
+                .iter()
+                .map(|it| it["error"]["meta"]["tool_status_code"].clone())
+                .collect::<Json>()
+                .to_string(),
+        ),
+    });
+    let statuses =
+        async |world: &World, agent: &str| world.ask(agent, "Go").await.ok()["output"]["content"].clone();
+    let boundary = json!({ "statement": [{ "effect": "Allow", "action": ["documents:GetDocument"] }] });
+    let bounded = world.agent(json!({ "tool_bindings": bound(&[&tool]), "boundary_policy": boundary })).await;
+    let free = world.agent(json!({ "tool_bindings": bound(&[&tool]) })).await;
+    assert_eq!(statuses(&world, &bounded).await, "[null,403]");
+    assert!(!world.provider.model_calls()[0].body["tools"].to_string().contains("document_id"));
+    let (weak, _) = key_for(&world, &["agents:CreateAgentGeneration"]).await;
+    assert_eq!(statuses(&weak, &free).await, "[404,403]");
+    call(&weak, &tool, json!({ "action": "get-document" })).await.refused(403, "FORBIDDEN");
+    call(&world, &tool, json!({ "action": "delete-document" })).await.refused(400, "VALIDATION_FAILED");
+    assert_eq!(world.get(&format!("/documents/{document}")).await["content"], "old");
+    assert_eq!(statuses(&world, &free).await, "[null,null]");
+    assert_eq!(world.get(&format!("/documents/{document}")).await["content"], "new");
+}
+
+#[tokio::test]
+async fn a_pipeline_maps_between_its_steps_and_names_the_one_that_fails() {
+    let world = World::new().await;
+    let find = echo_tool(&world, "find", json!({})).await;
+    let inline = json!({ "name": "save", "execute": { "url": format!("{}/save", world.provider.origin()) } });
+    let pipeline = json!({
+        "steps": [
+            { "id": "one", "tool_id": find, "input": { "q": { "var": "input.topic" } } },
+            { "id": "two", "tool": inline, "input": { "from": { "var": "steps.one.body.q" } } },
+        ],
+        "output": { "saved": { "var": "steps.two.body.from" } },
+    });
+    let tool = world.create("/tools", json!({ "name": "p", "type": "pipeline", "pipeline": pipeline })).await;
+    assert_eq!(
+        call(&world, &tool, json!({ "input": { "topic": "tea" } })).await.ok(),
+        json!({ "saved": "tea" })
+    );
+    world.provider.serve("/save", |_| Reply::raw(500, ""));
+    assert_eq!(
+        call(&world, &tool, json!({})).await.refused(422, "PIPELINE_STEP_FAILED")["meta"]["step_id"],
+        "two"
+    );
+    let itself = json!({ "pipeline": { "steps": [{ "id": "again", "tool_id": tool }] } });
+    world.send("PATCH", &format!("/tools/{tool}"), itself).await.ok();
+    call(&world, &tool, json!({})).await.refused(422, "PIPELINE_DEPTH_EXCEEDED");
+}
+
+/// An MCP server that demands the handshake and its session, and answers calls as server-sent events.
+fn mcp_server(seen: &Seen) -> Reply {
+    let result = |result: Json| json!({ "jsonrpc": "2.0", "id": seen.body["id"], "result": result });
+    let tool =
+        |name: &str| json!({ "name": name, "inputSchema": { "type": "object", "properties": { "a": {} } } });
+    let params = &seen.body["params"];
+    match seen.body["method"].as_str() {
+        Some("initialize") => {
+            let server = json!({ "name": "test", "version": "1" });
+            let info = json!({ "protocolVersion": "2025-06-18", "capabilities": { "tools": {} }, "serverInfo": server });
+            Reply::json(200, &result(info)).header("mcp-session-id", "s1")
+        }
+        _ if seen.header("mcp-session-id") != "s1" || seen.header("mcp-protocol-version") != "2025-06-18" => {
+            Reply::raw(400, "no session")
+        }
+        Some("tools/list") if params["cursor"].is_null() => {
+            Reply::json(200, &result(json!({ "tools": [tool("add"), tool("wipe")], "nextCursor": "2" })))
+        }
+        Some("tools/list") => Reply::json(200, &result(json!({ "tools": [tool("fail")] }))),
+        Some("tools/call") => {
+            let text = json!({ "got": params["arguments"], "as": seen.header("authorization") }).to_string();
+            let done = result(
+                json!({ "content": [{ "type": "text", "text": text }], "isError": params["name"] == "fail" }),
+            );
+            let log = json!({ "jsonrpc": "2.0", "method": "notifications/message", "params": { "level": "info", "data": "…" } });
+            Reply::raw(200, format!("data: {log}\n\nevent: message\ndata: {done}\n\n"))
+                .header("content-type", "text/event-stream")
+        }
+        _ => Reply::raw(202, ""),
+    }
+}
+
+#[tokio::test]
+async fn an_mcp_tool_lists_and_calls_within_a_session_and_a_server_that_is_down_fails_the_generation() {
+    let world = World::new().await;
+    world.provider.serve("/mcp", mcp_server);
+    let (url, token) = (format!("{}/mcp", world.provider.origin()), secret(&world).await);
+    let mcp = json!({ "url": url, "headers": { "Authorization": format!("Bearer {token}") } });
+    let tool = json!({ "name": "calc", "type": "mcp", "mcp": mcp, "denied_actions": ["wipe"] });
+    let tool = world.create("/tools", tool).await;
+    let agent = world.agent(json!({ "tool_bindings": bound(&[&tool]) })).await;
+    world.provider.script([Reply::call("calc_add", json!({ "a": 1 })).and_call("calc_fail", json!({}))]);
+    world.ask(&agent, "Add").await.ok();
+    let asked = &world.provider.model_calls()[1];
+    assert_eq!(asked.tool_names(), ["calc_add", "calc_fail"]);
+    let results = asked.tool_results();
+    assert_eq!(results[0], json!({ "got": { "a": 1 }, "as": "(secret)" }));
+    assert_eq!(results[1]["error"]["code"], "MCP_TOOL_ERROR");
+    let requests = world.provider.requests_to("/mcp");
+    assert!(requests.iter().all(|seen| seen.header("authorization") == format!("Bearer {TOKEN}")));
+    assert!(requests.iter().any(|seen| seen.method == "DELETE"));
+    call(&world, &tool, json!({ "action": "wipe" })).await.refused(400, "VALIDATION_FAILED");
+
+    world.provider.serve("/mcp", |_| Reply::raw(503, "down"));
+    assert_eq!(
+        world.ask(&agent, "Add").await.refused(502, "TOOL_HTTP_ERROR")["meta"]["tool_status_code"],
+        503
+    );
+}
