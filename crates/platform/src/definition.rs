@@ -277,6 +277,11 @@ pub(crate) trait PlatformType: Send + Sync + 'static {
         Err(Refusal::new(WireCode::ValidationFailed, format!("Unknown query parameter(s): {name}")))
     }
 
+    /// Whether its list begins with the newest object.
+    fn newest_first(&self) -> bool {
+        false
+    }
+
     /// Adds what REST shows that follows from the properties, which come with their secrets masked.
     /// Each member is one of the extras too.
     fn derive(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {

@@ -38,6 +38,7 @@ mod tags;
 mod types;
 mod versions;
 mod view;
+pub mod work;
 
 pub use catalog::PlatformCatalog;
 pub use credentials::{policy_document, shown_properties};

@@ -5,7 +5,7 @@
 
 use crate::{
     Act, Completeness, Definition, DependentRule, Dependents, PlatformCatalog, PlatformType, RestAction,
-    RestParent, RestRoute,
+    RestParent, RestRoute, TypeEntry,
     document::Document,
     draft::{self, Given},
     ids::new_id,
@@ -14,7 +14,7 @@ use crate::{
 };
 use formwork_model::{ActorId, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema};
 use formwork_secret::Secret;
-use formwork_store_core::{DomainError, DomainTx, Link, NewObject, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, Link, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};
 use std::collections::BTreeSet;
 
@@ -183,15 +183,40 @@ impl PlatformType for Versions {
         Some(self.of[0])
     }
 
-    /// Writes the version again. All rules are asked anew: what it refers to may be gone.
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        let record = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
-        let of = record.properties.expose().get(self.of[0]).and_then(Json::as_str).unwrap_or_default();
+        let of = act.object.doc["properties"][self.of[0]].as_str().unwrap_or_default();
         let object = tx.get(of)?.filter(|object| object.project == act.object.project);
         let object = object.ok_or_else(|| DomainError::NotFound { id: of.to_owned() })?;
-        let Some(entry) = PlatformCatalog::shared().entry(&object.type_name) else {
-            return Err(DomainError::NotFound { id: object.id });
-        };
+        let entry = entry_of(&object)?;
+        representation(entry, &restore_version(tx, act.key, object, &act.object, act.actor)?)
+    }
+}
+
+fn entry_of(object: &StoredObject) -> Result<&'static TypeEntry, DomainError> {
+    let entry = PlatformCatalog::shared().entry(&object.type_name).map(|entry| &**entry);
+    entry.ok_or_else(|| DomainError::NotFound { id: object.id.clone() })
+}
+
+/// The record of one version of an object.
+pub fn find_version(
+    tx: &mut dyn DomainTx,
+    object: &StoredObject,
+    number: u64,
+) -> Result<Option<StoredObject>, DomainError> {
+    let Some(versions) = entry_of(object)?.kind().versioned() else { return Ok(None) };
+    let key = UniqueKey { key: VERSION.to_owned(), value: format!("{}:{number}", object.id) };
+    tx.find(object.project.as_ref(), versions.name, &key)
+}
+
+/// Writes a version of an object again. All rules are asked anew: what it refers to may be gone.
+pub fn restore_version(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    object: StoredObject,
+    version: &StoredObject,
+    actor: &ActorId,
+) -> Result<StoredObject, DomainError> {
+        let record = Document::of(version)?.open_whole(key, &version.id)?;
         let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
         let given = Given {
             properties: Secret::new(properties),
@@ -202,11 +227,9 @@ impl PlatformType for Versions {
                 .collect(),
             kept_paths: Vec::new(),
             completeness: Completeness::Whole,
-            actor: act.actor.clone(),
+            actor: actor.clone(),
         };
-        let object = draft::update(tx, entry, act.key, object, &given)?;
-        representation(entry, &object)
-    }
+        draft::update(tx, entry_of(&object)?, key, object, &given)
 }
 
 /// What has just been written to an object.

@@ -75,7 +75,17 @@ impl Platform {
             limit,
             offset: query.offset,
         };
-        self.page_of(&entry, of_store, &tests, may_see).await
+        if !entry.kind().newest_first() {
+            return self.page_of(&entry, of_store, &tests, may_see).await;
+        }
+        // The store counts from the oldest.
+        let first = ListQuery { limit: 1, offset: 0, ..of_store.clone() };
+        let end = self.page_of(&entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
+        let offset = end.saturating_sub(limit);
+        let mut page = self.page_of(&entry, ListQuery { offset, ..of_store }, &tests, may_see).await?;
+        page.items.truncate(end - offset);
+        page.items.reverse();
+        Ok(page)
     }
 
     /// A page of the items that name an item of this project, oldest first, or in the order of the tree

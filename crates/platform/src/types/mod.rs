@@ -34,9 +34,11 @@ mod trace;
 mod trigger;
 mod trigger_firing;
 mod webhook;
+mod webhook_delivery;
 mod workflow;
 
 pub use api_key::ApiKeyRecord;
+pub use trigger_firing::NewFiring;
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
 use formwork_model::{DiagnosticCode, Json, Path, WireCode};
@@ -86,6 +88,8 @@ pub(crate) const RECORDS: &[&dyn PlatformType] = &[
     &trigger_firing::TriggerFiring,
     &orchestration::OrchestrationRun,
     &eval::EvalRun,
+    &eval::EvalResult,
+    &webhook_delivery::WebhookDelivery,
     &task::Task,
     &task::TaskTransition,
     &versions::AGENT,

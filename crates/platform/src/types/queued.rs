@@ -1,27 +1,50 @@
-//! Runs that were asked for and that a runtime takes up: their status, and cancelling them. Nothing in
-//! Formwork carries them out, so what nobody cancels stays `queued` here.
+//! What runs and deliveries have in common: a status in the system part, and cancelling.
 
 use crate::{
-    Act, Extra, Refusal, document::Document, draft::CHANGED_BY, rest::Filter, rewrite::rewrite,
-    view::representation,
+    Act, Extra, Refusal,
+    document::Document,
+    draft::CHANGED_BY,
+    rest::Filter,
+    rewrite::rewrite,
+    view::{iso, representation},
+    work,
 };
 use formwork_model::{Json, WireCode};
-use formwork_store_core::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
 use serde_json::{Map, json};
 
 pub(super) const STATUS: &str = "status";
 const QUEUED: &str = "queued";
+/// The statuses of a run that has not ended.
+const OPEN: [&str; 4] = [QUEUED, "running", "sleeping", "awaiting_input"];
+/// Names, in the system part and as a link, the run whose node started a run.
+pub(super) const PARENT: &str = "parent_run_id";
+/// More children than the nodes of one run can start.
+const MOST_CHILDREN: usize = 1_000_000;
 
 /// The status as answers show it.
 pub(super) const SHOWN: Extra =
     Extra { name: STATUS, kind: "string", nullable: false, value: |system| of(system, STATUS) };
+
+/// An [`Extra`] that shows a member of the system part, or null.
+macro_rules! shown {
+    ($name:expr, $kind:literal) => {
+        $crate::Extra {
+            name: $name,
+            kind: $kind,
+            nullable: true,
+            value: |system| system.get($name).cloned().unwrap_or_default(),
+        }
+    };
+}
+pub(super) use shown;
 
 /// A member of the system part.
 pub(super) fn of(system: &Map<String, Json>, name: &str) -> Json {
     system.get(name).cloned().unwrap_or_default()
 }
 
-/// Queues a new run.
+/// Gives a new run its first status.
 pub(super) fn queue(system: &mut Map<String, Json>) {
     system.insert(STATUS.to_owned(), json!(QUEUED));
 }
@@ -41,22 +64,53 @@ pub(super) fn system_filter(known: &[&'static str], name: &str, value: &str) -> 
     Ok(Filter::Test(Box::new(move |document: &Document| document.system.get(member) == Some(&wanted))))
 }
 
-/// `POST …/cancel`: nobody takes the run up any more. `word` is how its type spells that.
-pub(super) fn cancel(
+/// How a type of run spells a cancellation.
+pub(super) struct Cancelling {
+    pub(super) status: &'static str,
+    /// The member that holds the time at which a run ended.
+    pub(super) ended_at: &'static str,
+    /// The code for a run that has ended already.
+    pub(super) refusal: WireCode,
+}
+
+fn is_open(run: &StoredObject) -> bool {
+    OPEN.iter().any(|open| run.doc["system"][STATUS] == *open)
+}
+
+/// `POST …/cancel`: ends a run and the runs that it started. A process that works on one loses its claim.
+pub(super) fn cancel(tx: &mut dyn DomainTx, act: &Act<'_>, how: &Cancelling) -> Result<Json, DomainError> {
+    if !is_open(&act.object) {
+        let status = act.object.doc["system"][STATUS].as_str().unwrap_or_default();
+        let message = format!("Run '{}' is {status} and cannot be cancelled.", act.object.id);
+        return Err(Refusal::new(how.refusal, message).into());
+    }
+    let cancelled = end(tx, act, how, &act.object)?;
+    let mut parents = vec![cancelled.id.clone()];
+    while let Some(parent) = parents.pop() {
+        for (id, _, field) in tx.links_to(&parent, MOST_CHILDREN)? {
+            if field == PARENT
+                && let Some(child) = tx.get(&id)?.filter(is_open)
+            {
+                parents.push(end(tx, act, how, &child)?.id);
+            }
+        }
+    }
+    representation(act.entry, &cancelled)
+}
+
+fn end(
     tx: &mut dyn DomainTx,
     act: &Act<'_>,
-    word: &str,
-    over: WireCode,
-) -> Result<Json, DomainError> {
-    let status = of(&Document::of(&act.object)?.system, STATUS);
-    if status != QUEUED {
-        let status = status.as_str().unwrap_or_default();
-        let message = format!("Run '{}' is {status} and cannot be cancelled.", act.object.id);
-        return Err(Refusal::new(over, message).into());
-    }
-    let cancelled = rewrite(tx, act.key, &act.object, |document| {
-        document.system.insert(STATUS.to_owned(), json!(word));
-        document.system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
-    })?;
-    representation(act.entry, &cancelled)
+    how: &Cancelling,
+    run: &StoredObject,
+) -> Result<StoredObject, DomainError> {
+    work::queue::remove(tx, &run.id)?;
+    let now = iso(tx.now()?);
+    rewrite(tx, act.key, run, |document| {
+        let system = &mut document.system;
+        system.insert(STATUS.to_owned(), json!(how.status));
+        system.insert(how.ended_at.to_owned(), json!(now));
+        system.insert(CHANGED_BY.to_owned(), act.actor.as_str().into());
+        system.retain(|name, _| !["required_action", "active_nodes"].contains(&name.as_str()));
+    })
 }

@@ -8,10 +8,10 @@ use crate::{
     references,
     scene::Scene,
     signing,
-    view::iso,
+    work::{self, NEXT_FIRE_AT},
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store_core::{DomainError, DomainTx, UniqueKey};
+use formwork_store_core::{DomainError, DomainTx, StoredObject, UniqueKey};
 use serde_json::json;
 
 pub(super) struct Trigger;
@@ -19,7 +19,7 @@ pub(super) struct Trigger;
 const CREATED_BY: &str = "created_by";
 /// The properties that say what a firing does.
 const DEEDS: [&str; 5] = ["target_type", "target_id", "action", "input", "policy_id"];
-const NEXT_FIRE_AT: &str = "next_fire_at";
+const PAUSED: &str = "paused";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "trigger",
@@ -45,7 +45,8 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "trigger_firing", fields: &["trigger_id"], rule: DependentRule::Cascade }];
 
-static EXTRAS: [Extra; 2] = [
+static EXTRAS: [Extra; 3] = [
+    Extra { name: PAUSED, kind: "boolean", nullable: false, value: |system| work::lacks_mark(system).into() },
     Extra {
         name: CREATED_BY,
         kind: "string",
@@ -179,13 +180,23 @@ impl PlatformType for Trigger {
         if DEEDS.iter().any(|property| scene.changes(property)) {
             scene.system.insert(CREATED_BY.to_owned(), json!(scene.actor));
         }
-        let is_active = scene.after.get("active").and_then(Json::as_bool) != Some(false);
-        let cron = scene.after.get("cron").and_then(Json::as_str).filter(|_| is_active);
-        let cron = cron.and_then(|text| Cron::parse(text).ok());
-        let now = tx.now()?;
-        let next = cron.and_then(|cron| cron.next_after(now)).map(iso);
-        scene.system.insert(NEXT_FIRE_AT.to_owned(), json!(next));
+        work::mark_new(scene);
+        // Any other change leaves a firing that is due as it is.
+        if scene.changes("cron") || scene.changes("active") {
+            work::schedule(tx, scene.id, scene.after, scene.system)?;
+        }
         Ok(())
+    }
+
+    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+        work::queue::remove(tx, &object.id)
+    }
+
+    /// Only a schedule fires by itself, so no other trigger is ever paused.
+    fn derive(&self, properties: &Json, members: &mut serde_json::Map<String, Json>) {
+        if properties["type"] != "schedule" {
+            members.insert(PAUSED.to_owned(), json!(false));
+        }
     }
 
     fn extras(&self) -> &'static [Extra] {

@@ -1,7 +1,7 @@
 //! `webhook`: a URL that receives signed events.
 
 use super::{event_pattern_problem, url_problem};
-use crate::{Act, Definition, Findings, Node, PlatformType, RestAction, RestRoute, UpdateMode, signing};
+use crate::{Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute, UpdateMode, scene::Scene, signing, work};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
@@ -24,6 +24,12 @@ static ROUTE: RestRoute = RestRoute {
     ],
     ..RestRoute::USUAL
 };
+
+static DEPENDENTS: [Dependents; 1] =
+    [Dependents { type_name: "webhook_delivery", fields: &["webhook_id"], rule: DependentRule::Cascade }];
+
+static EXTRAS: [Extra; 1] =
+    [Extra { name: "paused", kind: "boolean", nullable: false, value: |system| work::lacks_mark(system).into() }];
 
 impl PlatformType for Webhook {
     fn define(&self) -> Definition {
@@ -48,7 +54,7 @@ impl PlatformType for Webhook {
             // Nothing of it is fixed, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "webhook",
-            dependents: &[],
+            dependents: &DEPENDENTS,
             route: &ROUTE,
         }
     }
@@ -68,6 +74,15 @@ impl PlatformType for Webhook {
             "GetWebhookSecret" => signing::read(&act),
             _ => signing::rotate(tx, &act),
         }
+    }
+
+    fn accompany(&self, _tx: &mut dyn DomainTx, scene: &mut Scene<'_>) -> Result<(), DomainError> {
+        work::mark_new(scene);
+        Ok(())
+    }
+
+    fn extras(&self) -> &'static [Extra] {
+        &EXTRAS
     }
 
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {

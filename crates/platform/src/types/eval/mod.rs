@@ -1,5 +1,6 @@
 //! `eval`: an agent, its test cases, and how its answers are scored.
 
+mod result;
 mod run;
 mod scorers;
 
@@ -10,6 +11,7 @@ use crate::{
 use formwork_model::{ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, UniqueKey};
 
+pub(super) use result::EvalResult;
 pub(super) use run::EvalRun;
 
 pub(super) struct Eval;

@@ -1,18 +1,23 @@
-//! `eval_run`: the record of a request to run an eval. Only routes create it.
+//! `eval_run`: one run of an eval. Templates cannot declare it.
 
-use super::super::queued;
+use super::super::queued::{self, Cancelling, shown};
 use crate::{
-    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestParent, RestRoute, document::Document,
-    rest::Filter, scene::Scene, versions::VERSION,
+    Act, Definition, DependentRule, Dependents, Extra, Listed, PlatformType, Refusal, RestAction, RestParent, RestRoute, document::Document,
+    rest::Filter, scene::Scene, versions::{VERSION, find_version}, work,
 };
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery};
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::json;
 
 pub(crate) struct EvalRun;
 
 const PINNED: &str = "agent_version";
 const ITEMS: &str = "item_count";
+/// The most items of a run that a request waits for.
+const MOST_AWAITED: usize = 25;
+const RESULTS: Listed = Listed { type_name: "eval_result", field: "eval_run_id", as_tree: false };
+const CANCELLING: Cancelling =
+    Cancelling { status: "canceled", ended_at: "finished_at", refusal: WireCode::ValidationFailed };
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "eval_run",
@@ -27,35 +32,50 @@ static ROUTE: RestRoute = RestRoute {
     gated_as: &[
         ("ListEvalRuns", "evaluations:GetEval"),
         ("GetEvalRun", "evaluations:GetEval"),
+        ("ListEvalResults", "evaluations:GetEval"),
         ("CancelEvalRun", "evaluations:RunEval"),
     ],
     list_filters: &["eval_id", "status"],
-    actions: &[RestAction::post("cancel", "CancelEvalRun")],
+    actions: &[RestAction::post("cancel", "CancelEvalRun"), RestAction::list("results", "ListEvalResults", RESULTS)],
     ..RestRoute::USUAL
 };
 
-static EXTRAS: [Extra; 3] = [
+static DEPENDENTS: [Dependents; 1] =
+    [Dependents { type_name: "eval_result", fields: &["eval_run_id"], rule: DependentRule::Cascade }];
+
+static EXTRAS: [Extra; 11] = [
     queued::SHOWN,
     Extra { name: PINNED, kind: "integer", nullable: true, value: |system| queued::of(system, PINNED) },
     Extra { name: ITEMS, kind: "integer", nullable: false, value: |system| queued::of(system, ITEMS) },
+    shown!("completed_count", "integer"),
+    shown!("errored_count", "integer"),
+    shown!("passed", "boolean"),
+    shown!("aggregate_scores", "object"),
+    shown!("error", "object"),
+    shown!("trigger_id", "string"),
+    shown!("started_at", "string"),
+    shown!("finished_at", "string"),
 ];
 
 impl PlatformType for EvalRun {
     fn define(&self) -> Definition {
+        let optional = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc).nullable();
         Definition {
             name: "eval_run",
             title: "eval run",
             noun: "Eval run",
             id_prefix: "evrun",
-            doc: "That a run of an eval was asked for.",
-            properties: vec![(
-                "eval_id",
-                PropertySchema::new(Kind::String, "The command to run.").required().refers_to("eval"),
-            )],
-            // A run is never changed but by cancelling it, so the rule never applies.
+            doc: "One run of an eval.",
+            properties: vec![
+                ("eval_id", PropertySchema::new(Kind::String, "The eval to run.").required().refers_to("eval")),
+                (PINNED, optional(Kind::Integer, "The agent's version (default: the stable one, else the current).")),
+                ("baseline_run_id", optional(Kind::String, "A completed run of the same eval to compare with.")),
+                ("wait", optional(Kind::Boolean, "Whether to answer only when the run ends (at most 25 items).")),
+            ],
+            // No route changes the properties of a run, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "eval",
-            dependents: &[],
+            dependents: &DEPENDENTS,
             route: &ROUTE,
         }
     }
@@ -65,7 +85,7 @@ impl PlatformType for EvalRun {
     }
 
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        queued::cancel(tx, &act, "canceled", WireCode::ValidationFailed)
+        queued::cancel(tx, &act, &CANCELLING)
     }
 
     /// A run is of the cases that the dataset has, and of the version that the agent has, when it is
@@ -81,12 +101,24 @@ impl PlatformType for EvalRun {
             let message = format!("Dataset '{}' has no items to run the eval on.", named("dataset_id"));
             return Err(Refusal::new(WireCode::ValidationFailed, message).into());
         }
+        if scene.after["wait"] == true && items > MOST_AWAITED {
+            return Err(invalid(format!(
+                "The dataset has {items} items, and `wait` allows {MOST_AWAITED}. Start the run without `wait`."
+            )));
+        }
+        check_baseline(tx, id, &scene.after["baseline_run_id"])?;
         scene.system.insert(ITEMS.to_owned(), json!(items));
+        // The eval may name another agent later; a promotion gate must know which one was tested.
+        scene.system.insert("agent_id".to_owned(), json!(named("agent_id")));
         if let Some(agent) = tx.get(named("agent_id"))? {
-            let version = queued::of(&Document::of(&agent)?.system, VERSION);
+            let version = pinned_version(tx, &agent, &scene.after[PINNED])?;
             scene.system.insert(PINNED.to_owned(), version);
         }
         Ok(())
+    }
+
+    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+        work::queue::remove(tx, &object.id)
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
@@ -96,6 +128,35 @@ impl PlatformType for EvalRun {
     fn extras(&self) -> &'static [Extra] {
         &EXTRAS
     }
+}
+
+fn invalid(message: String) -> DomainError {
+    Refusal::new(WireCode::ValidationFailed, message).into()
+}
+
+/// The version that was asked for, else the stable one of a release, else the current one.
+fn pinned_version(tx: &mut dyn DomainTx, agent: &StoredObject, asked: &Json) -> Result<Json, DomainError> {
+    if asked.is_null() {
+        let system = &agent.doc["system"];
+        return Ok(system["active_release"].get("stable_version").unwrap_or(&system[VERSION]).clone());
+    }
+    match asked.as_u64() {
+        Some(number) if find_version(tx, agent, number)?.is_some() => Ok(json!(number)),
+        _ => Err(invalid(format!("Agent '{}' has no version {asked}.", agent.id))),
+    }
+}
+
+fn check_baseline(tx: &mut dyn DomainTx, eval: &str, baseline: &Json) -> Result<(), DomainError> {
+    let Some(id) = baseline.as_str() else { return Ok(()) };
+    let fits = |run: &StoredObject| {
+        run.type_name == "eval_run"
+            && run.doc["properties"]["eval_id"] == eval
+            && run.doc["system"][queued::STATUS] == "completed"
+    };
+    if tx.get(id)?.as_ref().is_some_and(fits) {
+        return Ok(());
+    }
+    Err(invalid(format!("`baseline_run_id` '{id}' is not a completed run of eval '{eval}'.")))
 }
 
 fn count(tx: &mut dyn DomainTx, project: &ProjectId, dataset: &str) -> Result<usize, DomainError> {

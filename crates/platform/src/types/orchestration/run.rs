@@ -1,12 +1,13 @@
-//! `orchestration_run`: the record of a request to run an orchestration. Only routes create it.
+//! `orchestration_run`: one run of an orchestration. Templates cannot declare it.
 
-use super::super::queued;
+use super::super::queued::{self, Cancelling, PARENT, shown};
 use crate::{
     Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, document::Document, rest::Filter,
-    scene::Scene, versions::VERSION,
+    scene::Scene, versions::VERSION, work,
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
-use formwork_store_core::{DomainError, DomainTx};
+use formwork_store_core::{DomainError, DomainTx, Link, StoredObject};
+use serde_json::Map;
 
 pub(crate) struct OrchestrationRun;
 
@@ -25,10 +26,34 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static EXTRAS: [Extra; 2] = [
+static EXTRAS: [Extra; 15] = [
     queued::SHOWN,
-    Extra { name: PINNED, kind: "integer", nullable: true, value: |system| queued::of(system, PINNED) },
+    shown!(PINNED, "integer"),
+    shown!("state", "object"),
+    shown!("active_nodes", "array"),
+    Extra {
+        name: "artifacts",
+        kind: "object",
+        nullable: true,
+        value: |system| system.get("state").map(|state| state["nodes"].clone()).unwrap_or_default(),
+    },
+    shown!("output", "object"),
+    shown!("error", "object"),
+    shown!("required_action", "object"),
+    shown!("node_executions", "array"),
+    shown!("trace_id", "string"),
+    shown!("usage", "object"),
+    shown!("trigger_id", "string"),
+    shown!(PARENT, "string"),
+    shown!("started_at", "string"),
+    shown!("completed_at", "string"),
 ];
+
+const CANCELLING: Cancelling = Cancelling {
+    status: "cancelled",
+    ended_at: "completed_at",
+    refusal: WireCode::OrchestrationRunNotCancellable,
+};
 
 impl PlatformType for OrchestrationRun {
     fn define(&self) -> Definition {
@@ -38,18 +63,23 @@ impl PlatformType for OrchestrationRun {
             title: "orchestration run",
             noun: "Orchestration run",
             id_prefix: "orch_run",
-            doc: "That a run of an orchestration was asked for.",
+            doc: "One run of an orchestration.",
             properties: vec![
                 (
                     "orchestration_id",
-                    PropertySchema::new(Kind::String, "The command to run.")
+                    PropertySchema::new(Kind::String, "The orchestration to run.")
                         .required()
                         .refers_to("orchestration"),
                 ),
                 ("input", object("Its input.")),
                 ("tool_context", object("Strings that are sent to tools, by header name.")),
+                (
+                    "wait",
+                    PropertySchema::new(Kind::Boolean, "Whether to answer only when the run ends or needs input.")
+                        .nullable(),
+                ),
             ],
-            // A run is never changed but by cancelling it, so the rule never applies.
+            // No route changes the properties of a run, so the rule never applies.
             on_immutable: ImmutableRule::Replace,
             srn_type: "orchestration",
             dependents: &[],
@@ -66,7 +96,7 @@ impl PlatformType for OrchestrationRun {
     }
 
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        queued::cancel(tx, &act, "cancelled", WireCode::OrchestrationRunNotCancellable)
+        queued::cancel(tx, &act, &CANCELLING)
     }
 
     /// A run is of the version that the orchestration has when it is asked for.
@@ -78,6 +108,15 @@ impl PlatformType for OrchestrationRun {
             scene.system.insert(PINNED.to_owned(), version);
         }
         Ok(())
+    }
+
+    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+        work::queue::remove(tx, &object.id)
+    }
+
+    fn system_links(&self, system: &Map<String, Json>) -> Vec<Link> {
+        let parent = system.get(PARENT).and_then(Json::as_str);
+        parent.map(|to| Link { field: PARENT.to_owned(), to: to.to_owned() }).into_iter().collect()
     }
 
     fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {

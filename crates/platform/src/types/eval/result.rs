@@ -1,0 +1,53 @@
+//! `eval_result`: how one item of a dataset did in one run. Only eval runs create it.
+
+use crate::{Definition, PlatformType, RestRoute};
+use formwork_model::{ImmutableRule, Kind, PropertySchema};
+
+pub(crate) struct EvalResult;
+
+static ROUTE: RestRoute = RestRoute {
+    type_name: "eval_result",
+    path: "/eval-results",
+    id_param: "result_id",
+    module: "evaluations",
+    list: "ListAllEvalResults",
+    get: "GetEvalResult",
+    // Results are a part of their eval.
+    gated_as: &[("ListAllEvalResults", "evaluations:GetEval"), ("GetEvalResult", "evaluations:GetEval")],
+    list_filters: &["project_id", "eval_id", "dataset_item_id"],
+    ..RestRoute::USUAL
+};
+
+impl PlatformType for EvalResult {
+    fn define(&self) -> Definition {
+        let of = |kind: Kind, doc: &'static str| PropertySchema::new(kind, doc);
+        Definition {
+            name: "eval_result",
+            title: "eval result",
+            noun: "Eval result",
+            id_prefix: "evres",
+            doc: "The answer to one item of a dataset in one run, and its scores.",
+            properties: vec![
+                ("eval_id", of(Kind::String, "The eval.").required().refers_to("eval")),
+                ("eval_run_id", of(Kind::String, "The run.").required().refers_to("eval_run")),
+                ("dataset_item_id", of(Kind::String, "The item, which may have been deleted.").required()),
+                ("input", of(Kind::Array, "A copy of the item's messages.").nullable()),
+                ("expected_output", of(Kind::String, "A copy of the item's expected answer.").nullable()),
+                ("generation_id", of(Kind::String, "The generation that answered.").nullable()),
+                ("output", of(Kind::String, "The answer.").nullable()),
+                ("scores", of(Kind::Array, "The verdict of each scorer.").required()),
+                ("passed", of(Kind::Boolean, "Whether every scorer passed.").required()),
+                ("error", of(Kind::String, "Why the item could not be scored.").nullable()),
+            ],
+            // No route changes a result.
+            on_immutable: ImmutableRule::Replace,
+            srn_type: "eval",
+            dependents: &[],
+            route: &ROUTE,
+        }
+    }
+
+    fn srn_parent(&self) -> Option<&'static str> {
+        Some("eval_id")
+    }
+}

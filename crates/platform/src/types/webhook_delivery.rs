@@ -1,0 +1,84 @@
+//! `webhook_delivery`: one event for one webhook, and the attempts to send it. Only events create it.
+
+use super::queued::{self, shown};
+use crate::{
+    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, rest::Filter,
+    view::representation, work,
+};
+use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_store_core::{DomainError, DomainTx, StoredObject};
+
+pub(super) struct WebhookDelivery;
+
+static ROUTE: RestRoute = RestRoute {
+    type_name: "webhook_delivery",
+    path: "/webhook-deliveries",
+    id_param: "delivery_id",
+    module: "webhooks",
+    list: "ListWebhookDeliveries",
+    get: "GetWebhookDelivery",
+    list_filters: &["project_id", "webhook_id", "event_type", "status"],
+    actions: &[RestAction::post("redeliver", "RedeliverWebhookDelivery").answering(202).reading()],
+    ..RestRoute::USUAL
+};
+
+static EXTRAS: [Extra; 6] = [
+    queued::SHOWN,
+    shown!("status_code", "integer"),
+    shown!("attempts", "integer"),
+    shown!("last_attempt_at", "string"),
+    shown!("next_attempt_at", "string"),
+    shown!("response_body", "string"),
+];
+
+impl PlatformType for WebhookDelivery {
+    fn define(&self) -> Definition {
+        let text = |doc: &'static str| PropertySchema::new(Kind::String, doc).required();
+        Definition {
+            name: "webhook_delivery",
+            title: "webhook delivery",
+            noun: "Webhook delivery",
+            id_prefix: "wh_deliv",
+            doc: "One event for one webhook, and the attempts to send it.",
+            properties: vec![
+                ("webhook_id", text("The webhook.").refers_to("webhook")),
+                ("event_type", text("The name of the event.")),
+                ("payload", PropertySchema::new(Kind::Object, "The body that is sent.").required()),
+            ],
+            // No route changes a delivery.
+            on_immutable: ImmutableRule::Replace,
+            srn_type: "webhook",
+            dependents: &[],
+            route: &ROUTE,
+        }
+    }
+
+    fn srn_parent(&self) -> Option<&'static str> {
+        Some("webhook_id")
+    }
+
+    fn newest_first(&self) -> bool {
+        true
+    }
+
+    /// Queues the same payload as a new delivery.
+    fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
+        let properties = &act.object.doc["properties"];
+        let (Some(project), Some(webhook)) = (&act.object.project, properties["webhook_id"].as_str()) else {
+            return Err(DomainError::NotFound { id: act.object.id.clone() });
+        };
+        representation(act.entry, &work::new_delivery(tx, project, webhook, &properties["payload"])?)
+    }
+
+    fn depart(&self, tx: &mut dyn DomainTx, object: &StoredObject) -> Result<(), DomainError> {
+        work::queue::remove(tx, &object.id)
+    }
+
+    fn filter(&self, name: &str, value: &str) -> Result<Filter, Refusal> {
+        queued::filter(name, value)
+    }
+
+    fn extras(&self) -> &'static [Extra] {
+        &EXTRAS
+    }
+}

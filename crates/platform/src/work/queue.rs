@@ -1,0 +1,157 @@
+//! The queue of open work. Each record that needs a process has one entry, which is deleted when the work ends, so
+//! finding due work never reads history.
+//!
+//! An entry's id begins with the time at which it is due, and all entries link to one name. Following that link in
+//! id order gives the earliest entries without reading their documents. Claiming an entry makes it due when its lease
+//! ends: if the process dies, the entry comes up again by itself.
+
+use formwork_model::{Json, ProjectId, Timestamp};
+use formwork_store_core::{DomainError, DomainTx, Link, NewObject, Reader, StoreError, StoredObject, UniqueKey};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+const TYPE: &str = "queue_entry";
+
+/// What an entry is for. Each kind is read separately, so that a backlog of one does not delay the others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Kind {
+    /// The next time of a schedule trigger.
+    Schedule,
+    /// A trigger firing.
+    Firing,
+    /// An orchestration run.
+    Run,
+    /// An eval run.
+    EvalRun,
+    /// A webhook delivery.
+    Delivery,
+}
+
+impl Kind {
+    /// All kinds.
+    pub const ALL: [Self; 5] = [Self::Schedule, Self::Firing, Self::Run, Self::EvalRun, Self::Delivery];
+
+    fn lane(self) -> &'static str {
+        match self {
+            Self::Schedule => "queue:schedules",
+            Self::Firing => "queue:firings",
+            Self::Run => "queue:runs",
+            Self::EvalRun => "queue:eval-runs",
+            Self::Delivery => "queue:deliveries",
+        }
+    }
+}
+
+/// The entry of a record.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Entry {
+    /// What it is for.
+    pub kind: Kind,
+    /// The id of the record.
+    pub record: String,
+    /// When a process may claim it: for a claimed entry, when the lease ends.
+    pub due: Timestamp,
+    /// The claim that holds it. Each claim has a name of its own.
+    pub claim: Option<String>,
+    /// The project whose `max_concurrent_runs` the claim counts against.
+    pub counts_in: Option<ProjectId>,
+}
+
+fn key_of(record: &str) -> UniqueKey {
+    UniqueKey { key: "record".to_owned(), value: record.to_owned() }
+}
+
+fn running_in(project: &ProjectId) -> String {
+    format!("queue:running:{project}")
+}
+
+fn id_of(due: Timestamp, record: &str) -> String {
+    format!("queue_{:019}_{record}", due.0.max(0))
+}
+
+fn parse_id(id: &str) -> Option<(Timestamp, &str)> {
+    let (due, record) = id.strip_prefix("queue_")?.split_once('_')?;
+    Some((Timestamp(due.parse().ok()?), record))
+}
+
+fn entry_of(object: &StoredObject) -> Result<Entry, DomainError> {
+    Entry::deserialize(&object.doc).map_err(|error| DomainError::Fault(Box::new(error)))
+}
+
+/// The entry of a record, if it has one.
+pub fn get(tx: &mut dyn DomainTx, record: &str) -> Result<Option<Entry>, DomainError> {
+    tx.find(None, TYPE, &key_of(record))?.as_ref().map(entry_of).transpose()
+}
+
+/// The same outside a transaction.
+pub async fn read(reader: &dyn Reader, record: &str) -> Result<Option<Entry>, StoreError> {
+    Ok(reader.find_object(None, TYPE, &key_of(record)).await?.as_ref().map(entry_of).transpose()?)
+}
+
+/// Writes an entry in place of the one that its record has.
+pub fn write(tx: &mut dyn DomainTx, entry: &Entry) -> Result<(), DomainError> {
+    remove(tx, &entry.record)?;
+    let lanes = [entry.kind.lane().to_owned()].into_iter().chain(entry.counts_in.as_ref().map(running_in));
+    let doc: Json = json!(entry);
+    let object = NewObject {
+        id: id_of(entry.due, &entry.record),
+        type_name: TYPE.to_owned(),
+        project: None,
+        doc,
+        keys: vec![key_of(&entry.record)],
+        links: lanes.map(|to| Link { field: "queue".to_owned(), to }).collect(),
+    };
+    tx.insert(object).map(drop)
+}
+
+/// Makes a record due at a time. Any claim on it ends.
+pub fn put(tx: &mut dyn DomainTx, kind: Kind, record: &str, due: Timestamp) -> Result<(), DomainError> {
+    write(tx, &Entry { kind, record: record.to_owned(), due, claim: None, counts_in: None })
+}
+
+/// Makes a record due now.
+pub fn push(tx: &mut dyn DomainTx, kind: Kind, record: &str) -> Result<(), DomainError> {
+    let now = tx.now()?;
+    put(tx, kind, record, now)
+}
+
+/// Takes a record out of the queue. Any claim on it ends.
+pub fn remove(tx: &mut dyn DomainTx, record: &str) -> Result<(), DomainError> {
+    if let Some(found) = tx.find(None, TYPE, &key_of(record))? {
+        tx.delete(&found.id)?;
+    }
+    Ok(())
+}
+
+/// The first records of a kind with the times at which they are due, earliest first.
+pub async fn earliest(
+    reader: &dyn Reader,
+    kind: Kind,
+    most: usize,
+) -> Result<Vec<(Timestamp, String)>, StoreError> {
+    let linked = reader.links_to(kind.lane(), most).await?;
+    Ok(linked.iter().filter_map(|(id, ..)| parse_id(id)).map(|(due, record)| (due, record.to_owned())).collect())
+}
+
+/// How many runs of a project are under a lease that has not ended.
+pub fn running(tx: &mut dyn DomainTx, project: &ProjectId) -> Result<usize, DomainError> {
+    /// More than all processes together can hold.
+    const MOST: usize = 1_000_000;
+    let now = tx.now()?;
+    let linked = tx.links_to(&running_in(project), MOST)?;
+    Ok(linked.iter().filter_map(|(id, ..)| parse_id(id)).filter(|(due, _)| *due > now).count())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ids_sort_by_time_and_name_their_record() {
+        let ids = [9, 10, 1_800_000_000_000, i64::MAX].map(|due| id_of(Timestamp(due), "orch_run_a"));
+        assert!(ids.is_sorted(), "{ids:?}");
+        assert_eq!(parse_id(&ids[1]), Some((Timestamp(10), "orch_run_a")));
+        assert_eq!(parse_id(&id_of(Timestamp(-5), "x")), Some((Timestamp(0), "x")));
+    }
+}
