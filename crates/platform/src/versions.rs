@@ -216,20 +216,20 @@ pub fn restore_version(
     version: &StoredObject,
     actor: &ActorId,
 ) -> Result<StoredObject, DomainError> {
-        let record = Document::of(version)?.open_whole(key, &version.id)?;
-        let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
-        let given = Given {
-            properties: Secret::new(properties),
-            secret_paths: record
-                .secrets
-                .iter()
-                .map(|path| path.segments()[1..].iter().cloned().collect())
-                .collect(),
-            kept_paths: Vec::new(),
-            completeness: Completeness::Whole,
-            actor: actor.clone(),
-        };
-        draft::update(tx, entry_of(&object)?, key, object, &given)
+    let record = Document::of(version)?.open_whole(key, &version.id)?;
+    let properties = record.properties.expose().get(PROPERTIES).cloned().unwrap_or_default();
+    let given = Given {
+        properties: Secret::new(properties),
+        secret_paths: record
+            .secrets
+            .iter()
+            .map(|path| path.segments()[1..].iter().cloned().collect())
+            .collect(),
+        kept_paths: Vec::new(),
+        completeness: Completeness::Whole,
+        actor: actor.clone(),
+    };
+    draft::update(tx, entry_of(&object)?, key, object, &given)
 }
 
 /// What has just been written to an object.

@@ -45,13 +45,24 @@ pub struct Outbound {
     pub max_body: usize,
     /// Whether the operator set the URL in the environment, which exempts its origin from the rule.
     pub trusted: bool,
+    /// Whether a redirect is followed, or is the answer.
+    pub follows_redirects: bool,
 }
 
 impl Outbound {
     /// A request without headers or a body, which may take 30 s and be answered with 4 MiB.
     pub fn new(method: Method, url: Url) -> Self {
         let (headers, body, timeout) = (HeaderMap::new(), Bytes::new(), Duration::from_secs(30));
-        Self { method, url, headers, body, timeout, max_body: 4 << 20, trusted: false }
+        Self {
+            method,
+            url,
+            headers,
+            body,
+            timeout,
+            max_body: 4 << 20,
+            trusted: false,
+            follows_redirects: true,
+        }
     }
 
     /// Sets a JSON body, and its content type unless one is set.
@@ -193,7 +204,8 @@ impl Egress {
             let answer = client.stream(sent, CONNECT).await.map_err(|error| unreachable(&error))?;
             let (head, body) = answer.into_parts();
             let location = head.headers.get(header::LOCATION).and_then(|value| value.to_str().ok());
-            let is_redirect = matches!(head.status.as_u16(), 301..=303 | 307 | 308);
+            let is_redirect =
+                request.follows_redirects && matches!(head.status.as_u16(), 301..=303 | 307 | 308);
             let Some(to) = location.filter(|_| is_redirect).and_then(|to| request.url.join(to).ok()) else {
                 let Outbound { timeout, max_body, .. } = request;
                 let (status, headers) = (head.status, head.headers);

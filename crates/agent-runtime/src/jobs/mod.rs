@@ -1,8 +1,33 @@
 //! Durable work: orchestration runs, eval runs, trigger firings and webhook deliveries.
+//!
+//! Each is a record with an entry in the platform's queue. A process claims the entry under a [`lease`], and every
+//! write of the work checks that claim. An agent process claims whatever is due; a request with `wait` claims its own.
+
+mod deliveries;
+mod evals;
+mod lease;
+mod limits;
+mod paused;
+mod releases;
+mod runs;
+mod signature;
+mod triggers;
+mod worker;
+
+pub use paused::paused_notice;
+pub use worker::send_due_deliveries;
+pub(crate) use worker::serve;
 
 use crate::route::Route;
-use crate::{Result, Runtime, Tx};
-use formwork_model::{Json, ProjectId};
+use crate::{Caller, Error, Record, Result, Runtime, StoredCaller, Tx, generation};
+use formwork_model::{InstanceKey, Json, ProjectId};
+use formwork_platform::work;
+use formwork_server::Shutdown;
+use serde::Deserialize as _;
+use serde_json::json;
+
+/// How many levels of work a request from outside may start.
+const DEEPEST: u32 = 10;
 
 /// What is kept in memory.
 #[derive(Debug, Default)]
@@ -24,15 +49,114 @@ pub struct Event<'a> {
 }
 
 /// Writes the deliveries of an event in the transaction of its cause.
-pub fn emit(_tx: &mut Tx<'_>, _event: &Event<'_>) -> Result<()> {
+pub fn emit(tx: &mut Tx<'_>, event: &Event<'_>) -> Result<()> {
+    let Event { project, name, resource_type, resource_id, data } = event;
+    if work::emit(tx.raw, tx.key, &work::Event { project, name, resource_type, resource_id, data })? > 0 {
+        tx.wake();
+    }
     Ok(())
 }
 
-/// Claims and runs queued work, in an agent process.
-pub(crate) async fn serve(_runtime: &Runtime) {
-    std::future::ready(()).await;
+pub(crate) fn routes() -> Vec<Route> {
+    let topics = [runs::routes(), evals::routes(), releases::routes(), triggers::routes(), paused::routes()];
+    topics.into_iter().flatten().collect()
 }
 
-pub(crate) fn routes() -> Vec<Route> {
-    Vec::new()
+/// An event about a record.
+fn emit_about(tx: &mut Tx<'_>, record: &Record, name: &str, data: Json) -> Result<()> {
+    let (project, resource_type, resource_id) = (&record.project, &*record.type_name, &*record.id);
+    emit(tx, &Event { project, name, resource_type, resource_id, data })
+}
+
+/// Sets members of a record's system part.
+fn set(tx: &mut Tx<'_>, record: &Record, members: Json) -> Result<Record> {
+    tx.rewrite(record, |_, system| {
+        if let Json::Object(members) = members {
+            system.extend(members);
+        }
+    })
+}
+
+/// The id of the record that a cause creates. Work that is repeated after a crash finds the record under it.
+fn derived_id(key: &InstanceKey, prefix: &str, cause: &str) -> String {
+    let digest = key.token(&[b"derived-id", prefix.as_bytes(), cause.as_bytes()]);
+    format!("{prefix}_{}", formwork_secret::hex(&digest[..12]))
+}
+
+/// The caller as a new run keeps it: one level deeper, so that runs cannot start each other without end.
+fn one_deeper(caller: &Caller, project: &ProjectId) -> Result<StoredCaller> {
+    let mut stored = caller.stored(project);
+    let left = stored.lineage.depth_left.unwrap_or(DEEPEST).checked_sub(1).ok_or_else(|| {
+        let message = "Runs and agents are nested too deeply. Check for an orchestration that starts itself.";
+        Error::new(409, "MAX_CALL_DEPTH_EXCEEDED", message)
+    })?;
+    stored.lineage.depth_left = Some(left);
+    Ok(stored)
+}
+
+/// Who started a run, with the permissions of this moment and the run's tool context.
+async fn starter(runtime: &Runtime, run: &Record) -> Result<Caller> {
+    let stored = StoredCaller::deserialize(run.system("caller"))
+        .map_err(|error| Error::internal(format!("the caller of '{}' is unreadable: {error}", run.id)))?;
+    let mut caller = runtime.restore(&stored).await?;
+    if let Some(sealed) = run.system("tool_context").as_str() {
+        caller.add_tool_context(&runtime.unseal(&run.id, sealed)?)?;
+    }
+    Ok(caller)
+}
+
+/// Demands an action of background work and audits it. The refusal names what is missing, since it is read later.
+async fn demand(runtime: &Runtime, caller: &Caller, action: &str, record: &Record) -> Result<crate::Permit> {
+    runtime.authorise(caller, action, record).await.map_err(|error| match error.status {
+        403 => {
+            Error { message: format!("'{}' may not do {action} on '{}'", caller.actor(), record.id), ..error }
+        }
+        _ => error,
+    })
+}
+
+/// Cancels a generation when the work that waits for it is dropped.
+struct CancelOnDrop(Shutdown);
+
+impl Drop for CancelOnDrop {
+    fn drop(&mut self) {
+        self.0.trigger();
+    }
+}
+
+/// One generation of background work.
+async fn ask(
+    runtime: &Runtime,
+    caller: &Caller,
+    agent: &Record,
+    request: generation::Request,
+) -> Result<generation::Outcome> {
+    let permit = Some(demand(runtime, caller, "agents:CreateAgentGeneration", agent).await?);
+    let cancel = CancelOnDrop(Shutdown::new());
+    let request = generation::Request { permit, cancel: Some(cancel.0.clone()), ..request };
+    Box::pin(generation::generate(runtime, caller, agent, request)).await
+}
+
+/// One tool call of background work.
+async fn call_tool(
+    runtime: &Runtime,
+    caller: &Caller,
+    (project, tool): (&ProjectId, &str),
+    call: crate::tools::Invocation,
+) -> Result<Json> {
+    let tool = runtime.get(project, "tool", tool).await?;
+    let permit = demand(runtime, caller, "tools:CallTool", &tool).await?;
+    runtime.write(move |tx| tx.audit(permit)).await?;
+    Box::pin(crate::tools::call(runtime, caller, &tool, call)).await
+}
+
+/// The error of a generation that waits for a client, where no client is.
+fn needs_client(outcome: &generation::Outcome) -> Error {
+    let message = "The agent called a client tool, which background work cannot answer. Remove the tool from the agent.";
+    Error::new(422, "GENERATION_REQUIRES_ACTION", message).with("generation_id", &*outcome.generation_id)
+}
+
+/// A reference to one of the platform's schemas in the OpenAPI document.
+fn schema(name: &str) -> Json {
+    json!({ "$ref": format!("#/components/schemas/{name}") })
 }

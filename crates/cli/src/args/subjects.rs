@@ -158,13 +158,14 @@ const SUBJECTS: &[Subject] = &[
             "trigger",
             "trigger_firing",
             "webhook",
+            "webhook_delivery",
         ],
     },
     Subject {
         page: Page::Platform,
         heading: "Evaluations",
         commands: &[],
-        types: &["dataset", "dataset_item", "eval", "eval_run"],
+        types: &["dataset", "dataset_item", "eval", "eval_run", "eval_result"],
     },
 ];
 

@@ -8,7 +8,7 @@ pub(super) use absent::Agents;
 
 #[cfg(feature = "agents")]
 mod present {
-    use formwork_agent_runtime::{Runtime, RuntimeParts};
+    use formwork_agent_runtime::{Runtime, RuntimeParts, jobs};
     use formwork_config::Environment;
     use formwork_control::Control;
     use formwork_http::{Client, Roots};
@@ -44,7 +44,15 @@ mod present {
 
         /// Takes up queued work, for ever.
         pub(crate) async fn serve(&self) {
+            if let Some(notice) = jobs::paused_notice(&self.0).await {
+                crate::ui::say(format_args!("agent: {notice}"));
+            }
             self.0.serve().await;
+        }
+
+        /// Makes one attempt at the webhook deliveries that a command caused.
+        pub(crate) async fn send_deliveries(&self) {
+            jobs::send_due_deliveries(&self.0).await;
         }
 
         pub(crate) async fn stop(&self, grace: Duration) {
@@ -81,6 +89,8 @@ mod absent {
         pub(crate) async fn serve(&self) {
             std::future::pending::<()>().await;
         }
+
+        pub(crate) async fn send_deliveries(&self) {}
 
         pub(crate) async fn stop(&self, _grace: Duration) {}
     }

@@ -205,6 +205,7 @@ impl Host {
             }
             tokio::time::sleep(LOOK).await;
         }
+        self.agents.send_deliveries().await;
         self.stop().await;
     }
 

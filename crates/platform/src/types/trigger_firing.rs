@@ -64,7 +64,12 @@ impl PlatformType for TriggerFiring {
             doc: "One firing of a trigger, with its input.",
             properties: vec![
                 ("trigger_id", text("The trigger.").required().refers_to("trigger")),
-                ("source", text("The source of the firing.").one_of(&["manual", "schedule", "webhook"]).default("manual")),
+                (
+                    "source",
+                    text("The source of the firing.")
+                        .one_of(&["manual", "schedule", "webhook"])
+                        .default("manual"),
+                ),
                 (
                     "status",
                     text("How far it is.")

@@ -1,7 +1,10 @@
 //! `webhook`: a URL that receives signed events.
 
 use super::{event_pattern_problem, url_problem};
-use crate::{Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute, UpdateMode, scene::Scene, signing, work};
+use crate::{
+    Act, Definition, DependentRule, Dependents, Extra, Findings, Node, PlatformType, RestAction, RestRoute,
+    UpdateMode, scene::Scene, signing, work,
+};
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx};
 
@@ -28,8 +31,12 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "webhook_delivery", fields: &["webhook_id"], rule: DependentRule::Cascade }];
 
-static EXTRAS: [Extra; 1] =
-    [Extra { name: "paused", kind: "boolean", nullable: false, value: |system| work::lacks_mark(system).into() }];
+static EXTRAS: [Extra; 1] = [Extra {
+    name: "paused",
+    kind: "boolean",
+    nullable: false,
+    value: |system| work::lacks_mark(system).into(),
+}];
 
 impl PlatformType for Webhook {
     fn define(&self) -> Definition {

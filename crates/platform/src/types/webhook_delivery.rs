@@ -2,8 +2,8 @@
 
 use super::queued::{self, shown};
 use crate::{
-    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, rest::Filter,
-    view::representation, work,
+    Act, Definition, Extra, PlatformType, Refusal, RestAction, RestRoute, rest::Filter, view::representation,
+    work,
 };
 use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
 use formwork_store_core::{DomainError, DomainTx, StoredObject};

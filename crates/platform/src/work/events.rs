@@ -30,7 +30,9 @@ pub struct Event<'a> {
 }
 
 /// Writes and queues a delivery for each webhook that subscribes to an event. Call it in the transaction of the cause.
-pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<(), DomainError> {
+/// Returns how many there are.
+pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Result<usize, DomainError> {
+    let mut written = 0;
     let mut query = ListQuery {
         type_name: "webhook".to_owned(),
         projects: vec![event.project.clone()],
@@ -51,11 +53,12 @@ pub fn emit(tx: &mut dyn DomainTx, key: &InstanceKey, event: &Event<'_>) -> Resu
                     "timestamp": iso(tx.now()?),
                 });
                 new_delivery(tx, event.project, &webhook.id, &payload)?;
+                written += 1;
             }
         }
         query.offset += page.items.len();
         if page.items.is_empty() || query.offset >= page.total {
-            return Ok(());
+            return Ok(written);
         }
     }
 }

@@ -6,8 +6,8 @@ pub mod queue;
 
 pub use crate::types::NewFiring;
 pub use crate::versions::{find_version, restore_version};
-pub use events::{Event, emit};
 pub(crate) use events::new_delivery;
+pub use events::{Event, emit};
 
 use crate::{cron::Cron, document::Document, rewrite::rewrite, scene::Scene, view::iso};
 use formwork_model::{InstanceKey, Json};
@@ -52,7 +52,11 @@ pub fn resume(tx: &mut dyn DomainTx, key: &InstanceKey, object: &StoredObject) -
 }
 
 /// Moves a trigger's schedule to its next time after now.
-pub fn reschedule(tx: &mut dyn DomainTx, key: &InstanceKey, trigger: &StoredObject) -> Result<(), DomainError> {
+pub fn reschedule(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    trigger: &StoredObject,
+) -> Result<(), DomainError> {
     let Document { properties, mut system, .. } = Document::of(trigger)?;
     schedule(tx, &trigger.id, &properties, &mut system)?;
     rewrite(tx, key, trigger, |document| document.system = system).map(drop)

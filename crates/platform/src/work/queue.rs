@@ -6,7 +6,9 @@
 //! ends: if the process dies, the entry comes up again by itself.
 
 use formwork_model::{Json, ProjectId, Timestamp};
-use formwork_store_core::{DomainError, DomainTx, Link, NewObject, Reader, StoreError, StoredObject, UniqueKey};
+use formwork_store_core::{
+    DomainError, DomainTx, Link, NewObject, Reader, StoreError, StoredObject, UniqueKey,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -131,7 +133,11 @@ pub async fn earliest(
     most: usize,
 ) -> Result<Vec<(Timestamp, String)>, StoreError> {
     let linked = reader.links_to(kind.lane(), most).await?;
-    Ok(linked.iter().filter_map(|(id, ..)| parse_id(id)).map(|(due, record)| (due, record.to_owned())).collect())
+    Ok(linked
+        .iter()
+        .filter_map(|(id, ..)| parse_id(id))
+        .map(|(due, record)| (due, record.to_owned()))
+        .collect())
 }
 
 /// How many runs of a project are under a lease that has not ended.

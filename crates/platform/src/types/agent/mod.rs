@@ -71,10 +71,7 @@ static DEPENDENTS: [Dependents; 7] = [
     Dependents { type_name: "actor", fields: &["agent_id"], rule: DependentRule::Detach },
 ];
 
-static EXTRAS: [Extra; 1] = [
-    // Releases do not exist yet, so none is active.
-    Extra { name: "active_release", kind: "object", nullable: true, value: |_| Json::Null },
-];
+static EXTRAS: [Extra; 1] = [super::queued::shown!("active_release", "object")];
 
 impl PlatformType for Agent {
     fn define(&self) -> Definition {

@@ -2,8 +2,13 @@
 
 use super::super::queued::{self, Cancelling, shown};
 use crate::{
-    Act, Definition, DependentRule, Dependents, Extra, Listed, PlatformType, Refusal, RestAction, RestParent, RestRoute, document::Document,
-    rest::Filter, scene::Scene, versions::{VERSION, find_version}, work,
+    Act, Definition, DependentRule, Dependents, Extra, Listed, PlatformType, Refusal, RestAction, RestParent,
+    RestRoute,
+    document::Document,
+    rest::Filter,
+    scene::Scene,
+    versions::{VERSION, find_version},
+    work,
 };
 use formwork_model::{ImmutableRule, Json, Kind, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
@@ -36,7 +41,10 @@ static ROUTE: RestRoute = RestRoute {
         ("CancelEvalRun", "evaluations:RunEval"),
     ],
     list_filters: &["eval_id", "status"],
-    actions: &[RestAction::post("cancel", "CancelEvalRun"), RestAction::list("results", "ListEvalResults", RESULTS)],
+    actions: &[
+        RestAction::post("cancel", "CancelEvalRun"),
+        RestAction::list("results", "ListEvalResults", RESULTS),
+    ],
     ..RestRoute::USUAL
 };
 
@@ -67,10 +75,25 @@ impl PlatformType for EvalRun {
             id_prefix: "evrun",
             doc: "One run of an eval.",
             properties: vec![
-                ("eval_id", PropertySchema::new(Kind::String, "The eval to run.").required().refers_to("eval")),
-                (PINNED, optional(Kind::Integer, "The agent's version (default: the stable one, else the current).")),
-                ("baseline_run_id", optional(Kind::String, "A completed run of the same eval to compare with.")),
-                ("wait", optional(Kind::Boolean, "Whether to answer only when the run ends (at most 25 items).")),
+                (
+                    "eval_id",
+                    PropertySchema::new(Kind::String, "The eval to run.").required().refers_to("eval"),
+                ),
+                (
+                    PINNED,
+                    optional(
+                        Kind::Integer,
+                        "The agent's version (default: the stable one, else the current).",
+                    ),
+                ),
+                (
+                    "baseline_run_id",
+                    optional(Kind::String, "A completed run of the same eval to compare with."),
+                ),
+                (
+                    "wait",
+                    optional(Kind::Boolean, "Whether to answer only when the run ends (at most 25 items)."),
+                ),
             ],
             // No route changes the properties of a run, so the rule never applies.
             on_immutable: ImmutableRule::Replace,

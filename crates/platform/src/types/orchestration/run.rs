@@ -75,8 +75,11 @@ impl PlatformType for OrchestrationRun {
                 ("tool_context", object("Strings that are sent to tools, by header name.")),
                 (
                     "wait",
-                    PropertySchema::new(Kind::Boolean, "Whether to answer only when the run ends or needs input.")
-                        .nullable(),
+                    PropertySchema::new(
+                        Kind::Boolean,
+                        "Whether to answer only when the run ends or needs input.",
+                    )
+                    .nullable(),
                 ),
             ],
             // No route changes the properties of a run, so the rule never applies.

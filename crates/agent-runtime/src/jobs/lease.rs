@@ -1,0 +1,115 @@
+//! Claims on entries of the queue. All times are the store's, so the clocks of processes need not agree.
+
+use crate::{Error, Record, Result, Runtime, Tx};
+use formwork_model::{ProjectId, Timestamp};
+use formwork_platform::work::queue::{self, Entry, Kind};
+use formwork_platform::{ProjectSettings, records};
+use std::time::Duration;
+
+/// How long a claim lasts unless it is renewed: the longest that work waits after its process died.
+const LEASE: Duration = Duration::from_secs(15);
+const RENEWAL: Duration = Duration::from_secs(3);
+/// How long a run waits before it asks again for a place in its project.
+const CROWDED: Duration = Duration::from_secs(1);
+/// The code of a write whose claim has ended. It never reaches a client.
+pub(super) const LOST: &str = "LEASE_LOST";
+
+/// A time plus a duration.
+pub(super) fn after(time: Timestamp, duration: Duration) -> Timestamp {
+    Timestamp(time.0.saturating_add(i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)))
+}
+
+/// How long it is from one time to a later one; zero if that has passed.
+pub(super) fn until(now: Timestamp, time: Timestamp) -> Duration {
+    Duration::from_millis(u64::try_from(time.0.saturating_sub(now.0)).unwrap_or(0))
+}
+
+/// This process's claim on one record.
+#[derive(Clone, Debug)]
+pub(super) struct Lease {
+    pub(super) kind: Kind,
+    /// The record's id.
+    pub(super) id: String,
+    claim: String,
+}
+
+impl Lease {
+    /// Claims a record that is due. `None` if it is not, or if its project has no room for another run.
+    pub(super) async fn claim(runtime: &Runtime, id: &str) -> Result<Option<(Self, Record)>> {
+        let (id, claim) = (id.to_owned(), format!("{} {}", runtime.owner, records::new_id("claim")));
+        runtime
+            .write(move |tx| {
+                let now = tx.now()?;
+                let Some(Entry { kind, .. }) = queue::get(tx.raw, &id)?.filter(|entry| entry.due <= now)
+                else {
+                    return Ok(None);
+                };
+                let Some(record) = tx.raw.get(&id)?.and_then(Record::of) else {
+                    queue::remove(tx.raw, &id)?;
+                    return Ok(None);
+                };
+                // A child run uses the place of its parent, which waits for it.
+                let counts = kind == Kind::Run && record.system("parent_run_id").is_null();
+                if counts && is_crowded(tx, &record.project)? {
+                    queue::put(tx.raw, kind, &id, after(now, CROWDED))?;
+                    return Ok(None);
+                }
+                let (due, counts_in) = (after(now, LEASE), counts.then(|| record.project.clone()));
+                let entry = Entry { kind, record: id.clone(), due, claim: Some(claim.clone()), counts_in };
+                queue::write(tx.raw, &entry)?;
+                Ok(Some((Self { kind, id, claim }, record)))
+            })
+            .await
+    }
+
+    fn entry(&self, tx: &mut Tx<'_>) -> Result<Entry> {
+        let held = queue::get(tx.raw, &self.id)?.filter(|entry| entry.claim.as_ref() == Some(&self.claim));
+        held.ok_or_else(|| Error::new(409, LOST, "The work was cancelled or taken over"))
+    }
+
+    /// Runs a job on the record in one transaction, if the claim still holds.
+    pub(super) async fn write<T: Send + 'static>(
+        &self,
+        runtime: &Runtime,
+        job: impl FnOnce(&mut Tx<'_>, Record) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let lease = self.clone();
+        runtime
+            .write(move |tx| {
+                lease.entry(tx)?;
+                let record = tx.raw.get(&lease.id)?.and_then(Record::of);
+                job(tx, record.ok_or_else(|| Error::new(409, LOST, "The record was deleted"))?)
+            })
+            .await
+    }
+
+    /// Gives the record back, for any process to go on with at once.
+    pub(super) async fn release(&self, runtime: &Runtime) -> Result<()> {
+        let kind = self.kind;
+        self.write(runtime, move |tx, record| Ok(queue::push(tx.raw, kind, &record.id)?)).await
+    }
+
+    /// Renews the claim. Returns when it has ended, or when the store was away for so long that it may have.
+    pub(super) async fn keep(&self, runtime: &Runtime) {
+        let mut deadline = tokio::time::Instant::now() + LEASE;
+        loop {
+            tokio::time::sleep(RENEWAL).await;
+            let (asked, lease) = (tokio::time::Instant::now(), self.clone());
+            let renewal = runtime.write(move |tx| {
+                let entry = Entry { due: after(tx.now()?, LEASE), ..lease.entry(tx)? };
+                Ok(queue::write(tx.raw, &entry)?)
+            });
+            match tokio::time::timeout_at(deadline.max(asked + RENEWAL), renewal).await {
+                Ok(Ok(())) => deadline = asked + LEASE,
+                Ok(Err(error)) if error.code != LOST && asked < deadline => {}
+                _ => return,
+            }
+        }
+    }
+}
+
+fn is_crowded(tx: &mut Tx<'_>, project: &ProjectId) -> Result<bool> {
+    let settings = tx.raw.get(project.as_str())?.as_ref().map(ProjectSettings::of).transpose()?;
+    let Some(most) = settings.and_then(|settings| settings.max_concurrent_runs) else { return Ok(false) };
+    Ok(queue::running(tx.raw, project)? as u64 >= most)
+}

@@ -1,0 +1,159 @@
+//! Releases: two versions of an agent that serve side by side, and the eval that gates the promotion.
+
+use super::{schema, set};
+use crate::route::{Call, Reply, Route};
+use crate::{Error, Permit, Record, Result, Runtime, Tx};
+use formwork_http::Method;
+use formwork_model::{ActorId, Json};
+use formwork_platform::work::{find_version, restore_version};
+use formwork_store_core::{Link, ListQuery};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::sync::Arc;
+
+const ACTION: &str = "agents:SetAgentRelease";
+/// The member of an agent's system part.
+const ACTIVE: &str = "active_release";
+const PAGE: usize = 200;
+
+#[derive(Serialize, Deserialize)]
+struct Release {
+    stable_version: u64,
+    canary_version: u64,
+    canary_percent: u64,
+    promotion_gate: Option<String>,
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    let set = Route::new(
+        Method::PUT,
+        "/agents/{agent_id}/release",
+        "setAgentRelease",
+        "Serve two versions of an agent side by side",
+        set_release,
+    )
+    .body(&[
+        ("stable_version*", "integer", "The version that serves the rest."),
+        ("canary_version*", "integer", "The version on trial."),
+        ("canary_percent*", "integer", "The share that the canary serves, from 0 to 100."),
+        ("promotion_gate", "string", "An eval that the canary must pass before it is promoted."),
+    ]);
+    let promote = Route::new(
+        Method::POST,
+        "/agents/{agent_id}/release/promote",
+        "promoteAgentRelease",
+        "Make the canary version current and end the release",
+        |runtime, call| end(runtime, call, true),
+    );
+    let abort = Route::new(
+        Method::POST,
+        "/agents/{agent_id}/release/abort",
+        "abortAgentRelease",
+        "Make the stable version current and end the release",
+        |runtime, call| end(runtime, call, false),
+    );
+    let finish =
+        |route: Route| route.permission(ACTION).answers_with(200, Some(schema("Agent"))).refuses(&[409]);
+    [set, promote, abort].map(finish).into()
+}
+
+async fn permitted(runtime: &Runtime, call: &Call) -> Result<(Record, Permit, ActorId)> {
+    let caller = call.caller()?;
+    let agent = runtime.named(&caller, "agent", call.id(0)).await?;
+    let permit = runtime.authorise(&caller, ACTION, &agent).await?;
+    Ok((agent, permit, caller.actor().clone()))
+}
+
+async fn set_release(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let (agent, permit, _) = permitted(&runtime, &call).await?;
+    let number = |name: &str| call.field::<u64>(name).map(Option::unwrap_or_default);
+    let release = Release {
+        stable_version: number("stable_version")?,
+        canary_version: number("canary_version")?,
+        canary_percent: number("canary_percent")?,
+        promotion_gate: call.field("promotion_gate")?,
+    };
+    if release.canary_percent > 100 {
+        return Err(Error::invalid("`canary_percent` must be an integer from 0 to 100"));
+    }
+    if release.stable_version == release.canary_version {
+        return Err(Error::invalid("`stable_version` and `canary_version` must differ"));
+    }
+    let changed = runtime.write(move |tx| {
+        let agent = tx.get(&agent.project, "agent", &agent.id)?;
+        version(tx, &agent, release.stable_version)?;
+        version(tx, &agent, release.canary_version)?;
+        if let Some(gate) = &release.promotion_gate {
+            let eval = tx.find(&agent.project, "eval", gate)?;
+            if eval.is_none_or(|eval| eval.text("agent_id") != Some(&agent.id)) {
+                return Err(Error::invalid(format!(
+                    "`promotion_gate` '{gate}' is not an eval of this agent"
+                )));
+            }
+        }
+        tx.audit(permit)?;
+        set(tx, &agent, json!({ ACTIVE: release }))?.shown()
+    });
+    Ok(Reply::Json(200, changed.await?))
+}
+
+fn version(tx: &mut Tx<'_>, agent: &Record, number: u64) -> Result<Record> {
+    let found = find_version(tx.raw, agent, number)?.and_then(Record::of);
+    found.ok_or_else(|| Error::invalid(format!("Agent '{}' has no version {number}.", agent.id)))
+}
+
+async fn end(runtime: Arc<Runtime>, call: Call, promotes: bool) -> Result<Reply> {
+    let (agent, permit, actor) = permitted(&runtime, &call).await?;
+    let changed = runtime.write(move |tx| {
+        let agent = tx.get(&agent.project, "agent", &agent.id)?;
+        let release = Release::deserialize(agent.system(ACTIVE)).map_err(|_| {
+            let message = format!("Agent '{}' has no release. Start one with `set-agent-release`.", agent.id);
+            Error::new(409, "NO_ACTIVE_RELEASE", message)
+        })?;
+        let chosen = if promotes { release.canary_version } else { release.stable_version };
+        let gate = release.promotion_gate.as_deref().filter(|_| promotes);
+        let passed = gate.map(|gate| passed_run(tx, &agent, gate, chosen)).transpose()?;
+        let mut agent = set(tx, &agent, json!({ ACTIVE: null }))?;
+        if agent.system("version").as_u64() != Some(chosen) {
+            let chosen = version(tx, &agent, chosen)?;
+            agent.object = restore_version(tx.raw, tx.key, agent.object, &chosen, &actor)?;
+        }
+        if let Some(run) = passed {
+            let current = version(tx, &agent, agent.system("version").as_u64().unwrap_or(chosen))?;
+            set(tx, &current, json!({ "eval_run_id": run }))?;
+        }
+        tx.audit(permit)?;
+        agent.shown()
+    });
+    Ok(Reply::Json(200, changed.await?))
+}
+
+/// The newest passed run of a gate for a version of an agent.
+fn passed_run(tx: &mut Tx<'_>, agent: &Record, gate: &str, version: u64) -> Result<String> {
+    let mut query = ListQuery {
+        type_name: "eval_run".to_owned(),
+        projects: vec![agent.project.clone()],
+        linked: Some(Link { field: "eval_id".to_owned(), to: gate.to_owned() }),
+        limit: 1,
+        offset: 0,
+    };
+    let mut end = tx.raw.list(&query)?.total;
+    while end > 0 {
+        query.offset = end.saturating_sub(PAGE);
+        query.limit = end - query.offset;
+        let passes = |system: &Json| {
+            system["passed"] == true && system["agent_version"] == version && system["agent_id"] == *agent.id
+        };
+        if let Some(run) = tx.raw.list(&query)?.items.into_iter().rfind(|run| passes(&run.doc["system"])) {
+            return Ok(run.id);
+        }
+        end = query.offset;
+    }
+    let message = format!(
+        "Eval '{gate}' has no passed run of version {version}. Run `formwork start-eval-run --eval-id {gate} \
+         --agent-version {version} --wait`. Only an eval with a `pass_threshold` can pass."
+    );
+    Err(Error::new(409, "PROMOTION_GATE_UNMET", message)
+        .with("promotion_gate", gate)
+        .with("agent_version", version))
+}

@@ -1,0 +1,142 @@
+//! Who takes work from the queue: an agent process takes all that is due, and a waiting request takes its own.
+
+use super::lease::{LOST, Lease, until};
+use super::{deliveries, evals, runs, triggers};
+use crate::{Record, Result, Runtime};
+use formwork_model::Timestamp;
+use formwork_platform::work::queue::{self, Kind};
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, join_all};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Semaphore;
+
+/// How often the queue is read for work that other processes wrote.
+const POLL: Duration = Duration::from_secs(1);
+/// The shortest pause between two readings.
+const GLANCE: Duration = Duration::from_millis(20);
+/// How many records of one kind an agent process works on at once.
+const AT_ONCE: usize = 32;
+
+/// Claims and runs queued work until the process stops.
+pub(crate) async fn serve(runtime: &Runtime) {
+    let lanes = Kind::ALL.map(|kind| (kind, Arc::new(Semaphore::new(AT_ONCE))));
+    let mut was_failing = false;
+    while !runtime.stopping.is_triggered() {
+        let (mut pause, mut failure) = (POLL, None);
+        for (kind, places) in &lanes {
+            match take_due(runtime, *kind, places).await {
+                Ok(next) => pause = pause.min(next),
+                Err(error) => failure = Some(error),
+            }
+        }
+        if let Some(error) = failure.as_ref().filter(|_| !was_failing) {
+            tracing::warn!(%error, "cannot read the queue of runs and deliveries");
+        }
+        was_failing = failure.is_some();
+        let _ = tokio::time::timeout(pause.max(GLANCE), runtime.wake.notified()).await;
+    }
+}
+
+/// Starts what is due of one kind, as far as there is room. Returns how soon to look again.
+async fn take_due(runtime: &Runtime, kind: Kind, places: &Arc<Semaphore>) -> Result<Duration> {
+    let entries = queue::earliest(&*runtime.reader, kind, AT_ONCE).await?;
+    let is_all = entries.len() < AT_ONCE;
+    let mut started = false;
+    for (due, id) in entries {
+        if due > runtime.now() {
+            return Ok(until(runtime.now(), due));
+        }
+        let Ok(place) = places.clone().try_acquire_owned() else { return Ok(POLL) };
+        let Some((lease, record)) = Lease::claim(runtime, &id).await? else { continue };
+        started = true;
+        let handle = runtime.handle();
+        runtime.spawn(async move {
+            work(handle.clone(), lease, record).await;
+            drop(place);
+            handle.wake.notify_one();
+        });
+    }
+    Ok(if is_all || !started { POLL } else { Duration::ZERO })
+}
+
+/// Works on a claimed record until it rests or the claim ends. After a fault the lease runs out, and the record comes
+/// up again. The future is boxed because a run waits for the runs that it starts.
+fn work(runtime: Arc<Runtime>, lease: Lease, record: Record) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let (runtime, lease) = (&*runtime, &lease);
+        let working: BoxFuture<'_, Result<()>> = match lease.kind {
+            Kind::Schedule => Box::pin(triggers::fire_scheduled(runtime, lease)),
+            Kind::Firing => Box::pin(triggers::carry_out(runtime, lease)),
+            Kind::Run => Box::pin(runs::advance(runtime, lease, record)),
+            Kind::EvalRun => Box::pin(evals::carry_out(runtime, lease)),
+            Kind::Delivery => Box::pin(deliveries::attempt(runtime, lease, record)),
+        };
+        tokio::select! {
+            done = working => {
+                if let Some(error) = done.err().filter(|error| error.code != LOST) {
+                    tracing::warn!(record = lease.id, %error, "work was interrupted and will be taken up again");
+                }
+            }
+            () = lease.keep(runtime) => {}
+        }
+    })
+}
+
+/// A record that somebody waited for.
+pub(super) struct Attended {
+    pub(super) record: Record,
+    /// When its work goes on, if it has neither ended nor stopped for input.
+    pub(super) goes_on: Option<Timestamp>,
+}
+
+/// Waits until a record ends or needs input, and does its work unless another process does. It returns earlier if the
+/// record sleeps for longer than `patience`, or if this process stops.
+pub(super) async fn attend(runtime: &Runtime, record: &Record, patience: Duration) -> Result<Attended> {
+    let read = || runtime.get(&record.project, &record.type_name, &record.id);
+    let mut pause = GLANCE;
+    loop {
+        let Some(entry) = queue::read(&*runtime.reader, &record.id).await? else {
+            return Ok(Attended { record: read().await?, goes_on: None });
+        };
+        let wait = until(runtime.now(), entry.due);
+        let is_stopping = runtime.stopping.is_triggered();
+        if is_stopping || (entry.claim.is_none() && !wait.is_zero()) {
+            let record = read().await?;
+            if record.system("status") == "awaiting_input" {
+                return Ok(Attended { record, goes_on: None });
+            }
+            if is_stopping || wait > patience {
+                return Ok(Attended { record, goes_on: Some(entry.due) });
+            }
+        }
+        if wait.is_zero()
+            && let Some((lease, record)) = Lease::claim(runtime, &record.id).await?
+        {
+            // After a panic, which has been reported, the lease runs out like that of a dead process.
+            let _ = runtime.spawn(work(runtime.handle(), lease, record)).await;
+            pause = GLANCE;
+            continue;
+        }
+        tokio::time::sleep(pause.min(wait.max(GLANCE))).await;
+        pause = POLL.min(pause + GLANCE);
+    }
+}
+
+/// For a command that serves itself and is about to exit: if its work caused events, makes one attempt at the
+/// deliveries that are due. The rest waits for an agent process or the next such command.
+pub async fn send_due_deliveries(runtime: &Runtime) {
+    /// More than one command causes, and few enough for it to exit soon.
+    const MOST: usize = 256;
+    // Nobody else waits for the notification in such a process, so it is still there.
+    if runtime.wake.notified().now_or_never().is_none() {
+        return;
+    }
+    let Ok(entries) = queue::earliest(&*runtime.reader, Kind::Delivery, MOST).await else { return };
+    let attempts = entries.into_iter().map(|(_, id)| async move {
+        if let Ok(Some((lease, record))) = Lease::claim(runtime, &id).await {
+            work(runtime.handle(), lease, record).await;
+        }
+    });
+    join_all(attempts).await;
+}
