@@ -34,12 +34,14 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));
             let pause = usize::try_from(made).ok().and_then(|made| PAUSES.get(made));
             let next = pause.filter(|_| may_pass_later && !succeeded).map(|pause| after(now, *pause));
-            let status = match next {
-                Some(due) => queue::put(tx.raw, Kind::Delivery, &delivery.id, due).map(|()| "pending")?,
-                None => {
-                    queue::remove(tx.raw, &delivery.id)?;
-                    if succeeded { "success" } else { "failed" }
-                }
+            match next {
+                Some(due) => queue::put(tx.raw, Kind::Delivery, &delivery.id, due)?,
+                None => queue::remove(tx.raw, &delivery.id)?,
+            }
+            let status = match (succeeded, next) {
+                (true, _) => "success",
+                (false, Some(_)) => "pending",
+                (false, None) => "failed",
             };
             let outcome = json!({
                 "status": status,

@@ -2,6 +2,7 @@
 
 mod generations;
 mod guardrails;
+mod jobs;
 mod providers;
 mod tools;
 mod world;

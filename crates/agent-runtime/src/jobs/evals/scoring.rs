@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 
 /// One scorer's verdict on one answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[allow(clippy::struct_field_names, reason = "the names that results show")]
 pub(super) struct Score {
     pub(super) scorer: String,
     pub(super) score: f64,

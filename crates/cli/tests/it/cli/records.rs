@@ -7,7 +7,7 @@ use serde_json::json;
 fn firings_tags_and_labels_have_commands() {
     let home = Home::new();
     let _agent = home.agent();
-    let tool = home.json(&["create-tool", "--name", "t", "--execute", r#"{"url": "https://x.example"}"#]);
+    let empty = home.json(&["create-orchestration", "--name", "o", "--nodes", "[]", "--edges", "[]"]);
     let trigger = home.json(&[
         "create-trigger",
         "--name",
@@ -15,12 +15,12 @@ fn firings_tags_and_labels_have_commands() {
         "--type",
         "manual",
         "--target-type",
-        "tool",
+        "orchestration",
         "--target-id",
-        text(&tool, "id"),
+        text(&empty, "id"),
     ]);
     let fired = home.json(&["fire-trigger", text(&trigger, "id"), "--input", r#"{"a": 1}"#]);
-    assert_eq!((&fired["status"], &fired["input"]), (&json!("pending"), &json!({ "a": 1 })));
+    assert_eq!((&fired["status"], &fired["input"]), (&json!("succeeded"), &json!({ "a": 1 })));
     let listed = home.json(&["list-trigger-firings", "--trigger-id", text(&trigger, "id")]);
     assert_eq!(listed["data"], json!([fired]));
     let wrong = home.run(&["fire-trigger", text(&trigger, "id"), "--input", "[1]"]).exits(2);

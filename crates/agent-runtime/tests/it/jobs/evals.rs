@@ -1,0 +1,135 @@
+//! Eval runs, and the releases that they gate.
+
+use super::id_of;
+use crate::world::World;
+use formwork_model::Json;
+use formwork_scripted_provider::Reply;
+use serde_json::json;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+impl World {
+    /// An eval of an agent with one item for each question, which must all pass.
+    async fn eval(&self, agent: &str, questions: &[&str], scorers: Json) -> String {
+        let name = formwork_platform::records::new_id("n");
+        let dataset = self.create("/datasets", json!({ "name": name })).await;
+        for question in questions {
+            let item = json!({ "input": [{ "role": "user", "content": question }], "expected_output": "You said: a" });
+            self.create(&format!("/datasets/{dataset}/items"), item).await;
+        }
+        let eval = json!({ "name": name, "agent_id": agent, "dataset_id": dataset, "scorers": scorers, "pass_threshold": 1 });
+        self.create("/evals", eval).await
+    }
+
+    async fn run_eval(&self, eval: &str, body: Json) -> Json {
+        self.post(&format!("/evals/{eval}/runs"), body).await.ok()
+    }
+}
+
+#[tokio::test]
+async fn a_failed_generation_is_an_error_and_not_a_zero() {
+    let world = World::new().await;
+    world.provider.respond(|seen| match &*seen.last_user_text() {
+        "broken" => Reply::error(400, "no"),
+        text => Reply::text(format!("You said: {text}")),
+    });
+    let agent = world.agent(json!({})).await;
+    let scorers = json!([{ "type": "exact_match" }, { "type": "contains", "value": "SAID" }]);
+    let eval = world.eval(&agent, &["a", "b", "broken"], scorers).await;
+    let run = world.run_eval(&eval, json!({ "wait": true })).await;
+    let summary =
+        ["status", "passed", "item_count", "completed_count", "errored_count"].map(|name| &run[name]);
+    assert_eq!(json!(summary), json!(["completed", false, 3, 2, 1]), "{run}");
+    let scorers = json!({ "contains": { "mean": 1.0, "pass_rate": 1.0 }, "exact_match": { "mean": 0.5, "pass_rate": 0.5 } });
+    assert_eq!(
+        run["aggregate_scores"],
+        json!({ "scorers": scorers, "pass_rate": 0.5, "scored_item_count": 2 })
+    );
+    let results = world.get(&format!("/evals/{eval}/runs/{}/results", id_of(&run))).await;
+    let broken =
+        results["data"].as_array().expect("results").iter().find(|it| it["input"][0]["content"] == "broken");
+    let broken = broken.expect("a result");
+    assert!(broken["error"].as_str().is_some_and(|it| it.starts_with("AI_PROVIDER_ERROR")), "{broken}");
+    assert!(broken["generation_id"].is_string());
+
+    let again = world.run_eval(&eval, json!({ "wait": true, "baseline_run_id": run["id"] })).await;
+    assert_eq!(again["aggregate_scores"]["baseline"]["compared_item_count"], 2);
+    for wrong in [json!({ "agent_version": 9 }), json!({ "baseline_run_id": agent })] {
+        world.post(&format!("/evals/{eval}/runs"), wrong).await.refused(400, "VALIDATION_FAILED");
+    }
+    world.send("DELETE", &format!("/evals/{eval}"), Json::Null).await.ok();
+    assert_eq!(world.get("/eval-results").await["total"], 0);
+}
+
+#[tokio::test]
+async fn a_judge_and_a_tool_score() {
+    let world = World::new().await;
+    world.provider.script([Reply::text("fine"), Reply::text(r#"{"score": 0.8, "reasoning": "close"}"#)]);
+    world.provider.serve("/score", |seen| {
+        Reply::json(200, &json!({ "score": 0.25, "passed": seen.body["output"] == "fine" }))
+    });
+    let provider = world.ai_provider().await;
+    let scorers = json!([
+        { "type": "llm_judge", "prompt": "Is {{output}} good?", "pass_threshold": 0.7, "ai_provider_id": provider },
+        { "type": "tool", "name": "own", "tool_id": world.tool_at("/score").await },
+    ]);
+    let eval = world.eval(&world.agent(json!({ "ai_provider_id": provider })).await, &["a"], scorers).await;
+    world.run_eval(&eval, json!({ "wait": true })).await;
+    let expected = json!([
+        { "scorer": "llm_judge", "score": 0.8, "passed": true, "reasoning": "close" },
+        { "scorer": "own", "score": 0.25, "passed": true },
+    ]);
+    let result = &world.get("/eval-results").await["data"][0];
+    assert_eq!(result["scores"], expected, "{result}");
+    assert_eq!(world.provider.model_calls()[1].last_user_text(), "Is fine good?");
+}
+
+#[tokio::test]
+async fn a_run_that_is_taken_over_keeps_its_results() {
+    let world = World::new().await;
+    let is_first = AtomicBool::new(true);
+    world.provider.respond(move |seen| {
+        let hangs = seen.last_user_text() == "slow" && is_first.swap(false, Ordering::SeqCst);
+        Reply::text("x").after(Duration::from_secs(if hangs { 600 } else { 0 }))
+    });
+    let scorers = json!([{ "type": "contains", "value": "x" }]);
+    let eval = world.eval(&world.agent(json!({})).await, &["quick", "slow"], scorers).await;
+    world.take_up_work();
+    let run = world.run_eval(&eval, json!({})).await;
+    let path = format!("/evals/{eval}/runs/{}", id_of(&run));
+    world.until(&path, |run| run["completed_count"] == 1 && world.provider.model_calls().len() == 2).await;
+    world.make_due(id_of(&run)).await;
+    let ended = world.until(&path, |run| run["status"] == "completed").await;
+    assert_eq!((&ended["completed_count"], world.provider.model_calls().len()), (&json!(2), 3));
+}
+
+#[tokio::test]
+async fn ending_a_release_makes_one_version_current() {
+    let world = World::new().await;
+    let agent = world.agent(json!({ "instructions": "one" })).await;
+    world.send("PATCH", &format!("/agents/{agent}"), json!({ "instructions": "two" })).await.ok();
+    let path = format!("/agents/{agent}/release");
+    world.post(&format!("{path}/abort"), Json::Null).await.refused(409, "NO_ACTIVE_RELEASE");
+    let release = json!({ "stable_version": 1, "canary_version": 2, "canary_percent": 10 });
+    let foreign = world.eval(&world.agent(json!({})).await, &["a"], json!([{ "type": "exact_match" }])).await;
+    for (name, wrong) in
+        [("canary_version", json!(3)), ("canary_percent", json!(101)), ("promotion_gate", json!(foreign))]
+    {
+        let mut release = release.clone();
+        release[name] = wrong;
+        world.send("PUT", &path, release).await.refused(400, "VALIDATION_FAILED");
+    }
+    world
+        .keyed(&["agents:UpdateAgent"])
+        .await
+        .0
+        .send("PUT", &path, release.clone())
+        .await
+        .refused(403, "FORBIDDEN");
+    assert_eq!(world.send("PUT", &path, release).await.ok()["active_release"]["canary_percent"], 10);
+    let aborted = world.post(&format!("{path}/abort"), Json::Null).await.ok();
+    assert_eq!(
+        json!([aborted["instructions"], aborted["version"], aborted["active_release"]]),
+        json!(["one", 3, null])
+    );
+}

@@ -1,0 +1,111 @@
+//! Deliveries: what is sent, how often, and to whom.
+
+use super::{hmac_hex, id_of};
+use crate::world::World;
+use formwork_model::Json;
+use formwork_scripted_provider::{Provider, Reply};
+use serde_json::json;
+
+impl World {
+    /// Runs an orchestration that emits `shop.sold`.
+    async fn sell(&self, n: u64) -> Json {
+        let node = json!({ "id": "e", "type": "emit_event", "event_type": "shop.sold", "input_mapping": { "n": n } });
+        self.start_run(&self.pipeline(json!([node])).await, Json::Null, true).await
+    }
+
+    /// The newest delivery of a webhook, once it is no longer pending.
+    async fn settled_delivery(&self, webhook: &Json) -> Json {
+        let path = format!("/webhook-deliveries?webhook_id={}", id_of(webhook));
+        self.until(&path, |page| page["data"][0]["status"] != "pending").await["data"][0].clone()
+    }
+}
+
+#[tokio::test]
+async fn a_delivery_is_stored_with_its_cause_and_signed_both_ways() {
+    let world = World::new().await;
+    let webhook = world.webhook_at("/hook", &["shop.*"]).await;
+    let run = world.sell(1).await;
+    let stored = world.get("/webhook-deliveries").await;
+    assert_eq!((&stored["total"], &stored["data"][0]["status"]), (&json!(1), &json!("pending")));
+
+    world.take_up_work();
+    let delivery = world.settled_delivery(&webhook).await;
+    assert_eq!(
+        (&delivery["status"], &delivery["status_code"], &delivery["attempts"]),
+        (&json!("success"), &json!(200), &json!(1))
+    );
+    let (seen, secret) =
+        (&world.provider.requests_to("/hook")[0], webhook["secret"].as_str().expect("a secret"));
+    assert_eq!(seen.body, delivery["payload"]);
+    assert_eq!((&seen.body["resource_id"], &seen.body["data"]), (&run["id"], &json!({ "n": 1 })));
+    assert_eq!(
+        (seen.header("x-soat-event"), seen.header("x-soat-delivery")),
+        ("shop.sold", id_of(&delivery))
+    );
+    assert_eq!(seen.header("x-soat-signature"), format!("sha256={}", hmac_hex(secret, &seen.text)));
+    let (time, digest) = seen.header("x-soat-signature-v2")[2..].split_once(",v1=").expect("two parts");
+    assert_eq!(digest, hmac_hex(secret, &format!("{time}.{}", seen.text)));
+}
+
+#[tokio::test]
+async fn three_attempts_then_a_redelivery_and_no_redirect_is_followed() {
+    let world = World::new().await;
+    world.provider.serve("/hook", |_| Reply::raw(302, "moved").header("location", "/elsewhere"));
+    let webhook = world.webhook_at("/hook", &["shop.sold"]).await;
+    world.take_up_work();
+    world.sell(1).await;
+    let failed = world.settled_delivery(&webhook).await;
+    assert_eq!(
+        (&failed["status"], &failed["attempts"], &failed["response_body"]),
+        (&json!("failed"), &json!(3), &json!("moved"))
+    );
+    assert_eq!(world.provider.requests().len(), 3);
+
+    world.provider.serve("/hook", |_| Reply::raw(204, ""));
+    let again = world.post(&format!("/webhook-deliveries/{}/redeliver", id_of(&failed)), Json::Null).await;
+    assert_eq!((again.status, &again.body["payload"]), (202, &failed["payload"]));
+    let delivered = world.settled_delivery(&webhook).await;
+    assert_eq!((&delivered["id"], &delivered["status"]), (&again.body["id"], &json!("success")));
+}
+
+#[tokio::test]
+async fn an_address_that_is_not_allowed_gets_nothing() {
+    let (world, other) = (World::new().await, Provider::start());
+    let webhook = json!({ "name": "w", "url": other.origin(), "events": ["shop.sold"] });
+    let webhook = world.post("/webhooks", webhook).await.ok();
+    world.take_up_work();
+    world.sell(1).await;
+    let delivery = world.settled_delivery(&webhook).await;
+    assert!(
+        delivery["response_body"].as_str().is_some_and(|it| it.starts_with("TOOL_EGRESS_BLOCKED")),
+        "{delivery}"
+    );
+    assert!(other.requests().is_empty());
+}
+
+#[tokio::test]
+async fn patterns_activity_and_a_policy_decide_who_is_told_and_the_newest_is_listed_first() {
+    let world = World::new().await;
+    let all = world.webhook_at("/all", &["*"]).await;
+    world.webhook_at("/other", &["shops.*"]).await;
+    let only_agents =
+        json!({ "statement": [{ "effect": "Allow", "action": ["*"], "resource": ["srn:*:agent:*"] }] });
+    let policy = world.create("/policies", json!({ "name": "p", "document": only_agents })).await;
+    for change in [json!({ "active": false }), json!({ "policy_id": policy })] {
+        let webhook = world.webhook_at("/silent", &["*"]).await;
+        world.send("PUT", &format!("/webhooks/{}", id_of(&webhook)), change).await.ok();
+    }
+    world.sell(1).await;
+    for (query, expected) in [
+        ("limit=2", &["orchestration_runs.succeeded", "shop.sold"][..]),
+        ("limit=2&offset=2", &["orchestration_runs.started"]),
+        ("offset=3", &[]),
+    ] {
+        let page = world.get(&format!("/webhook-deliveries?{query}")).await;
+        let events: Vec<&Json> =
+            page["data"].as_array().expect("a page").iter().map(|it| &it["event_type"]).collect();
+        assert_eq!(json!([events, page["total"]]), json!([expected, 3]), "{query}");
+    }
+    world.send("DELETE", &format!("/webhooks/{}", id_of(&all)), Json::Null).await.ok();
+    assert_eq!(world.get("/webhook-deliveries").await["total"], 0);
+}
