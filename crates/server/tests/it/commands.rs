@@ -52,6 +52,20 @@ async fn an_operation_on_formae_is_asked_for_as_what_it_is_on() {
     }
 }
 
+#[tokio::test]
+async fn only_somebody_who_may_apply_has_a_terraform_state_read() {
+    let world = World::new().await;
+    let project = world.default_project().await;
+    let body =
+        json!({ "project_id": project, "stack": "site", "targets": [], "resources": [], "outputs": {} });
+    for (name, action, is_refused) in
+        [("ada", "stacks:ListStacks", true), ("eve", "stacks:ApplyStack", false)]
+    {
+        let answer = person(&world, name, &[action]).await.post("/extract/terraform", body.clone()).await;
+        assert_eq!(answer.status == 403, is_refused, "{name}: {}", answer.text);
+    }
+}
+
 async fn person(world: &World, name: &str, actions: &[&str]) -> World {
     world.person(name, &[allow(actions, &["*"])]).await.world
 }

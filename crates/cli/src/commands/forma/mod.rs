@@ -10,6 +10,7 @@ mod template;
 mod template_plan;
 #[cfg(feature = "terraform")]
 mod terraform;
+mod unfinished_import;
 mod validate;
 mod work;
 
@@ -245,6 +246,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         formwork_api::FormaMode::Patch => "patch",
     };
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
+    unfinished_import::reject(file)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
     let Evaluated { mut forma, drawn } = evaluated(file, given, "apply", mode)?;
     forma.selection = formwork_forma::Selection {

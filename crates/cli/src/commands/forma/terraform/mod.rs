@@ -12,7 +12,7 @@ mod source;
 mod targets;
 
 use super::work::{Route, Work, is_attended};
-use super::{Evaluated, asked, evaluated, extract, in_project, request, word};
+use super::{Evaluated, asked, evaluated, extract, in_project, request, unfinished_import, word};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
 use crate::commands::project_id::Source;
 use crate::commands::{CommandError, pkl, project};
@@ -89,13 +89,12 @@ impl Import<'_> {
             .await;
         if self.arguments.simulate || !matches!(adopted, Ok(Exit::Done)) {
             note(&format!(
-                "The import is not complete. To complete it, run `{} {VERB}` again. Until then do not apply {}: \
-                 that would create the objects a second time.",
-                args::program(),
-                self.main.display()
+                "The import is not complete. To complete it, run `{} {VERB}` again.",
+                args::program()
             ));
             return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
         }
+        unfinished_import::end(&self.main)?;
         let (count, total) = (forma.selection.adopt.len(), self.input.total);
         note(&format!(
             "\nAdopted {count} of {} into the stack `{}`. Planning {}:",
@@ -140,6 +139,7 @@ impl Import<'_> {
             return Err(CommandError::Nothing(message.to_owned()));
         }
         project::provide(&arguments.out, &written.packages).await?;
+        unfinished_import::begin(&self.main)?;
         let text = written.files.first().map(|file| file.text.as_bytes()).unwrap_or_default();
         pkl::replace(&self.main, text)
             .map_err(|source| CommandError::Write { path: self.main.clone(), source })?;

@@ -17,9 +17,13 @@ struct Applied {
 
 impl Applied {
     fn new() -> Option<Self> {
+        Self::of(include_str!("main.tf"))
+    }
+
+    fn of(configuration: &str) -> Option<Self> {
         let applied = Self { terraform: or_skip(Terraform::locate())?, home: Home::new() };
         fs::create_dir_all(applied.home.path().join("tf/notes")).expect("created");
-        applied.home.write("tf/main.tf", include_str!("main.tf"));
+        applied.home.write("tf/main.tf", configuration);
         applied.home.write("tf/notes/main.tf", include_str!("notes/main.tf"));
         applied.tofu("init");
         applied.tofu("apply -auto-approve");
@@ -47,6 +51,19 @@ impl Applied {
         let named =
             |it: &Value| ["action", "logical_id"].map(|key| it[key].as_str().expect("text")).join(" ");
         changes.filter(|it| it["action"] != "no-op").map(named).collect()
+    }
+
+    fn assert_stores_no_secret(&self) {
+        let store =
+            fs::read_dir(self.home.data()).expect("it exists").map(|entry| entry.expect("an entry").path());
+        for file in store.filter(|path| path.is_file()) {
+            assert_eq!(
+                canary::found(&SECRETS, &fs::read(&file).expect("read")),
+                [""; 0],
+                "{}",
+                file.display()
+            );
+        }
     }
 
     fn adopted(&self) -> usize {
@@ -86,11 +103,7 @@ fn a_state_becomes_a_project_that_plans_only_its_tainted_object_and_destroys_eve
     assert_eq!(applied.changes(), [""; 0]);
 
     assert_eq!(canary::found(&SECRETS, [first.shown(), moved.shown(), code].concat().as_bytes()), [""; 0]);
-    let store =
-        fs::read_dir(applied.home.data()).expect("it exists").map(|entry| entry.expect("an entry").path());
-    for file in store.filter(|path| path.is_file()) {
-        assert_eq!(canary::found(&SECRETS, &fs::read(&file).expect("read")), [""; 0], "{}", file.display());
-    }
+    applied.assert_stores_no_secret();
 
     applied.run("destroy site/main.pkl --yes").ok();
     assert_eq!(fs::read_dir(applied.home.path().join("tf/out")).expect("it exists").count(), 0);
@@ -105,6 +118,8 @@ fn a_simulated_import_can_be_edited_and_finished_but_never_writes() {
 
     let simulated = applied.run(&format!("{IMPORT} --simulate --exclude module.notes")).ok();
     assert!(simulated.stderr.contains("`local_file.token`: it no longer exists"), "{}", simulated.shown());
+    let early = applied.run("apply site --yes").exits(2);
+    assert!(early.stderr.contains("would create its objects a second time"), "{}", early.shown());
     assert_eq!(applied.adopted(), 0);
 
     let code = applied.read("site/main.pkl").replace("out/password.txt", "out/p.txt");
@@ -121,6 +136,24 @@ fn a_simulated_import_can_be_edited_and_finished_but_never_writes() {
     assert_eq!(applied.adopted(), 6);
     assert!(!applied.home.path().join("tf/out/p.txt").exists());
     assert_eq!(applied.changes(), ["replace local_sensitive_file.password"]);
+}
+
+#[test]
+fn a_secret_that_the_provider_repeats_in_another_attribute_stays_secret() {
+    let configuration = format!(
+        r#"terraform {{
+          required_providers {{
+            random = {{ source = "registry.terraform.io/hashicorp/random" }}
+          }}
+        }}
+        resource "random_shuffle" "order" {{ input = [sensitive("{}")] }}
+        "#,
+        SECRETS[1]
+    );
+    let Some(applied) = Applied::of(&configuration) else { return };
+    let shown = [applied.run(IMPORT).ok().shown(), applied.read("site/main.pkl")].concat();
+    assert_eq!((applied.adopted(), canary::found(&SECRETS, shown.as_bytes()).len()), (1, 0), "{shown}");
+    applied.assert_stores_no_secret();
 }
 
 #[test]

@@ -1,0 +1,50 @@
+//! The marker of a forma that declares existing objects which are not adopted yet. Applying such a forma would create
+//! them a second time.
+
+use crate::args;
+use crate::commands::CommandError;
+use std::path::{Path, PathBuf};
+
+/// The marker's path: the forma's, with `.importing` appended.
+fn marker(forma: &Path) -> PathBuf {
+    let mut name = forma.as_os_str().to_owned();
+    name.push(".importing");
+    name.into()
+}
+
+/// Marks a forma, which need not exist yet.
+#[cfg(feature = "terraform")]
+pub(super) fn begin(forma: &Path) -> Result<(), CommandError> {
+    let path = marker(forma);
+    let text =
+        "The import of this forma is not complete. While this file exists, the forma cannot be applied.\n";
+    crate::commands::pkl::replace(&path, text.as_bytes())
+        .map_err(|source| CommandError::Write { path, source })
+}
+
+/// Removes the marker, if there is one.
+#[cfg(feature = "terraform")]
+pub(super) fn end(forma: &Path) -> Result<(), CommandError> {
+    let path = marker(forma);
+    match std::fs::remove_file(&path) {
+        Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
+            Err(CommandError::Write { path, source })
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Rejects a forma that has the marker.
+pub(super) fn reject(forma: &Path) -> Result<(), CommandError> {
+    let marker = marker(forma);
+    if !marker.exists() {
+        return Ok(());
+    }
+    Err(CommandError::Argument(format!(
+        "the import of `{}` is not complete, so applying it would create its objects a second time. Run `{} import \
+         terraform` again, or delete `{}` to create new objects",
+        forma.display(),
+        args::program(),
+        marker.display()
+    )))
+}
