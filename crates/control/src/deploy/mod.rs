@@ -8,6 +8,7 @@
 //! | plan, with the opinions of providers | `consult.rs` |
 //! | complete the planner's output, check the approved hash | `prepared.rs` |
 //! | find resources that would be lost with their container | `containment.rs` |
+//! | find targets that now lead somewhere else | `redirection.rs` |
 //! | list the changes, with drift and plugin reviews | `changes.rs`, `drift.rs`, `review.rs` |
 //! | authorise every step | `authorise.rs` |
 //! | start the operation | `start.rs` |
@@ -30,6 +31,7 @@ pub(crate) mod import_calls;
 mod observe;
 mod prepared;
 mod provider_checks;
+pub(crate) mod redirection;
 pub(crate) mod relocation;
 mod review;
 pub(crate) mod scopes;

@@ -6,6 +6,7 @@ use super::origin::Origin;
 use super::plan::{PreparedForma, stack_labels};
 use super::start::{StartForma, labels_of};
 use crate::access::stacks::{APPLY, stack_request};
+use crate::deploy::redirection::OnRedirection;
 use crate::deploy::retry_if_outdated;
 use crate::{Control, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_forma_model::Forma;
@@ -93,6 +94,9 @@ impl Control {
         let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
         let planned = self.shown(p, &project, &prepared, drift).await?;
+        if request.origin.on_redirection() == OnRedirection::Warn {
+            self.deployer.accept_redirection(&prepared).await?;
+        }
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
         self.start_forma(p, work, decisions).await

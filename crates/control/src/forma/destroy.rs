@@ -222,6 +222,7 @@ impl Control {
             DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
         };
         let mut prepared = self.teardown(&project, &all, &doomed).await?;
+        warnings.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
         prepared.warnings.extend(warnings);
         if !settings.is_empty() {
             super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);

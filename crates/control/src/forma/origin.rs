@@ -5,6 +5,7 @@
 use super::cascade::CascadedChange;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
+use crate::deploy::redirection::OnRedirection;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path, Plan, WireCode};
@@ -49,6 +50,11 @@ impl Origin {
     /// The id of the project, if it has one.
     pub(super) fn project(&self) -> Option<&str> {
         self.project.as_deref()
+    }
+
+    /// What it does about a target that now leads somewhere else.
+    pub(super) fn on_redirection(&self) -> OnRedirection {
+        if self.take_over { OnRedirection::Warn } else { OnRedirection::Reject }
     }
 
     /// Whether it is a project with an id that does not take anything over.

@@ -255,6 +255,7 @@ impl Control {
         kept.extend(self.emptied_stacks(request, &stacks, &planning.plan).await?);
         let mut prepared = self.deployer.prepare(planning, rows, observed).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
+        kept.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
         let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
         let foreign = self.check_reached_stacks(request, &prepared.plan, &cascaded).await?;

@@ -257,3 +257,26 @@ fn the_same_name_in_two_clusters_is_two_objects() {
     project.apply().ok();
     assert_eq!(both(), [Value::Null, json!("two")]);
 }
+
+#[test]
+fn a_switched_context_does_not_reach_another_clusters_object() {
+    let (Some(project), Some(other)) = (Project::new(34), formwork_rig::Cluster::shared(30)) else { return };
+    let namespace = &project.namespace;
+    other.kubectl(&["create", "namespace", namespace]).unwrap();
+    other
+        .kubectl(&["create", "configmap", "a", "--namespace", namespace, "--from-literal=v=theirs"])
+        .unwrap();
+    let theirs = || other.get(namespace, "configmap/a").unwrap()["data"]["v"].clone();
+    project.declare(&config_map("a", r#"data { ["v"] = "ours" }"#));
+    project.apply().ok();
+
+    std::fs::copy(other.kubeconfig(), project.home.path().join("kubeconfig")).unwrap();
+    for line in ["destroy --yes", "apply --yes --force"] {
+        assert_shows(&project.run(line).exits(1), &["`cluster` now leads to another cluster", "--take-over"]);
+        assert_eq!(theirs(), "theirs");
+    }
+    project.run("apply --yes --force --take-over").ok();
+    assert_eq!(theirs(), "ours");
+    project.run("destroy --yes").ok();
+    assert_eq!(theirs(), Value::Null);
+}
