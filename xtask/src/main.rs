@@ -9,6 +9,7 @@
 //! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator;
+//! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
 //! - `cargo xtask webapp [--migrate] [--bin DIRECTORY]` runs the life cycle of `examples/aws-webapp` against the emulator,
 //!   or its migration from OpenTofu;
@@ -96,6 +97,7 @@ fn main() -> ExitCode {
         ["kubernetes-table"] => kubernetes_table::run(),
         ["quick", rest @ ..] => quick::run(rest),
         ["bench"] => bench::run(false),
+        ["bench", "files", rest @ ..] => bench::files::run(rest),
         ["bench", "--write"] => bench::run(true),
         ["bench", "pkl"] => bench::pkl::run(false),
         ["bench", "pkl", "--write"] => bench::pkl::run(true),

@@ -2,6 +2,7 @@
 //! release builds, the median of several runs. Measured, never asserted.
 
 mod every_type;
+pub(crate) mod files;
 mod forma;
 pub(crate) mod kubernetes;
 pub(crate) mod pkl;

@@ -44,17 +44,17 @@ resource "local_file" "f" {
 
 /// The times of one piece of work in two ways.
 #[derive(Default)]
-struct Pair([Vec<Duration>; 2]);
+pub(super) struct Pair([Vec<Duration>; 2]);
 
 impl Pair {
-    fn run(&mut self, commands: [Command; 2]) -> Result<(), TaskError> {
+    pub(super) fn run(&mut self, commands: [Command; 2]) -> Result<(), TaskError> {
         for (times, mut command) in self.0.iter_mut().zip(commands) {
             times.push(expect(0, &mut command)?.took);
         }
         Ok(())
     }
 
-    fn medians(self) -> [Duration; 2] {
+    pub(super) fn medians(self) -> [Duration; 2] {
         self.0.map(|mut times| {
             times.sort_unstable();
             times[times.len() / 2]
@@ -72,26 +72,40 @@ impl Pair {
     }
 }
 
-/// Measures and prints the figures; `--write` puts them into the document.
-pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
-    let (mut bin, mut count, mut write) = (None, 1000, false);
-    while !arguments.is_empty() {
-        arguments = match arguments {
-            ["--bin", directory, rest @ ..] => {
-                bin = Some(*directory);
-                rest
-            }
-            ["--files", number, rest @ ..] => {
-                count = number.parse().ok().filter(|count| *count > 0).ok_or(TaskError::Usage)?;
-                rest
-            }
-            ["--write", rest @ ..] => {
-                write = true;
-                rest
-            }
-            _ => return Err(TaskError::Usage),
-        };
+/// `[--bin DIRECTORY] [--files N] [--write]`.
+pub(super) struct Options<'a> {
+    pub(super) bin: Option<&'a str>,
+    pub(super) count: usize,
+    pub(super) write: bool,
+}
+
+impl<'a> Options<'a> {
+    pub(super) fn parse(mut arguments: &[&'a str]) -> Result<Self, TaskError> {
+        let (mut bin, mut count, mut write) = (None, 1000, false);
+        while !arguments.is_empty() {
+            arguments = match arguments {
+                ["--bin", directory, rest @ ..] => {
+                    bin = Some(*directory);
+                    rest
+                }
+                ["--files", number, rest @ ..] => {
+                    count = number.parse().ok().filter(|count| *count > 0).ok_or(TaskError::Usage)?;
+                    rest
+                }
+                ["--write", rest @ ..] => {
+                    write = true;
+                    rest
+                }
+                _ => return Err(TaskError::Usage),
+            };
+        }
+        Ok(Self { bin, count, write })
     }
+}
+
+/// Measures and prints the figures; `--write` puts them into the document.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let Options { bin, count, write } = Options::parse(arguments)?;
     let binary = binary(bin, "dist")?;
     // Each tool has an account of its own, since the application's names are fixed.
     let (ours, theirs) = (World::new(&binary)?, World::new(&binary)?);
