@@ -45,15 +45,19 @@ fn passages(text: &str) -> Vec<Range<usize>> {
 /// Masks the quoted text in a range. The text keeps its length in bytes, so source locations stay valid.
 pub fn blank(text: &mut String, range: Range<usize>) {
     let Some(inside) = text.get(range.clone()) else { return };
+    // In raw, multi-line and interpolated strings a quote need not end the string, so all between the outer quotes is masked.
+    let has_inner_quotes = ["#\"", FENCE, "\\("].iter().any(|mark| inside.contains(mark));
+    let outer = inside.find('"').zip(inside.rfind('"')).filter(|_| has_inner_quotes);
     let mut quoted = false;
     let mut escaped = false;
     let blanked: String = inside
-        .chars()
-        .flat_map(|letter| {
+        .char_indices()
+        .flat_map(|(at, letter)| {
             let is_quote = letter == '"' && !escaped;
             escaped = letter == '\\' && !escaped;
             quoted ^= is_quote;
-            let keeps = is_quote || !quoted || letter.is_whitespace();
+            let is_between = outer.is_some_and(|(first, last)| first < at && at < last);
+            let keeps = is_quote || !(quoted || is_between) || letter.is_whitespace();
             let (shown, times) = if keeps { (letter, 1) } else { ('*', letter.len_utf8()) };
             std::iter::repeat_n(shown, times)
         })
@@ -79,6 +83,18 @@ mod tests {
         let text = "x = new SecretValue { text = \"ä\\\"b\" }";
         assert_eq!(drawn(text), "x = new SecretValue { text = \"*****\" }");
         assert_eq!(drawn("a = \"b\"\n"), "a = \"b\"\n");
+    }
+
+    #[test]
+    fn quotes_inside_a_string_do_not_end_its_mask() {
+        for literal in [
+            r##"#"{"password":"hunter2"}"#"##,
+            "\"\"\"\n{\"password\": \"hunter2\"}\n\"\"\"",
+            r#""a\(decode("hunter2"))""#,
+        ] {
+            let shown = drawn(&format!("a = formae.value({literal}).opaque\n"));
+            assert!(!shown.contains("hunter2") && shown.contains("formae.value("), "{shown}");
+        }
     }
 
     #[test]
