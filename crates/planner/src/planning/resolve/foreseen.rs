@@ -42,6 +42,7 @@ impl Resolver<'_, '_> {
             return Foreseen::Known(match descend(View::of(values), path.segments()) {
                 Some(View::Json(value)) => select(value.clone(), json),
                 Some(View::Digest(digest)) => Known::Secret(self.part(digest, reference)),
+                None if self.is_inside_stored_secret(node, values, &path) => return Foreseen::Unchanged,
                 _ => Known::Not,
             });
         }
@@ -57,6 +58,15 @@ impl Resolver<'_, '_> {
         Foreseen::Known(
             after.and_then(|after| rest.get(after)).map_or(Known::Not, |it| select(it.clone(), json)),
         )
+    }
+
+    /// Whether a path leads into a secret of a data source, such as a sensitive map, whose values are as they are stored.
+    fn is_inside_stored_secret(&self, node: u32, values: &Stored, path: &Path) -> bool {
+        let segments = path.segments();
+        let is_secret =
+            |end: usize| matches!(descend(View::of(values), &segments[..end]), Some(View::Digest(_)));
+        (1..segments.len()).any(is_secret)
+            && self.world.object_of(node).is_some_and(|(object, _)| object.native_id == data_id(values))
     }
 
     /// Null, if that is why the answer of a resource to which nothing happens lacks a value.
