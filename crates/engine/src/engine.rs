@@ -172,18 +172,20 @@ impl Engine {
         self.observer().ask(request).await
     }
 
-    /// Looks for the rows' objects at an endpoint, whichever target they are on.
+    /// Looks for the rows' objects at an endpoint, whichever target they are on. The private bytes that the reads give are
+    /// left in `fresh`.
     pub async fn observe_at(
         &self,
         mut request: ObserveRequest,
         endpoint: &Endpoint,
+        fresh: Option<Arc<crate::FreshPrivate>>,
     ) -> BTreeMap<RowId, Observation> {
         let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
         for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
             object.target = target.clone();
         }
         request.targets = vec![endpoint.row.clone()];
-        self.observer().observe(request, &endpoint.secrets).await
+        Observer { fresh, ..self.observer() }.observe(request, &endpoint.secrets).await
     }
 
     /// The scope of a target; empty if its plugin cannot tell or is not installed.

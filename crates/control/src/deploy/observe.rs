@@ -1,9 +1,13 @@
 //! Finds rows, and reads the live state of their objects from providers.
 
 use super::Deployer;
+use super::endpoints::{Endpoints, NewEndpoint};
+use super::relocation::Relocations;
 use crate::{ControlError, Principal};
 use formwork_engine::{FreshPrivate, ObserveRequest, Share};
-use formwork_model::{Catalog as _, NativeId, Observation, ProjectId, Row, RowId, TARGET_TYPE, TypeName};
+use formwork_model::{
+    Catalog as _, Desired, NativeId, Observation, ProjectId, Row, RowId, TARGET_TYPE, TypeName,
+};
 use formwork_store_core::OwnedObject;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -68,6 +72,49 @@ impl Deployer {
             return Ok(slot.look(self.engine.observe_into(request, fresh)).await);
         }
         Ok(self.engine.observe(request).await)
+    }
+
+    /// [`observe_into`](Self::observe_into) for a plan that may reconfigure targets in place. Types whose providers have a say
+    /// are read with the declared configuration, as they are planned with it: the stored credentials may be revoked.
+    ///
+    /// # Errors
+    /// `RATE_LIMITED`.
+    pub(crate) async fn observe_as_declared(
+        &self,
+        p: &Principal,
+        (desired, relocations): (&Desired, &Relocations),
+        (mut live, all): (Vec<Row>, &[Row]),
+        fresh: &Arc<FreshPrivate>,
+    ) -> Result<BTreeMap<RowId, Observation>, ControlError> {
+        let (project, moves) = (&desired.project, &relocations.moves);
+        let endpoints =
+            Endpoints { desired, rows: all, moves, key: &self.key, conventions: self.conventions };
+        let has_a_say = |row: &Row| {
+            let abilities = self.catalog.get(&row.type_name).map(|rules| rules.abilities());
+            abilities.is_some_and(|it| it.plans || it.dry_runs)
+        };
+        let mut seen = BTreeMap::new();
+        let declared =
+            desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
+        for (stack, target) in declared.filter(|(_, it)| it.type_name.as_str() == TARGET_TYPE) {
+            let name = target.label.as_str();
+            let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
+            let (true, NewEndpoint::Declared(endpoint)) = (is_in_place, endpoints.after_plan(stack, name))
+            else {
+                continue;
+            };
+            let is_there = |row: &mut Row| {
+                row.current.is_some() && row.target().is_some_and(|it| it.as_str() == name) && has_a_say(row)
+            };
+            let rows: Vec<Row> = live.extract_if(.., is_there).collect();
+            if !rows.is_empty() {
+                let request = self.observing(p, project, rows, &[], Share::Whole);
+                let reading = self.engine.observe_at(request, &endpoint, Some(Arc::clone(fresh)));
+                seen.extend(self.handler_limits.enter(&p.owner)?.look(reading).await);
+            }
+        }
+        seen.extend(self.observe_into(p, project, (live, all), Share::Whole, fresh).await?);
+        Ok(seen)
     }
 
     /// The request to look at rows whose targets are among `all`.

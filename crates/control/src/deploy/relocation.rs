@@ -365,7 +365,7 @@ impl Check<'_> {
     async fn read(&self, endpoint: &Endpoint, rows: &[&Row]) -> Observations {
         let rows = rows.iter().map(|row| (*row).clone()).collect();
         let request = self.deployer.observing(self.principal, self.project, rows, &[], Share::Whole);
-        self.deployer.engine.observe_at(request, endpoint).await
+        self.deployer.engine.observe_at(request, endpoint, None).await
     }
 
     fn error(

@@ -13,7 +13,6 @@ use crate::deploy::{Consultation, PreparedPlan};
 use crate::{
     ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
-use formwork_engine::Share;
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
     Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Observation,
@@ -342,8 +341,10 @@ impl Control {
         };
         let to_see = rows.iter().filter(to_see).cloned().collect();
         let fresh = &input.consultation.fresh;
-        let seen =
-            self.deployer.observe_into(p, &desired.project, (to_see, &rows), Share::Whole, fresh).await?;
+        let seen = self
+            .deployer
+            .observe_as_declared(p, (desired, &input.relocations), (to_see, &rows), fresh)
+            .await?;
         input.observed.extend(seen);
         (input.rows, input.known) = (rows, known);
         Ok(())

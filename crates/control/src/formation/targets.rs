@@ -4,7 +4,6 @@ use super::plan::{FormationPlanInput, ObservePolicy};
 use crate::deploy::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
 use crate::{Control, ControlError, access};
-use formwork_engine::Share;
 use formwork_formation::Template;
 use formwork_model::{Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, Row, RowId};
 use formwork_planner::{KnownStacks, MoveFacts};
@@ -54,7 +53,7 @@ impl Control {
         let unseen = rows.iter().filter(|row| !observed.contains_key(&row.id)).cloned().collect();
         let fresh = &consultation.fresh;
         observed.extend(
-            self.deployer.observe_into(p, plan_input.project, (unseen, rows), Share::Whole, fresh).await?,
+            self.deployer.observe_as_declared(p, (desired, &relocations), (unseen, rows), fresh).await?,
         );
         Ok((relocations.facts, observed))
     }
