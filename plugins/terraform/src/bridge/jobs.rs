@@ -8,7 +8,7 @@ use crate::object::{ImportKey, Object};
 use crate::options::duration;
 use crate::provider::pool::lock;
 use crate::receipts::{Found, Outcome, Receipt, Receipts, Start};
-use formwork_model::{ClientToken, Json, OperationErrorCode as Code, Secret, TypeName};
+use formwork_model::{ClientToken, Json, OperationErrorCode as Code, OperationId, Secret, TypeName};
 use formwork_plugin::{CallContext, Operation, OperationStatus, ProgressResult, StatusRequest};
 use std::collections::HashMap;
 use std::io;
@@ -51,6 +51,7 @@ enum Progress {
 /// One change, as its task sees it.
 pub(super) struct Job {
     pub(super) token: ClientToken,
+    pub(super) operation: Option<OperationId>,
     bridge: Bridge,
     receipts: Arc<Receipts>,
     receipt: Arc<Receipt>,
@@ -225,7 +226,7 @@ impl Bridge {
                 Err(error) => return unsent(unwritable(&receipts, &error).to_string()),
             }
         };
-        let mut progress = self.spawn(token, receipts, receipt, change);
+        let mut progress = self.spawn((token, context.operation.clone()), receipts, receipt, change);
         // A change that still waits for its turn gets no request id: after a crash it is then sent again, and not polled.
         let _ =
             timeout_at(latest, progress.wait_for(|progress| !matches!(progress, Progress::Waiting))).await;
@@ -234,13 +235,14 @@ impl Bridge {
 
     fn spawn(
         &self,
-        token: ClientToken,
+        (token, operation): (ClientToken, Option<OperationId>),
         receipts: Arc<Receipts>,
         receipt: Receipt,
         change: Change,
     ) -> watch::Receiver<Progress> {
         let job = Job {
             token,
+            operation,
             bridge: self.clone(),
             receipts,
             receipt: Arc::new(receipt),

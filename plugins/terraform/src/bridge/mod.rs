@@ -9,6 +9,7 @@ mod opinion;
 mod plugin;
 mod reading;
 mod recent_plans;
+mod twins;
 
 use crate::calls::{Session, Target};
 use crate::failure::Failure;
@@ -43,6 +44,7 @@ struct Shared {
     jobs: jobs::Jobs,
     listings: listing::Listings,
     recent_plans: recent_plans::RecentPlans,
+    twins: twins::Twins,
 }
 
 impl Bridge {
@@ -58,6 +60,7 @@ impl Bridge {
             jobs: jobs::Jobs::default(),
             listings: listing::Listings::default(),
             recent_plans: recent_plans::RecentPlans::default(),
+            twins: twins::Twins::default(),
             options,
         })))
     }

@@ -108,6 +108,11 @@ forma {
     life.apply("2 to replace");
     assert_eq!((words(), life.read("key.txt")), (3, Some(password)));
 
+    // The provider's create overwrites the file, which the delete must then leave alone.
+    life.edit(r#"label = "notes""#, r#"label = "renamed""#);
+    life.apply("1 to delete");
+    assert_eq!(life.read("notes.txt").as_deref(), Some("notes"));
+
     std::fs::remove_file(life.0.directory().join("notes.txt")).expect("the file");
     life.run(0, "drift --absorb --yes");
     life.apply("");
@@ -171,6 +176,15 @@ forma {
     server.execute("postgres", "ALTER ROLE bridged_owner CONNECTION LIMIT 9");
     assert!(life.absorb().contains("connectionLimit = 9"));
     assert_eq!(roles("rolconnlimit"), "9");
+
+    // The stored credentials no longer work, so the objects are read with the declared ones.
+    server.execute("postgres", "CREATE ROLE rotated SUPERUSER LOGIN");
+    life.edit(r#"username = "postgres""#, r#"username = "rotated""#);
+    life.apply("1 to update");
+    server.execute("postgres", "DROP ROLE rotated");
+    life.edit(r#"username = "rotated""#, r#"username = "postgres""#);
+    let said = life.apply("1 to update");
+    assert!(!said.contains("could not be read"), "{said}");
     life.destroy();
     assert_eq!([roles("rolname"), databases()], ["", ""]);
 }
@@ -224,6 +238,40 @@ forma {
     assert!(life.absorb().contains(r#"["colour"] = "green""#));
     life.destroy();
     assert_eq!(maps(), "");
+}
+
+#[test]
+fn an_entry_of_a_data_sources_secret_map_plans_nothing_until_it_changes() {
+    let forma = r#"
+import "@tfkubernetes/config/map_v1.pkl"
+import "@tfkubernetes/data_source/secret_v1.pkl"
+import "@tfkubernetes/tfkubernetes.pkl"
+
+local source = new secret_v1.SecretV1 { label = "source"; metadata { name = "source" } }
+
+forma {
+  new formae.Stack { label = "s" }
+  new formae.Target { label = "cluster"; config = new tfkubernetes.Config { configPath = "KUBECONFIG" } }
+  source
+  new map_v1.MapV1 { label = "copy"; metadata { name = "copy" }; data { ["word"] = source.res.data.at("word") } }
+}
+"#;
+    let Some(cluster) = Cluster::shared(34) else { return };
+    let forma = forma.replace("KUBECONFIG", &cluster.kubeconfig().to_string_lossy());
+    let Some(life) = Life::with(&["kubernetes"], &forma) else { return };
+    let copy = || cluster.get("default", "configmap/copy").expect("the copy")["data"]["word"].clone();
+    cluster
+        .kubectl(&["create", "secret", "generic", "source", "--from-literal=word=first-word"])
+        .expect("a secret");
+    life.apply("to create");
+    assert_eq!(copy(), "first-word");
+    cluster
+        .kubectl(&["patch", "secret", "source", "-p", r#"{"stringData":{"word":"other-word"}}"#])
+        .expect("a patch");
+    life.apply("to update");
+    assert_eq!(copy(), "other-word");
+    life.destroy();
+    cluster.kubectl(&["delete", "secret", "source"]).expect("deleted");
 }
 
 #[test]
