@@ -128,10 +128,19 @@ impl Projection {
         let selectors: Vec<_> = nodes.keys().filter_map(|key| Some((key, Selector::parse(key)?))).collect();
         let prior = guide.prior.map(items).unwrap_or_default();
         let mut shown = Vec::new();
+        let is_left = |index: usize| {
+            let finds = |it: &Selector| it.position(prior) == Some(index) && it.position(live).is_some();
+            selectors.iter().any(|(_, it)| finds(it))
+        };
         for item in live {
             // What admission added has no manager.
             let Some((key, selector)) = selectors.iter().find(|(_, it)| it.selects(item)) else { continue };
-            let position = selector.position(prior);
+            let mut position = selector.position(prior);
+            // An item in the place of a missing one is that item with an edited key, such as a port's number.
+            let is_foreign = position.is_none() && !guide.child(key, None).is_wanted();
+            if is_foreign && matches!(selector, Selector::Keys(_)) {
+                position = Some(shown.len()).filter(|index| *index < prior.len() && !is_left(*index));
+            }
             let mut child = guide.child(key, position.map(|index| &prior[index]));
             if !child.is_wanted() {
                 continue;

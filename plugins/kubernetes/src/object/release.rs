@@ -5,7 +5,7 @@
 //! changes the object in one step.
 
 use super::fields::{MANAGER, Selector, entries, is_leaf, is_ours, merge};
-use super::items;
+use super::{is_secret, items};
 use formwork_model::Json;
 use serde_json::{Map, json};
 
@@ -17,6 +17,12 @@ const SHARED: [&str; 6] =
 pub(crate) fn released(live: &Json, prior: &Json, desired: &Json) -> Option<Vec<Json>> {
     let mut prior = prior.clone();
     let mut taken = json!({});
+    // Prior properties lack a Secret's keys. Those that we applied last are in our own entry.
+    if is_secret(live) && prior.is_object() {
+        let ours = entries(live).iter().filter(|entry| is_ours(entry));
+        let keys = ours.filter_map(|entry| entry["fieldsV1"]["f:data"].as_object()).flat_map(Map::keys);
+        prior["data"] = keys.filter_map(|key| Some((key.strip_prefix("f:")?, ""))).collect();
+    }
     // The server rejects another strategy while the default one's parameters are there, and nobody owns those.
     for field in ["strategy", "updateStrategy"] {
         let (wanted, parameters) = (&desired["spec"][field], &live["spec"][field]["rollingUpdate"]);

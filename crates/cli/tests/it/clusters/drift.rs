@@ -10,6 +10,8 @@ super::on_each_version!(
     string_data_stays_secret_and_loses_removed_keys,
     an_autoscaler_keeps_an_undeclared_count,
     what_a_webhook_adds_is_no_drift,
+    an_adopted_secret_loses_a_removed_key,
+    an_item_whose_key_was_edited_is_reverted_or_absorbed,
 );
 
 fn the_servers_spelling_of_a_quantity_is_no_change(project: &Project) {
@@ -57,6 +59,45 @@ fn string_data_stays_secret_and_loses_removed_keys(project: &Project) {
         assert!(!shown.contains(text), "{shown}");
         assert!(!is_stored(&project.home.data(), text));
     }
+}
+
+fn an_adopted_secret_loses_a_removed_key(project: &Project) {
+    project.kubectl("create secret generic a --from-literal=keep=one --from-literal=old=two");
+    for members in [r#"["keep"] = "one"; ["old"] = "two""#, r#"["keep"] = "one""#] {
+        project.declare(&format!(
+            r#"new Secret.Secret {{
+              label = "a"; formwork {{ importId = "NS/a" }}; metadata {{ name = "a"; namespace = "NS" }}; stringData {{ {members} }}
+            }}"#
+        ));
+        project.apply().ok();
+    }
+    assert_eq!(project.get("secret/a")["data"], json!({"keep": "b25l"}));
+}
+
+fn an_item_whose_key_was_edited_is_reverted_or_absorbed(project: &Project) {
+    let members = r#"image = "web:1"; ports { new { name = "http"; containerPort = 80 } }"#;
+    project.declare(&deployment("", "replicas = 0", members));
+    project.apply().ok();
+    let edit = |path: &str, value: &str| {
+        let path = format!("/spec/template/spec/containers/0/{path}");
+        project.kubectl(&format!(
+            r#"patch deployment/web --type=json -p [{{"op":"replace","path":"{path}","value":{value}}}]"#
+        ));
+    };
+    let containers = || project.get("deployment/web")["spec"]["template"]["spec"]["containers"].clone();
+    let declared = containers();
+    for (path, value) in [("ports/0/containerPort", "81"), ("name", "\"other\"")] {
+        edit(path, value);
+        project.run("apply --yes --force").ok();
+        assert_eq!(containers(), declared);
+    }
+    edit("ports/0/containerPort", "81");
+    // The report names the part that differs, since the whole `spec` would be cut before it.
+    assert_shows(&project.run("drift s"), &["81"]);
+    project.run("drift --absorb --yes").ok();
+    project.apply().ok();
+    project.assert_plans_nothing();
+    assert_eq!(container(&project.get("deployment/web"))["ports"][0]["containerPort"], 81);
 }
 
 fn an_autoscaler_keeps_an_undeclared_count(project: &Project) {
