@@ -71,7 +71,17 @@ impl<'a> Fragments<'a> {
         classes.extend(named.flat_map(|id| self.index.concrete(id)));
         let known =
             |class: &Class<'_>| class.shape.members.iter().filter(|it| value.get(&it.key).is_some()).count();
-        classes.sort_by_key(|class| std::cmp::Reverse(known(class)));
+        // Classes of one type, such as those of two custom kinds, may differ only a level further down.
+        let known_below = |class: &Class<'_>| -> usize {
+            let below = |member: &MemberShape| {
+                let named = member.takes.alternatives.iter().filter_map(|it| it.class.as_deref());
+                let has = |it: &&MemberShape| value[&member.key].get(&it.key).is_some();
+                let classes = named.flat_map(|id| self.index.concrete(id));
+                classes.map(|class| class.shape.members.iter().filter(has).count()).max().unwrap_or(0)
+            };
+            class.shape.members.iter().map(below).sum()
+        };
+        classes.sort_by_cached_key(|class| std::cmp::Reverse((known(class), known_below(class))));
         let mut members = classes.iter().flat_map(|class| &class.shape.members);
         match members.find(|member| matches!(segment, Segment::Key(key) if **key == *member.key)) {
             Some(member) => Slot::Property(member),
