@@ -126,10 +126,29 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
             let [was, is] = both.map(in_full);
             let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
         } else {
-            let [was, is] = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
-            let _ = writeln!(text, "      {}  {was} → {is}{place}", padded(&name, width));
+            for (name, [was, is]) in differences(name.to_string(), both) {
+                let _ = writeln!(text, "      {}  {was} → {is}{place}", padded(&name, width));
+            }
         }
     }
+}
+
+/// Two values on one line each. If they are cut before they differ, their differing parts instead.
+fn differences(name: String, both: [Option<&Value>; 2]) -> Vec<(String, [String; 2])> {
+    let lines = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
+    let parts: Vec<(String, [Option<&Value>; 2])> = match both {
+        _ if lines[0] != lines[1] || both[0] == both[1] => return vec![(name, lines)],
+        [Some(Value::Object(was)), Some(Value::Object(is))] => {
+            let keys = was.keys().chain(is.keys().filter(|key| !was.contains_key(*key)));
+            keys.map(|key| (key.clone(), [was.get(key), is.get(key)])).collect()
+        }
+        [Some(Value::Array(was)), Some(Value::Array(is))] => {
+            (0..was.len().max(is.len())).map(|at| (at.to_string(), [was.get(at), is.get(at)])).collect()
+        }
+        _ => return vec![(name, lines)],
+    };
+    let differing = parts.into_iter().filter(|(_, [was, is])| was != is);
+    differing.flat_map(|(key, both)| differences(format!("{name}/{}", clean(&key)), both)).collect()
 }
 
 /// A value as lines to compare: those of a text that has several, otherwise JSON with its keys in order.
