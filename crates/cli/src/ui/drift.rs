@@ -126,7 +126,7 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
             let [was, is] = both.map(in_full);
             let _ = write!(text, "      {name}{place}\n{}", hunks([&was, &is], 3, "        ", style));
         } else {
-            for (name, [was, is]) in differences(name.to_string(), both) {
+            for (name, [was, is]) in differences(name, both) {
                 let _ = writeln!(text, "      {}  {was} → {is}{place}", padded(&name, width));
             }
         }

@@ -96,7 +96,9 @@ impl Deployer {
         let mut seen = BTreeMap::new();
         let declared =
             desired.stacks.iter().flat_map(|stack| stack.resources.iter().map(|it| (&stack.id, it)));
-        for (stack, target) in declared.filter(|(_, it)| it.type_name.as_str() == TARGET_TYPE) {
+        // Collected, since closures that live across an await make the future lose `Send`.
+        let targets: Vec<_> = declared.filter(|(_, it)| it.type_name.as_str() == TARGET_TYPE).collect();
+        for (stack, target) in targets {
             let name = target.label.as_str();
             let is_in_place = relocations.may_connect && target.handling.fixed.is_empty();
             let (true, NewEndpoint::Declared(endpoint)) = (is_in_place, endpoints.after_plan(stack, name))
