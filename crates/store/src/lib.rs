@@ -3,6 +3,7 @@
 //! Both get their rules from `formwork-store-core`, which this crate re-exports, and pass its contract suite. Code
 //! that only uses a [`Store`] depends on that crate instead, and so does not build the database drivers.
 
+mod generation;
 mod postgres;
 mod sql;
 mod sqlite;
@@ -10,6 +11,7 @@ mod sqlite;
 pub mod testing;
 
 pub use formwork_store_core::*;
+pub use generation::Incomplete;
 pub use postgres::{Postgres, PostgresOptions, PostgresStore};
-pub use sql::SqlStore;
+pub use sql::{SqlStore, admin};
 pub use sqlite::{Sqlite, SqliteOptions, SqliteStore};

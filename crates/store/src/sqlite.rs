@@ -3,6 +3,7 @@
 //! Write-ahead log with `synchronous=FULL`: a commit is one fsync, and readers never wait for the
 //! writer. Several processes may use one file; their writers take turns.
 
+use crate::generation::{self, Checkpoints, Incomplete};
 use crate::sql::{Connection, Control, Dialect, Param, SqlRow, SqlStore, SqlTx, migrate};
 use crate::{Clock, StoreError, SystemClock};
 use formwork_model::Timestamp;
@@ -49,7 +50,8 @@ impl fmt::Debug for SqliteOptions {
     }
 }
 
-const DIALECT: Dialect = Dialect { text: "TEXT", clustered: " WITHOUT ROWID", serial: "INTEGER PRIMARY KEY" };
+pub(crate) const DIALECT: Dialect =
+    Dialect { text: "TEXT", clustered: " WITHOUT ROWID", serial: "INTEGER PRIMARY KEY" };
 
 /// How many prepared statements a connection keeps: more than there are in this crate.
 const STATEMENTS: usize = 128;
@@ -73,6 +75,35 @@ impl SqliteStore {
             .collect::<Stored<_>>()?;
         Self::over(writer, readers)
     }
+
+    /// Checks, before a store is opened in this process, that its file is not a partial or an outdated copy.
+    /// `was_used` says that something else, such as a key file, shows that the store was opened before.
+    ///
+    /// # Errors
+    /// [`Incomplete`].
+    pub fn check_files(path: &Path, was_used: bool) -> Result<(), Incomplete> {
+        generation::check(path, was_used)
+    }
+
+    /// Rewrites the file without its free space, and so without the remains of deleted records. Other writers wait
+    /// meanwhile, so no server should be using the store.
+    ///
+    /// # Errors
+    /// [`StoreError::Fault`]; the store is unchanged then.
+    pub fn vacuum(path: &Path) -> Result<(), StoreError> {
+        let writer = SqliteConnection::open(path, Role::Writer, &SqliteOptions::default())?;
+        let statements = "VACUUM; PRAGMA wal_checkpoint(TRUNCATE)";
+        writer.connection.execute_batch(statements).map_err(|error| fault("compacting its file", error))
+    }
+}
+
+/// One connection to a store in whichever format it has.
+pub(crate) fn connect_one(path: &Path, writes: bool) -> Stored<Box<dyn Connection>> {
+    if writes {
+        restrict(path).map_err(|error| fault("opening the store", error))?;
+    }
+    let role = if writes { Role::Writer } else { Role::Reader };
+    Ok(Box::new(SqliteConnection::open(path, role, &SqliteOptions::default())?))
 }
 
 /// Makes the file, so that nobody but its owner can ever read it. SQLite gives the log and its
@@ -106,6 +137,16 @@ struct SqliteConnection {
     role: Role,
     clock: Arc<dyn Clock>,
     spoiled: bool,
+    /// A writer's.
+    checkpoints: Option<Checkpoints>,
+}
+
+impl Drop for SqliteConnection {
+    fn drop(&mut self) {
+        if let Some(checkpoints) = &self.checkpoints {
+            checkpoints.close(&self.connection);
+        }
+    }
 }
 
 /// Why a statement was not run.
@@ -137,10 +178,12 @@ impl SqliteConnection {
                 }
                 Role::Reader => connection.pragma_update(None, "query_only", true)?,
             }
-            Ok(connection)
+            let checkpoints = (role == Role::Writer).then(|| Checkpoints::take_over(&connection, path));
+            Ok((connection, checkpoints.transpose()?))
         };
-        let connection = connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
-        Ok(Self { connection, role, clock: options.clock.clone(), spoiled: false })
+        let (connection, checkpoints) =
+            connect().map_err(|error: rusqlite::Error| fault("opening the store", error))?;
+        Ok(Self { connection, role, clock: options.clock.clone(), spoiled: false, checkpoints })
     }
 
     /// Whether this is more than an empty file.
@@ -242,6 +285,9 @@ impl Connection for SqliteConnection {
             .prepare_cached(statement)
             .and_then(|mut statement| statement.raw_execute())
             .map_err(|error| fault(doing, error))?;
+        if let (Control::Commit, Some(checkpoints)) = (control, &mut self.checkpoints) {
+            checkpoints.after_commit(&self.connection);
+        }
         Ok(())
     }
 

@@ -8,7 +8,7 @@ mod connection;
 mod session;
 
 use crate::StoreError;
-use crate::sql::{Connection as _, Control, Dialect, SqlStore, SqlTx as _, migrate};
+use crate::sql::{Connection, Control, Dialect, SqlStore, SqlTx as _, migrate};
 use connection::{PostgresConnection, Role};
 use formwork_libpq::{Settings, Surroundings};
 use formwork_store_core::backend::Stored;
@@ -37,7 +37,8 @@ impl Default for PostgresOptions {
     }
 }
 
-const DIALECT: Dialect = Dialect { text: "TEXT COLLATE \"C\"", clustered: "", serial: "BIGINT PRIMARY KEY" };
+pub(crate) const DIALECT: Dialect =
+    Dialect { text: "TEXT COLLATE \"C\"", clustered: "", serial: "BIGINT PRIMARY KEY" };
 
 /// Whether the role may use the schema, if there is one, and whether it may create one.
 const PRIVILEGES: &str = "SELECT (SELECT pg_catalog.has_schema_privilege(oid, 'USAGE')::int::bigint \
@@ -71,8 +72,7 @@ impl PostgresStore {
     /// [`StoreError::Newer`] for the store of a newer version, which is left as it is;
     /// [`StoreError::Fault`].
     pub async fn open(url: &str, options: &PostgresOptions) -> Result<Self, StoreError> {
-        let settings = Settings::resolve(url, &Surroundings::of_process());
-        let settings = Arc::new(settings.map_err(|error| fault("reading the connection settings", error))?);
+        let settings = settings_of(url)?;
         let readers = options.readers.max(1);
         let (answer, answered) = oneshot::channel();
         // The client blocks, and must neither be made nor dropped where an async runtime runs.
@@ -82,6 +82,23 @@ impl PostgresStore {
             .map_err(|error| fault("starting a thread", error))?;
         answered.await.map_err(|error| fault("opening the store", error))?
     }
+}
+
+fn settings_of(url: &str) -> Stored<Arc<Settings>> {
+    let settings = Settings::resolve(url, &Surroundings::of_process());
+    settings.map(Arc::new).map_err(|error| fault("reading the connection settings", error))
+}
+
+/// One connection to a store in whichever format it has. It must be made and dropped outside an async runtime.
+pub(crate) fn connect_one(url: &str, writes: bool) -> Stored<Box<dyn Connection>> {
+    let role = if writes { Role::Writer } else { Role::Reader };
+    let mut connection = PostgresConnection::open(&settings_of(url)?, role)?;
+    if writes {
+        connection.control(Control::Begin)?;
+        ensure_schema(&mut connection)?;
+        connection.control(Control::Commit)?;
+    }
+    Ok(Box::new(connection))
 }
 
 fn connect(settings: &Arc<Settings>, readers: usize) -> Stored<PostgresStore> {

@@ -1,13 +1,15 @@
 //! The ledger's rows in SQL.
 
-use super::{SqlRow, SqlTables, decode, encode, params, unseal};
+use super::blobs::{Sharing, is_packed};
+use super::{SqlRow, SqlTables, decode, params, unseal};
 use crate::{OwnedObject, Referrer};
 use formwork_model::{OperationId, Row, RowId, Sealed, SlotId, StackId};
 use formwork_store_core::backend::{RowHead, RowTables, Standing, Stored, is_going};
 use std::thread;
 
-pub(super) fn row(found: &dyn SqlRow) -> Stored<Row> {
-    decode("row", found.text(0)?, found.text(1)?)
+/// A row's id and stored text.
+fn stored(found: &dyn SqlRow) -> Stored<(String, String)> {
+    Ok((found.text(0)?.to_owned(), found.text(1)?.to_owned()))
 }
 
 /// From how many rows on it pays to have a second thread read half of them.
@@ -51,6 +53,7 @@ fn head(found: &dyn SqlRow) -> Stored<RowHead> {
 impl SqlTables<'_> {
     fn put_row(&mut self, sql: &str, row: &Row) -> Stored<()> {
         let id = row.id.as_str();
+        let body = self.pack("row", id, row, Sharing::Known)?;
         self.execute(
             sql,
             params![
@@ -61,7 +64,7 @@ impl SqlTables<'_> {
                 row.is_live(),
                 is_going(row),
                 !row.references.is_empty(),
-                &encode("row", id, row)?,
+                &body,
                 id,
             ],
         )?;
@@ -71,15 +74,19 @@ impl SqlTables<'_> {
 
 impl RowTables for SqlTables<'_> {
     fn row(&mut self, id: &RowId) -> Stored<Option<Row>> {
-        self.one("SELECT id, body FROM rows WHERE id = $1", params![id.as_str()], row)
+        let found = self.one("SELECT id, body FROM rows WHERE id = $1", params![id.as_str()], stored)?;
+        found.map(|(id, body)| self.unpack("row", &id, &body)).transpose()
     }
 
     fn rows(&mut self, stack: &StackId) -> Stored<Vec<Row>> {
         let texts = self.all(
             "SELECT id, body FROM rows WHERE stack = $1 ORDER BY position, id",
             params![stack.as_str()],
-            |found| Ok((found.text(0)?.to_owned(), found.text(1)?.to_owned())),
+            stored,
         )?;
+        if texts.iter().any(|(_, body)| is_packed(body)) {
+            return texts.into_iter().map(|(id, body)| self.unpack("row", &id, &body)).collect();
+        }
         decode_rows(&texts)
     }
 
@@ -112,6 +119,7 @@ impl RowTables for SqlTables<'_> {
             // SQLite writes an index again whose columns are named here, whatever their values are.
             Standing::Kept => {
                 let id = row.id.as_str();
+                let body = self.pack("row", id, row, Sharing::Known)?;
                 self.execute(
                     "UPDATE rows SET label = $1, revision = $2, live = $3, going = $4, refers = $5, \
                      body = $6 WHERE id = $7",
@@ -121,7 +129,7 @@ impl RowTables for SqlTables<'_> {
                         row.is_live(),
                         is_going(row),
                         !row.references.is_empty(),
-                        &encode("row", id, row)?,
+                        &body,
                         id,
                     ],
                 )?;
@@ -241,6 +249,7 @@ impl RowTables for SqlTables<'_> {
 mod tests {
     use super::*;
     use crate::StoreError;
+    use crate::sql::encode;
 
     #[test]
     fn many_rows_keep_their_order_and_the_first_damaged_one_is_named() {

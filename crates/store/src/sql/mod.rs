@@ -4,9 +4,13 @@
 //! The SQL here is what both understand. Parameters are `$1`, `$2`, … and stand in that order: to
 //! SQLite such a parameter is a name, numbered by its first appearance.
 
+pub mod admin;
+mod blobs;
+mod history;
 mod ledger;
 mod operations;
 mod records;
+mod relative;
 mod schema;
 mod store;
 mod worker;

@@ -9,6 +9,9 @@ use formwork_model::{
 use formwork_store_core::backend::{Holder, Lease, LeaseTables, OperationTables, Stored};
 use std::sync::Arc;
 
+/// The most bytes of a string that the outline of a plan keeps.
+const LONGEST_IN_OUTLINE: usize = 64 << 10;
+
 fn lease(row: &dyn SqlRow) -> Stored<Lease> {
     let holder = match row.maybe_text(2)? {
         None => None,
@@ -124,11 +127,7 @@ impl OperationTables for SqlTables<'_> {
             )?;
         }
         self.list_operation(record)?;
-        self.execute(
-            "INSERT INTO plans (operation, body) VALUES ($1, $2)",
-            params![id, &encode("plan", id, plan)?],
-        )?;
-        Ok(())
+        self.insert_plan(id, plan)
     }
 
     fn close_operation(&mut self, record: &OperationRecord) -> Stored<()> {
@@ -190,10 +189,11 @@ impl OperationTables for SqlTables<'_> {
     }
 
     fn plan(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
-        let id = operation.as_str();
-        self.one("SELECT body FROM plans WHERE operation = $1", params![id], |row| {
-            decode("plan", id, row.text(0)?).map(Arc::new)
-        })
+        Ok(self.read_plan(operation.as_str(), usize::MAX)?.map(Arc::new))
+    }
+
+    fn plan_outline(&mut self, operation: &OperationId) -> Stored<Option<Arc<Plan>>> {
+        Ok(self.read_plan(operation.as_str(), LONGEST_IN_OUTLINE)?.map(Arc::new))
     }
 
     fn saved_plan(&mut self, hash: &PlanHash) -> Stored<Option<SavedPlan>> {
@@ -257,19 +257,15 @@ impl OperationTables for SqlTables<'_> {
     }
 
     fn append_entry(&mut self, entry: &JournalEntry) -> Stored<()> {
-        let id = entry.operation.as_str();
-        self.execute(
-            "INSERT INTO journal (operation, sequence, body) VALUES ($1, $2, $3)",
-            params![id, entry.sequence, &encode("journal of", id, entry)?],
-        )?;
-        Ok(())
+        self.insert_entries(std::slice::from_ref(entry))
+    }
+
+    fn append_entries(&mut self, entries: &[JournalEntry]) -> Stored<()> {
+        self.insert_entries(entries)
     }
 
     fn journal(&mut self, operation: &OperationId) -> Stored<Vec<JournalEntry>> {
-        let id = operation.as_str();
-        self.all("SELECT body FROM journal WHERE operation = $1 ORDER BY sequence", params![id], |row| {
-            decode("journal of", id, row.text(0)?)
-        })
+        self.read_journal(operation.as_str())
     }
 
     fn slots(&mut self, operation: &OperationId) -> Stored<Vec<(SlotId, Sealed)>> {

@@ -1,8 +1,10 @@
 //! Objects, events and audit in SQL.
 
+use super::blobs::is_packed;
+use super::history::numbered;
 use super::{Param, SqlRow, SqlTables, decode, encode, params};
 use crate::{AuditRecord, Link, ListQuery, Page, StoredObject, UniqueKey};
-use formwork_model::{ClientToken, Event, Json, OperationId, ProjectId};
+use formwork_model::{ClientToken, Event, JournalEntry, Json, OperationId, ProjectId};
 use formwork_store_core::backend::{DUMPED, ObjectTables, RecordTables, Stored};
 
 /// A project as a column; what is global has none.
@@ -208,38 +210,15 @@ impl SqlTables<'_> {
 
 impl RecordTables for SqlTables<'_> {
     fn append_event(&mut self, event: &Event) -> Stored<u64> {
-        let id = event.operation.as_str();
-        // The number is a column; in the body it is always 0.
-        let body = match event.sequence {
-            0 => encode("event of", id, event)?,
-            _ => encode("event of", id, &Event { sequence: 0, ..event.clone() })?,
-        };
-        // Writers take turns, so a number is visible only when all lower ones are: a cursor that
-        // passed it has missed nothing. And none is given out while this job runs but by it.
-        let before = match self.last_event {
-            Some(last) => last,
-            None => self.newest_event()?,
-        };
-        let sequence = before + 1;
-        self.execute(
-            "INSERT INTO events (operation, body, sequence) VALUES ($1, $2, $3)",
-            params![id, &body, sequence],
-        )?;
-        self.last_event = Some(sequence);
-        Ok(sequence)
+        self.insert_events(std::slice::from_ref(event))
+    }
+
+    fn append_events(&mut self, events: &[Event]) -> Stored<()> {
+        self.insert_events(events).map(drop)
     }
 
     fn events(&mut self, operation: &OperationId, after: u64, limit: usize) -> Stored<Vec<Event>> {
-        let id = operation.as_str();
-        self.all(
-            "SELECT sequence, body FROM events WHERE operation = $1 AND sequence > $2 \
-             ORDER BY sequence LIMIT $3",
-            params![id, after, limit],
-            |row| {
-                let event: Event = decode("event of", id, row.text(1)?)?;
-                Ok(Event { sequence: row.number(0)?, ..event })
-            },
-        )
+        self.read_events(operation, after, limit)
     }
 
     fn append_audit(&mut self, record: &AuditRecord) -> Stored<()> {
@@ -288,11 +267,31 @@ impl RecordTables for SqlTables<'_> {
 
     fn dump(&mut self, each: &mut dyn FnMut(&str, &[&str])) -> Stored<()> {
         for (table, (columns, sql)) in DUMPED.into_iter().zip(DUMP) {
-            self.tx.query(sql, &[], &mut |row| {
-                let fields: Vec<_> = (0..columns).map(|column| row.text(column)).collect::<Stored<_>>()?;
-                each(table, &fields);
-                Ok(())
+            let records = self.all(sql, &[], |row| {
+                (0..columns).map(|column| row.text(column).map(str::to_owned)).collect::<Stored<Vec<_>>>()
             })?;
+            for record in &records {
+                let fields: Vec<_> = record.iter().map(String::as_str).collect();
+                // The digest does not depend on how records are packed.
+                match (table, fields.as_slice()) {
+                    ("row", [body]) if is_packed(body) => each(table, &[&self.expand(table, "", body)?]),
+                    ("plan", [id, body]) if is_packed(body) => {
+                        each(table, &[id, &self.expand(table, id, body)?]);
+                    }
+                    ("journal", [body]) if is_packed(body) => {
+                        for entry in self.unpack_run::<JournalEntry>(table, "", body)? {
+                            each(table, &[&encode(table, "", &entry)?]);
+                        }
+                    }
+                    ("event", [last, body]) if is_packed(body) => {
+                        let run = self.unpack_run::<Event>(table, last, body)?;
+                        for (sequence, event) in numbered(run, last.parse().unwrap_or_default()) {
+                            each(table, &[&sequence.to_string(), &encode(table, last, &event)?]);
+                        }
+                    }
+                    _ => each(table, &fields),
+                }
+            }
         }
         Ok(())
     }

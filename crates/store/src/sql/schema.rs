@@ -1,7 +1,8 @@
 //! The tables in SQL and their versions.
 
-use super::{SqlTables, SqlTx, params};
+use super::{SqlTables, SqlTx, decode, params};
 use crate::StoreError;
+use formwork_model::Row;
 use formwork_store_core::backend::{RowTables as _, Stored, objects_of};
 
 /// Where the databases spell the same thing differently.
@@ -16,10 +17,10 @@ pub(crate) struct Dialect {
 }
 
 /// The statements that lead from each format to the next. One that was released never changes.
-const MIGRATIONS: [&[&str]; 4] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4];
+const MIGRATIONS: [&[&str]; 5] = [FORMAT_1, FORMAT_2, FORMAT_3, FORMAT_4, FORMAT_5];
 
 /// The newest format this program knows.
-pub(crate) const KNOWN_FORMAT: u32 = 4;
+pub(crate) const KNOWN_FORMAT: u32 = 5;
 
 const META: &str = "CREATE TABLE IF NOT EXISTS meta (key {text} PRIMARY KEY, value {text} NOT NULL)";
 
@@ -84,6 +85,16 @@ const FORMAT_3: &[&str] =
 /// that `control` adds when it first reaches the target.
 const FORMAT_4: &[&str] = &[];
 
+/// Text that records share. Records from before stay as they are.
+const FORMAT_5: &[&str] =
+    &["CREATE TABLE blobs (id {serial}, hash {text} NOT NULL UNIQUE, body {text} NOT NULL)"];
+
+/// The statements that make the empty tables of a format.
+pub(super) fn creation(format: u32, dialect: Dialect) -> impl Iterator<Item = String> {
+    let migrations = MIGRATIONS.into_iter().take(format as usize).flatten();
+    std::iter::once(&META).chain(migrations).map(move |statement| spelled(statement, dialect))
+}
+
 /// How many records are read at a time.
 const BATCH: usize = 500;
 
@@ -122,7 +133,10 @@ fn index_objects(tx: &mut dyn SqlTx) -> Stored<()> {
         let rows = tables.all(
             "SELECT id, body FROM rows WHERE id > $1 ORDER BY id LIMIT $2",
             params![&last, BATCH],
-            |found| Ok((found.text(0)?.to_owned(), super::ledger::row(found))),
+            |found| {
+                let id = found.text(0)?;
+                Ok((id.to_owned(), found.text(1).and_then(|body| decode::<Row>("row", id, body))))
+            },
         )?;
         let Some((end, _)) = rows.last() else { return Ok(()) };
         last.clone_from(end);
@@ -147,7 +161,7 @@ fn list_operations(tx: &mut dyn SqlTx) -> Stored<()> {
 }
 
 /// The store's format, if this program knows it; 0 for one that has no tables yet.
-fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
+pub(super) fn require_known_format(tx: &mut dyn SqlTx) -> Stored<u32> {
     let mut found = Ok(0);
     tx.query("SELECT value FROM meta WHERE key = 'format'", &[], &mut |row| {
         let text = row.text(0)?;

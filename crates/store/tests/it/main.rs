@@ -1,8 +1,10 @@
 //! The integration tests of this crate, linked as one program.
 
+mod admin;
 mod mem;
 mod migration;
 mod model;
+mod packing;
 mod pooled;
 mod postgres;
 mod sigkill;

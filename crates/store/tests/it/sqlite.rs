@@ -97,11 +97,11 @@ fn a_newer_format_is_refused_and_left_alone() {
     let file = File::new();
     tamper(&file.path(), "UPDATE meta SET value = '99' WHERE key = 'format'");
     let refused = SqliteStore::open(file.path(), &file.options).map(drop);
-    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 4 })), "{refused:?}");
+    assert!(matches!(refused, Err(StoreError::Newer { found: 99, known: 5 })), "{refused:?}");
 }
 
 #[tokio::test]
-async fn a_store_of_format_3_opens_whole_and_becomes_format_4() {
+async fn a_store_of_format_3_opens_whole_and_becomes_format_5() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("store.db");
     tamper(&path, &migration::format_3("TEXT", " WITHOUT ROWID", "INTEGER PRIMARY KEY"));
@@ -109,7 +109,7 @@ async fn a_store_of_format_3_opens_whole_and_becomes_format_4() {
     let connection = rusqlite::Connection::open(&path).unwrap();
     let format: String =
         connection.query_row("SELECT value FROM meta WHERE key = 'format'", [], |row| row.get(0)).unwrap();
-    assert_eq!(format, "4");
+    assert_eq!(format, "5");
 }
 
 #[tokio::test]
@@ -122,7 +122,7 @@ async fn rows_of_an_older_store_are_found_by_their_objects() {
     drop(store);
     tamper(
         &path,
-        "DROP TABLE row_objects; DROP TABLE project_operations; UPDATE meta SET value = '1' WHERE key = 'format'; \
+        "DROP TABLE row_objects; DROP TABLE project_operations; DROP TABLE blobs; UPDATE meta SET value = '1' WHERE key = 'format'; \
          UPDATE rows SET body = '{half' WHERE id = 'r1'",
     );
     let store = SqliteStore::open(&path, &options).unwrap();
@@ -144,7 +144,7 @@ async fn operations_of_an_older_store_are_listed_by_their_project() {
     drop(store);
     tamper(
         &path,
-        "DROP TABLE project_operations; UPDATE meta SET value = '2' WHERE key = 'format'; \
+        "DROP TABLE project_operations; DROP TABLE blobs; UPDATE meta SET value = '2' WHERE key = 'format'; \
          UPDATE operations SET body = '{half' WHERE id = 'half'",
     );
     let store = SqliteStore::open(&path, &options).unwrap();

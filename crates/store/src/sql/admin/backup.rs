@@ -1,0 +1,137 @@
+//! Copies a ledger to a backup, and a backup to an empty ledger.
+
+use super::file::{LAYOUT, Reader, Writer};
+use super::layout::tables_of;
+use super::{AdminError, BackupHeader, BackupSummary, Ledger};
+use crate::mark_restored;
+use crate::sql::schema::creation;
+use crate::sql::{SqlTables, migrate};
+use formwork_model::OperationId;
+use formwork_store_core::backend::{LeaseTables as _, OperationTables as _, Stored};
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::io::{Read, Write};
+
+/// The most records and, roughly, bytes that one statement inserts.
+const BATCH: usize = 64;
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The result of a restore.
+#[derive(Clone, Debug)]
+pub struct Restored {
+    /// What the backup held.
+    pub summary: BackupSummary,
+    /// The operations that were running. The next recovery settles them by reading, and continues none.
+    pub unfinished: Vec<OperationId>,
+}
+
+impl Ledger {
+    /// Writes one consistent snapshot of the ledger, in the format that it has.
+    ///
+    /// # Errors
+    /// There is no ledger, it cannot be read, or the output cannot be written.
+    pub fn backup(&mut self, out: impl Write) -> Result<BackupSummary, AdminError> {
+        self.transaction(|tables, format| {
+            if format == 0 {
+                return Err(AdminError::NoLedger);
+            }
+            let header = BackupHeader {
+                formwork_backup: LAYOUT,
+                version: env!("CARGO_PKG_VERSION").to_owned(),
+                format,
+                created_at: tables.now()?,
+                key_id: tables.instance()?.map(|record| record.key_id),
+                running: tables.count("SELECT COUNT(*) FROM operations WHERE finished_at IS NULL", &[])?,
+            };
+            let (mut writer, mut counts) = (Writer::new(out), BTreeMap::new());
+            writer.line(&header)?;
+            for table in tables_of(format)? {
+                let mut count = 0;
+                writer.table(&table)?;
+                tables.scan(&table, |_, record| {
+                    count += 1;
+                    writer.line(record)
+                })?;
+                counts.insert(table.name, count);
+            }
+            writer.finish()?;
+            Ok(BackupSummary { header, tables: counts })
+        })
+    }
+
+    /// Checks that the database has no ledger, or one without any record.
+    ///
+    /// # Errors
+    /// [`AdminError::NotEmpty`]; the ledger cannot be read.
+    pub fn require_empty(&mut self) -> Result<(), AdminError> {
+        self.transaction(require_empty)
+    }
+
+    /// Fills an empty ledger from a backup and brings it to the newest format, all in one transaction.
+    ///
+    /// # Errors
+    /// The ledger is not empty, the backup is damaged, or the store fails.
+    pub fn restore(&mut self, input: impl Read) -> Result<Restored, AdminError> {
+        let (reader, dialect) = (Reader::new(input)?, self.dialect);
+        self.transaction(|tables, format| {
+            require_empty(tables, format)?;
+            if format > 0 {
+                for table in tables_of(format)? {
+                    tables.execute(&format!("DROP TABLE {}", table.name), &[])?;
+                }
+            }
+            for statement in creation(reader.header.format, dialect) {
+                tables.execute(&statement, &[])?;
+            }
+            let (mut batch, mut bytes) = (Vec::new(), 0);
+            let summary = reader.records(|table, record| {
+                let is_last = record.is_none();
+                if let Some((record, size)) = record {
+                    batch.push(record);
+                    bytes += size;
+                }
+                if is_last || batch.len() >= BATCH || bytes >= BATCH_BYTES {
+                    tables.insert_all(table, &std::mem::take(&mut batch))?;
+                    bytes = 0;
+                }
+                Ok(())
+            })?;
+            migrate(tables.tx, dialect)?;
+            let unfinished = tables.mark_unfinished()?;
+            let detail = json!({ "taken_at": summary.header.created_at, "unfinished": unfinished });
+            tables.audit_admin("Restore", detail)?;
+            Ok(Restored { summary, unfinished })
+        })
+    }
+}
+
+fn require_empty(tables: &mut SqlTables<'_>, format: u32) -> Result<(), AdminError> {
+    for table in tables_of(format)?.into_iter().filter(|table| table.name != "meta") {
+        let any = format!("SELECT COUNT(*) FROM (SELECT 1 FROM {} LIMIT 1) AS found", table.name);
+        if tables.count(&any, &[])? > 0 {
+            return Err(AdminError::NotEmpty(table.name));
+        }
+    }
+    Ok(())
+}
+
+impl SqlTables<'_> {
+    /// Marks the open operations as restored and ends their leases, whose owners belong to the original ledger.
+    fn mark_unfinished(&mut self) -> Stored<Vec<OperationId>> {
+        self.execute(
+            "UPDATE leases SET owner = 'restored', expires_at = 0 WHERE operation IS NOT NULL",
+            &[],
+        )?;
+        let mut unfinished = Vec::new();
+        for (id, record) in self.open_operations()? {
+            // Recovery does not continue an operation whose record is damaged either.
+            if let Ok(mut record) = record {
+                mark_restored(&mut record);
+                // The record has no end time, so the operation stays open.
+                self.close_operation(&record)?;
+            }
+            unfinished.push(id);
+        }
+        Ok(unfinished)
+    }
+}

@@ -1,0 +1,163 @@
+//! An operator's work on a whole ledger: backup, restore, key rotation and pruning.
+//!
+//! Everything here blocks, so it must not run on a thread of an async runtime. Tables and columns are taken from the
+//! schema's migrations, so a new table is backed up, restored and re-encrypted without a change here.
+
+mod backup;
+mod file;
+mod layout;
+mod prune;
+mod rotate;
+
+pub use backup::Restored;
+pub use file::{BackupHeader, BackupSummary, read_header, verify};
+pub use prune::{Prune, Pruned};
+
+use super::schema::require_known_format;
+use super::{Connection, Control, Dialect, SqlTables};
+use crate::{AuditRecord, InstanceRecord, StoreError};
+use formwork_model::{Json, OperationId};
+use formwork_store_core::backend::{LeaseTables as _, ObjectTables as _, RecordTables as _, Stored};
+use std::fmt;
+use std::io;
+
+/// Why an operator's command failed. Unless the store itself failed in a commit, nothing was changed.
+#[derive(Debug, thiserror::Error)]
+pub enum AdminError {
+    /// The store failed.
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    /// The database has no ledger.
+    #[error("the database holds no ledger")]
+    NoLedger,
+    /// The backup cannot be written.
+    #[error("cannot write the backup")]
+    Write(#[source] io::Error),
+    /// The backup cannot be read.
+    #[error("cannot read the backup")]
+    Read(#[source] io::Error),
+    /// The file is something else.
+    #[error("the file is not a Formwork backup")]
+    NotABackup,
+    /// The backup was cut short or changed.
+    #[error("the backup is damaged or incomplete: {0}")]
+    Damaged(String),
+    /// A newer Formwork wrote the backup.
+    #[error("the backup was written by a newer version of Formwork ({0})")]
+    Newer(String),
+    /// The ledger to restore into has records.
+    #[error("the ledger is not empty: its table `{0}` has records")]
+    NotEmpty(String),
+    /// The ledger has not been migrated yet.
+    #[error("the ledger has format {0}, which is older than that of this version of Formwork")]
+    Outdated(u32),
+    /// A server is running an operation.
+    #[error("a server is running operation {0}")]
+    Running(OperationId),
+    /// The ledger belongs to another instance key.
+    #[error("the ledger is not encrypted with the key that is to be replaced")]
+    OtherKey,
+    /// The new key is the ledger's, or was once.
+    #[error("the ledger has used the new key before")]
+    UsedKey,
+}
+
+/// Whether a [`Ledger`] is opened to be changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Access {
+    /// Read one snapshot, while others write.
+    Read,
+    /// Take turns with other writers.
+    Write,
+}
+
+/// One connection to a ledger in whichever format it has. Opening it migrates nothing.
+pub struct Ledger {
+    connection: Box<dyn Connection>,
+    dialect: Dialect,
+    /// A query that counts 1 if the table `meta` exists.
+    has_meta: &'static str,
+}
+
+impl fmt::Debug for Ledger {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Ledger").finish_non_exhaustive()
+    }
+}
+
+impl Ledger {
+    /// The ledger in a SQLite file. To write, the file is created if it is missing.
+    ///
+    /// # Errors
+    /// The file cannot be opened.
+    pub fn sqlite(path: &std::path::Path, access: Access) -> Result<Self, AdminError> {
+        if access == Access::Read && !path.exists() {
+            return Err(AdminError::NoLedger);
+        }
+        Ok(Self {
+            connection: crate::sqlite::connect_one(path, access == Access::Write)?,
+            dialect: crate::sqlite::DIALECT,
+            has_meta: "SELECT COUNT(*) FROM sqlite_master WHERE name = 'meta'",
+        })
+    }
+
+    /// The ledger in a PostgreSQL database.
+    ///
+    /// # Errors
+    /// The database cannot be reached.
+    pub fn postgres(url: &str, access: Access) -> Result<Self, AdminError> {
+        Ok(Self {
+            connection: crate::postgres::connect_one(url, access == Access::Write)?,
+            dialect: crate::postgres::DIALECT,
+            has_meta: "SELECT COUNT(*) WHERE pg_catalog.to_regclass('meta') IS NOT NULL",
+        })
+    }
+
+    /// The record of the ledger's instance key; `None` if there is no ledger, or it has no key yet.
+    ///
+    /// # Errors
+    /// The ledger cannot be read.
+    pub fn instance(&mut self) -> Result<Option<InstanceRecord>, AdminError> {
+        self.transaction(|tables, format| Ok(if format == 0 { None } else { tables.instance()? }))
+    }
+
+    /// Runs a job in one transaction, and passes it the ledger's format, which is 0 if there are no tables.
+    fn transaction<T>(
+        &mut self,
+        job: impl FnOnce(&mut SqlTables<'_>, u32) -> Result<T, AdminError>,
+    ) -> Result<T, AdminError> {
+        self.connection.control(Control::Begin)?;
+        let mut tables = SqlTables::new(&mut *self.connection);
+        let format = match tables.count(self.has_meta, &[]) {
+            Ok(0) => Ok(0),
+            found => found.and_then(|_| require_known_format(tables.tx)),
+        };
+        let done = format.map_err(AdminError::from).and_then(|format| job(&mut tables, format));
+        match done {
+            Ok(_) => self.connection.control(Control::Commit)?,
+            // The job's error says more than that of the rollback.
+            Err(_) => drop(self.connection.control(Control::RollBack)),
+        }
+        done
+    }
+}
+
+impl SqlTables<'_> {
+    fn instance(&mut self) -> Stored<Option<InstanceRecord>> {
+        Ok(self.object(InstanceRecord::ID)?.as_ref().and_then(InstanceRecord::of))
+    }
+
+    /// Notes an operator's command in the audit log.
+    fn audit_admin(&mut self, action: &str, detail: Json) -> Stored<()> {
+        let record = AuditRecord {
+            at: self.now()?,
+            actor: "operator".to_owned(),
+            project: None,
+            action: format!("admin:{action}"),
+            subject: "ledger".to_owned(),
+            allowed: true,
+            detail,
+        };
+        self.append_audit(&record)
+    }
+}

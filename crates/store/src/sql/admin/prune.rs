@@ -1,0 +1,155 @@
+//! Deletes history: finished operations, saved plans and, on request, audit records. Rows and objects stay.
+
+use super::{AdminError, Ledger};
+use crate::sql::blobs::{PACKED, blobs_of};
+use crate::sql::schema::KNOWN_FORMAT;
+use crate::sql::{SqlTables, params};
+use formwork_model::Timestamp;
+use formwork_store_core::backend::{LeaseTables as _, Stored};
+use serde::Serialize;
+use serde_json::json;
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+/// How many operations, and how many other records, one transaction deletes.
+const OPERATIONS: usize = 20;
+const RECORDS: usize = 2_000;
+
+/// The operations that may go. The last one of each stack that has resources stays, since policies count from it. So do
+/// those with the highest number and the newest event: the next numbers are derived from them.
+const PRUNABLE: &str = "FROM operations WHERE finished_at < $1 \
+    AND number < (SELECT MAX(number) FROM operations) \
+    AND id NOT IN (SELECT operation FROM events WHERE sequence = (SELECT MAX(sequence) FROM events)) \
+    AND number NOT IN (SELECT MAX(number) FROM operation_stacks s GROUP BY stack \
+        HAVING EXISTS (SELECT 1 FROM rows r WHERE r.stack = s.stack AND r.live = 1))";
+
+/// What to prune.
+#[derive(Clone, Copy, Debug)]
+pub struct Prune {
+    /// The age in milliseconds, by the store's clock, beyond which history is deleted.
+    pub older_than_millis: u64,
+    /// Whether audit records are deleted too.
+    pub audit: bool,
+    /// Whether to count only.
+    pub dry_run: bool,
+}
+
+/// What was pruned, or would be.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Pruned {
+    /// Operations, each with its plan, journal and events.
+    pub operations: usize,
+    /// Saved plans.
+    pub saved_plans: usize,
+    /// Audit records.
+    pub audit_records: usize,
+}
+
+impl Ledger {
+    /// Deletes old history in short transactions, so that servers can go on working. If it is interrupted, each
+    /// operation is either whole or gone.
+    ///
+    /// # Errors
+    /// There is no ledger of the current format, or the store fails.
+    pub fn prune(&mut self, prune: Prune) -> Result<Pruned, AdminError> {
+        let (before, found) = self.transaction(|tables, format| match format {
+            0 => Err(AdminError::NoLedger),
+            KNOWN_FORMAT => {
+                let age = i64::try_from(prune.older_than_millis).unwrap_or(i64::MAX);
+                let before = Timestamp(tables.now()?.0.saturating_sub(age));
+                Ok((before, tables.prunable(before, prune.audit)?))
+            }
+            older => Err(AdminError::Outdated(older)),
+        })?;
+        if prune.dry_run {
+            return Ok(found);
+        }
+        let operations = self.repeat(|tables| tables.prune_operations(before))?;
+        let saved_plans =
+            self.repeat(|tables| tables.prune_table("saved_plans", "hash", "created_at", before))?;
+        let audit_records = if prune.audit {
+            self.repeat(|tables| tables.prune_table("audit", "number", "at", before))?
+        } else {
+            0
+        };
+        let pruned = Pruned { operations, saved_plans, audit_records };
+        self.transaction(|tables, _| {
+            tables.sweep_blobs()?;
+            if pruned != Pruned::default() {
+                tables.audit_admin("Prune", json!({ "before": before, "deleted": pruned }))?;
+            }
+            Ok(pruned)
+        })
+    }
+
+    /// Repeats a transaction until it deletes nothing, and leaves other writers half of the time.
+    fn repeat(&mut self, batch: impl Fn(&mut SqlTables<'_>) -> Stored<usize>) -> Result<usize, AdminError> {
+        let mut total = 0;
+        loop {
+            let began = Instant::now();
+            match self.transaction(|tables, _| Ok(batch(tables)?))? {
+                0 => return Ok(total),
+                count => total += count,
+            }
+            std::thread::sleep(began.elapsed());
+        }
+    }
+}
+
+impl SqlTables<'_> {
+    fn prunable(&mut self, before: Timestamp, audit: bool) -> Stored<Pruned> {
+        let mut count = |from: &str| self.count(&format!("SELECT COUNT(*) {from}"), params![before]);
+        Ok(Pruned {
+            operations: count(PRUNABLE)?,
+            saved_plans: count("FROM saved_plans WHERE created_at < $1")?,
+            audit_records: if audit { count("FROM audit WHERE at < $1")? } else { 0 },
+        })
+    }
+
+    fn prune_operations(&mut self, before: Timestamp) -> Stored<usize> {
+        let sql = format!("SELECT id, number {PRUNABLE} ORDER BY number LIMIT $2");
+        let found =
+            self.all(&sql, params![before, OPERATIONS], |row| Ok((row.text(0)?.to_owned(), row.number(1)?)))?;
+        let (Some((_, first)), Some((_, last))) = (found.first(), found.last()) else { return Ok(0) };
+        for (id, _) in &found {
+            for table in ["plans", "journal", "events", "slots"] {
+                self.execute(&format!("DELETE FROM {table} WHERE operation = $1"), params![id])?;
+            }
+            self.execute("DELETE FROM operations WHERE id = $1", params![id])?;
+        }
+        for table in ["operation_stacks", "project_operations"] {
+            let sql = format!(
+                "DELETE FROM {table} WHERE number BETWEEN $1 AND $2 \
+                 AND NOT EXISTS (SELECT 1 FROM operations o WHERE o.number = {table}.number)"
+            );
+            self.execute(&sql, params![*first, *last])?;
+        }
+        Ok(found.len())
+    }
+
+    fn prune_table(&mut self, table: &str, key: &str, time: &str, before: Timestamp) -> Stored<usize> {
+        let sql = format!(
+            "DELETE FROM {table} WHERE {key} IN (SELECT {key} FROM {table} WHERE {time} < $1 LIMIT $2)"
+        );
+        Ok(usize::try_from(self.execute(&sql, params![before, RECORDS])?).unwrap_or(usize::MAX))
+    }
+
+    /// Deletes the blobs that no record refers to. Writers take turns, so none can gain a reference meanwhile.
+    fn sweep_blobs(&mut self) -> Stored<()> {
+        let mut unused = BTreeSet::from_iter(self.all("SELECT id FROM blobs", &[], |row| row.number(0))?);
+        if unused.is_empty() {
+            return Ok(());
+        }
+        for table in PACKED {
+            self.all(&format!("SELECT body FROM {table} WHERE substr(body, 1, 1) = '#'"), &[], |row| {
+                for blob in blobs_of(row.text(0)?).into_iter().flatten() {
+                    unused.remove(&blob);
+                }
+                Ok(())
+            })?;
+        }
+        unused
+            .into_iter()
+            .try_for_each(|id| self.execute("DELETE FROM blobs WHERE id = $1", params![id]).map(drop))
+    }
+}

@@ -1,0 +1,135 @@
+//! Encrypts every sealed value of a ledger for a new instance key.
+
+use super::layout::{Record, Table, param, places, tables_of};
+use super::{AdminError, Ledger};
+use crate::InstanceRecord;
+use crate::sql::schema::KNOWN_FORMAT;
+use crate::sql::{Param, SqlTables, encode, migrate, params};
+use formwork_model::{InstanceKey, Sealed};
+use formwork_store_core::backend::{LeaseTables as _, Stored};
+use serde_json::json;
+
+/// The tables that hold users' values and no sealed ones. Text in them that looks sealed is data, and must stay.
+const NEVER_SEALED: [&str; 7] = ["audit", "blobs", "events", "journal", "operations", "plans", "rows"];
+
+/// How a sealed value begins. Its key's id and a dot follow, and then base64url.
+const SEALED: &str = "v1.";
+
+impl Ledger {
+    /// Makes `new` the ledger's key in place of `old`, in one transaction. Returns the number of values encrypted.
+    ///
+    /// The caller must have stored `new` durably, and no server may be using the ledger.
+    ///
+    /// # Errors
+    /// `old` is not the ledger's key, `new` is or was, an operation is running, or the store fails.
+    pub fn rotate_key(&mut self, old: &InstanceKey, new: &InstanceKey) -> Result<u64, AdminError> {
+        let dialect = self.dialect;
+        self.transaction(|tables, format| {
+            if format == 0 {
+                return Err(AdminError::NoLedger);
+            }
+            migrate(tables.tx, dialect)?;
+            let record = tables.instance()?.filter(|record| record.key_id == old.id().to_string());
+            let old = match record.ok_or(AdminError::OtherKey)?.inheritance {
+                Some(inheritance) => old.inherit(&inheritance).map_err(|_| AdminError::OtherKey)?,
+                None => old.clone(),
+            };
+            if old.descends_from(new.id()) {
+                return Err(AdminError::UsedKey);
+            }
+            let (sql, now) = ("SELECT operation FROM leases WHERE expires_at > $1 LIMIT 1", tables.now()?);
+            if let Some(operation) = tables.one(sql, params![now], |row| Ok(row.text(0)?.into()))? {
+                return Err(AdminError::Running(operation));
+            }
+            let mut count = 0;
+            let rewrap = |sealed: &Sealed| old.rewrap(sealed, new);
+            for table in
+                tables_of(KNOWN_FORMAT)?.iter().filter(|it| !NEVER_SEALED.contains(&it.name.as_str()))
+            {
+                tables.scan(table, |tables, record| {
+                    count += tables.rewrap_record(table, record, &rewrap)?;
+                    Ok(())
+                })?;
+            }
+            let record =
+                InstanceRecord { key_id: new.id().to_string(), inheritance: Some(old.bequeath(new)) };
+            tables.execute(
+                "UPDATE objects SET doc = $1, version = version + 1, updated_at = $2 WHERE id = $3",
+                params![&encode("object", InstanceRecord::ID, &record)?, now, InstanceRecord::ID],
+            )?;
+            tables.audit_admin("RotateKey", json!({ "old_key_id": old.id(), "new_key_id": new.id() }))?;
+            Ok(count)
+        })
+    }
+}
+
+impl SqlTables<'_> {
+    /// Rewraps the sealed values in one record, and returns their number.
+    fn rewrap_record(
+        &mut self,
+        table: &Table,
+        record: &Record,
+        rewrap: &impl Fn(&Sealed) -> Option<Sealed>,
+    ) -> Stored<u64> {
+        if table.name == "objects" && record.first().is_some_and(|id| id == InstanceRecord::ID) {
+            return Ok(0);
+        }
+        let mut total = 0;
+        for (at, column) in table.columns.iter().enumerate().filter(|(at, _)| !table.key.contains(at)) {
+            let Some((text, count @ 1..)) = record[at].as_str().map(|text| rewrapped(text, rewrap)) else {
+                continue;
+            };
+            let (key, wanted) = (table.key_list(), places(2, table.key.len()));
+            let sql = format!("UPDATE {} SET {} = $1 WHERE ({key}) = ({wanted})", table.name, column.name);
+            let key = table.key.iter().map(|at| param(&record[*at]));
+            self.execute(&sql, &[Param::Text(&text)].into_iter().chain(key).collect::<Vec<_>>())?;
+            total += count;
+        }
+        Ok(total)
+    }
+}
+
+/// A text with each sealed value in it replaced, and their number.
+fn rewrapped(mut rest: &str, rewrap: &impl Fn(&Sealed) -> Option<Sealed>) -> (String, u64) {
+    let (mut out, mut count) = (String::new(), 0);
+    while let Some(start) = rest.find(SEALED) {
+        let (before, found) = rest.split_at(start);
+        out.push_str(before);
+        let replaced = sealed_at(found).and_then(|sealed| Some((sealed.as_str().len(), rewrap(&sealed)?)));
+        out.push_str(replaced.as_ref().map_or(SEALED, |(_, new)| new.as_str()));
+        count += u64::from(replaced.is_some());
+        rest = &found[replaced.map_or(SEALED.len(), |(length, _)| length)..];
+    }
+    out.push_str(rest);
+    (out, count)
+}
+
+/// The sealed value at the start of a text.
+fn sealed_at(text: &str) -> Option<Sealed> {
+    let word = |from: usize| {
+        let is_part = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        Some(from + text.as_bytes().get(from..)?.iter().take_while(is_part).count())
+    };
+    Sealed::parse(text.get(..word(word(SEALED.len())? + 1)?)?).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_values_of_the_old_key_are_replaced() {
+        let [old, new, other] = [1, 2, 3].map(|byte| InstanceKey::from_bytes([byte; 32]));
+        let (ours, theirs) = (old.seal(b"a", b"value"), other.seal(b"a", b"value"));
+        let doc = json!(["apps/v1.", "v1.é", "v1.2.3", theirs, ours, { "$sealed": ours }, "v1."]);
+        let (text, count) = rewrapped(&doc.to_string(), &|sealed| old.rewrap(sealed, &new));
+        let after: Vec<serde_json::Value> = serde_json::from_str(&text).unwrap();
+        assert_eq!((count, &after[..4], &after[6]), (2, &doc.as_array().unwrap()[..4], &doc[6]));
+        let new = new.inherit(&old.bequeath(&new)).unwrap();
+        for value in [&after[4], &after[5]["$sealed"]] {
+            let sealed = Sealed::parse(value.as_str().unwrap()).unwrap();
+            assert_eq!(new.open(b"a", &sealed).unwrap().expose(), b"value");
+            assert!(old.open(b"a", &sealed).is_err());
+        }
+    }
+}

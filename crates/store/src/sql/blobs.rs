@@ -1,0 +1,240 @@
+//! Text that records share: large strings, and the chunks that describe unchanged resources.
+//!
+//! A *packed* record is `#`, a line with its [`Header`], and its text unless that is in chunks. In the text, `@` and
+//! the number of a blob stand for a large string. Packing loses nothing. Only pruning deletes blobs.
+
+use super::relative::{absolute, chunks, relative, tokens};
+use super::{SqlTables, decode, params};
+use crate::StoreError;
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use flate2::Compression;
+use flate2::read::{DeflateDecoder, DeflateEncoder};
+use formwork_model::{Unreadable, is_storable};
+use formwork_store_core::backend::Stored;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::io::{self, Read as _, Write as _};
+
+/// The length in bytes from which a string is stored once.
+const LARGE: usize = 4 << 10;
+
+/// The tables whose column `body` may be packed.
+pub(super) const PACKED: [&str; 4] = ["rows", "plans", "journal", "events"];
+
+/// What of a record goes into blobs.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Sharing<'a> {
+    /// The large strings that are blobs already. A row adds none, since it is overwritten and would leave them behind.
+    Known,
+    /// All large strings.
+    Values,
+    /// All of it, in chunks. It belongs to the operation with this id.
+    Whole(&'a str),
+}
+
+/// What a packed record is made of.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Header {
+    /// The blobs of its large strings.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    values: BTreeSet<u64>,
+    /// The blobs of its text, in order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    chunks: Vec<u64>,
+    /// The arguments of [`absolute`].
+    #[serde(skip_serializing_if = "String::is_empty")]
+    name: String,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    first: Vec<i64>,
+}
+
+/// Whether a stored record refers to blobs.
+pub(super) fn is_packed(body: &str) -> bool {
+    body.starts_with('#')
+}
+
+fn split(body: &str) -> Option<(Header, &str)> {
+    let (header, text) = body.strip_prefix('#')?.split_once('\n')?;
+    Some((serde_json::from_str(header).ok()?, text))
+}
+
+/// The blobs that a packed record refers to; `None` if it is damaged.
+pub(super) fn blobs_of(body: &str) -> Option<impl Iterator<Item = u64> + use<>> {
+    split(body).map(|(header, _)| header.values.into_iter().chain(header.chunks))
+}
+
+/// Writes JSON, and offers each large string to `share` as soon as it ends, so that the text never holds two.
+struct Extractor<'a, F> {
+    out: &'a RefCell<Vec<u8>>,
+    start: usize,
+    share: F,
+}
+
+impl<F: FnMut(&str) -> io::Result<Option<u64>>> serde_json::ser::Formatter for Extractor<'_, F> {
+    fn begin_string<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        self.start = self.out.borrow().len();
+        writer.write_all(b"\"")
+    }
+
+    fn end_string<W: ?Sized + io::Write>(&mut self, writer: &mut W) -> io::Result<()> {
+        writer.write_all(b"\"")?;
+        let mut out = self.out.borrow_mut();
+        if out.len() - self.start >= LARGE
+            && let Some(blob) = (self.share)(str::from_utf8(&out[self.start..]).map_err(io::Error::other)?)?
+        {
+            out.truncate(self.start);
+            write!(out, "@{blob}")?;
+        }
+        Ok(())
+    }
+}
+
+/// The writer that an [`Extractor`] looks into.
+struct Output<'a>(&'a RefCell<Vec<u8>>);
+
+impl io::Write for Output<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.0.borrow_mut().extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl SqlTables<'_> {
+    /// A record as it is stored: plain JSON if it shares nothing. What can't be read again is not written (INV-18).
+    pub(super) fn pack(
+        &mut self,
+        kind: &str,
+        id: &str,
+        record: &(impl Serialize + ?Sized),
+        sharing: Sharing<'_>,
+    ) -> Stored<String> {
+        let unreadable = |reason: String| StoreError::Unreadable { record: format!("{kind} {id}"), reason };
+        let (out, mut header, mut fault) = (RefCell::new(Vec::with_capacity(512)), Header::default(), None);
+        let share = |value: &str| {
+            let hash = hash('v', value);
+            let blob = self.find_blob(&hash).and_then(|found| match (found, sharing) {
+                (Some(_), _) | (None, Sharing::Known) => Ok(found),
+                (None, _) => self.insert_blob(&hash, value).map(Some),
+            });
+            blob.inspect(|blob| header.values.extend(*blob)).map_err(|error| {
+                fault = Some(error);
+                io::Error::from(io::ErrorKind::Other)
+            })
+        };
+        let extractor = Extractor { out: &out, start: 0, share };
+        let written = record.serialize(&mut serde_json::Serializer::with_formatter(Output(&out), extractor));
+        written.map_err(|error| fault.unwrap_or_else(|| unreadable(error.to_string())))?;
+        let mut text = String::from_utf8(out.into_inner()).map_err(|error| unreadable(error.to_string()))?;
+        if !is_storable(&text) {
+            return Err(unreadable(Unreadable::TooDeep.to_string()));
+        }
+        match sharing {
+            Sharing::Whole(operation) => {
+                header.name = serde_json::Value::from(operation).to_string();
+                let rewritten;
+                (rewritten, header.first) = relative(&std::mem::take(&mut text), &header.name);
+                header.chunks = chunks(&rewritten)
+                    .into_iter()
+                    .map(|chunk| self.put_chunk(chunk))
+                    .collect::<Stored<_>>()?;
+            }
+            Sharing::Known | Sharing::Values if header.values.is_empty() => return Ok(text),
+            Sharing::Known | Sharing::Values => {}
+        }
+        let header = serde_json::to_string(&header).map_err(|error| unreadable(error.to_string()))?;
+        Ok(format!("#{header}\n{text}"))
+    }
+
+    /// A record from its stored form, packed or not.
+    pub(super) fn unpack<T: DeserializeOwned>(&mut self, kind: &str, id: &str, body: &str) -> Stored<T> {
+        if is_packed(body) { decode(kind, id, &self.expand(kind, id, body)?) } else { decode(kind, id, body) }
+    }
+
+    /// The JSON of a packed record.
+    pub(super) fn expand(&mut self, kind: &str, id: &str, body: &str) -> Stored<String> {
+        self.expand_up_to(kind, id, body, usize::MAX)
+    }
+
+    /// The JSON of a packed record, with an empty string in place of each that has more than `longest` bytes.
+    pub(super) fn expand_up_to(
+        &mut self,
+        kind: &str,
+        id: &str,
+        body: &str,
+        longest: usize,
+    ) -> Stored<String> {
+        let damaged = || StoreError::Unreadable {
+            record: format!("{kind} {id}"),
+            reason: "a blob that it refers to is missing or damaged".to_owned(),
+        };
+        let (header, text) = split(body).ok_or_else(damaged)?;
+        let mut text = text.to_owned();
+        if !header.chunks.is_empty() {
+            for chunk in &header.chunks {
+                let inflated = self.one("SELECT body FROM blobs WHERE id = $1", params![*chunk], |row| {
+                    let deflated = BASE64_STANDARD.decode(row.text(0)?).map_err(|_| damaged())?;
+                    DeflateDecoder::new(deflated.as_slice()).read_to_string(&mut text).map_err(|_| damaged())
+                })?;
+                inflated.ok_or_else(damaged)?;
+            }
+            text = absolute(&text, &header.name, &header.first).ok_or_else(damaged)?;
+        }
+        if header.values.is_empty() {
+            return Ok(text);
+        }
+        let mut whole = String::new();
+        for token in tokens(&text) {
+            let Some(blob) = token.strip_prefix('@') else {
+                whole.push_str(token);
+                continue;
+            };
+            let blob: u64 = blob.parse().map_err(|_| damaged())?;
+            let sql = "SELECT CASE WHEN CAST(octet_length(body) AS BIGINT) <= $1 THEN body END FROM blobs WHERE id = $2";
+            let found = self.one(sql, params![longest, blob], |row| {
+                whole.push_str(row.maybe_text(0)?.unwrap_or("\"\""));
+                Ok(())
+            })?;
+            found.ok_or_else(damaged)?;
+        }
+        Ok(whole)
+    }
+
+    fn put_chunk(&mut self, chunk: &str) -> Stored<u64> {
+        let hash = hash('c', chunk);
+        if let Some(found) = self.find_blob(&hash)? {
+            return Ok(found);
+        }
+        let mut deflated = Vec::new();
+        DeflateEncoder::new(chunk.as_bytes(), Compression::new(3))
+            .read_to_end(&mut deflated)
+            .map_err(|error| StoreError::Fault { doing: "compressing a record", source: Box::new(error) })?;
+        self.insert_blob(&hash, &BASE64_STANDARD.encode(deflated))
+    }
+
+    fn find_blob(&mut self, hash: &str) -> Stored<Option<u64>> {
+        self.one("SELECT id FROM blobs WHERE hash = $1", params![hash], |row| row.number(0))
+    }
+
+    fn insert_blob(&mut self, hash: &str, body: &str) -> Stored<u64> {
+        let next = self.one("SELECT COALESCE(MAX(id), 0) + 1 FROM blobs", &[], |row| row.number(0))?;
+        let id = next.unwrap_or_default();
+        self.execute("INSERT INTO blobs (id, hash, body) VALUES ($1, $2, $3)", params![id, hash, body])?;
+        Ok(id)
+    }
+}
+
+/// The key of a blob. Its kind is part of it, because chunks are stored compressed and values are not.
+fn hash(kind: char, text: &str) -> String {
+    format!("{kind}{}", blake3::hash(text.as_bytes()).to_hex())
+}

@@ -1,0 +1,319 @@
+//! Backup, restore, key rotation and pruning, and the detection of incomplete copies.
+#![expect(clippy::unwrap_used, reason = "tests")]
+
+use crate::migration;
+use crate::packing::{apply, used_bytes};
+use formwork_model::{InstanceKey, Json, PlanHash};
+use formwork_store::admin::{Access, AdminError, Ledger, Prune, Pruned, verify};
+use formwork_store::contract::given;
+use formwork_store::testing::TestPostgres;
+use formwork_store::{
+    Begin, DomainTx, Incomplete, InstanceRecord, NewObject, PostgresOptions, PostgresStore, RowSlot,
+    SavedPlan, SqliteOptions, SqliteStore, Store, TakenOver, Unit, is_restored,
+};
+use rusqlite::types::Value;
+use serde_json::json;
+use std::collections::BTreeMap;
+use std::io::{Read as _, Write as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use tokio::runtime::Runtime;
+
+/// A directory for stores. The tests run outside the runtime, as an operator's commands do.
+struct Place {
+    runtime: Runtime,
+    directory: tempfile::TempDir,
+}
+
+impl Place {
+    fn new() -> Self {
+        Self { runtime: Runtime::new().unwrap(), directory: tempfile::tempdir().unwrap() }
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        self.directory.path().join(format!("{name}.db"))
+    }
+
+    fn open(&self, name: &str) -> SqliteStore {
+        SqliteStore::open(self.path(name), &SqliteOptions::default()).unwrap()
+    }
+
+    fn ledger(&self, name: &str) -> Ledger {
+        Ledger::sqlite(&self.path(name), Access::Write).unwrap()
+    }
+
+    /// A store with a record in every table, and a running operation.
+    fn filled(&self, name: &str) -> SqliteStore {
+        let store = self.open(name);
+        self.runtime.block_on(fill(&store));
+        store
+    }
+
+    fn backup(&self, name: &str) -> Vec<u8> {
+        backup(Ledger::sqlite(&self.path(name), Access::Read).unwrap())
+    }
+}
+
+fn backup(mut ledger: Ledger) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    let written = ledger.backup(&mut bytes).unwrap();
+    assert_eq!(verify(bytes.as_slice()).unwrap(), written);
+    bytes
+}
+
+fn key(byte: u8) -> InstanceKey {
+    InstanceKey::from_bytes([byte; 32])
+}
+
+async fn fill(store: &dyn Store) {
+    apply(store, "old", 1_100, (3, &"old".repeat(4_000))).await;
+    apply(store, "new", 1_100, (3, &"new".repeat(4_000))).await;
+    let job = |tx: &mut dyn DomainTx| {
+        let (id, doc) = (InstanceRecord::ID, json!({ "key_id": key(1).id() }));
+        tx.insert(NewObject { type_name: id.to_owned(), doc, ..given::object(id, None, None) })?;
+        let (doc, links) = (json!({ "$sealed": given::sealed("object") }), vec![given::link("of", id)]);
+        tx.insert(NewObject { doc, links, ..given::object("o", Some("proj"), Some("näme")) })?;
+        Ok(Json::Null)
+    };
+    store.domain(None, Some(given::token(1)), Box::new(job)).await.unwrap();
+    store.audit(given::audit("1", None)).await.unwrap();
+    let slots = vec![("slot".into(), given::sealed("slot"))];
+    let saved = SavedPlan {
+        hash: PlanHash([1; 32]),
+        project: "proj".into(),
+        plan: given::plan(Vec::new()),
+        slots: slots.clone(),
+        request: json!({ "template": given::sealed("template") }),
+        created_at: given::NOON,
+    };
+    store.save_plan(saved).await.unwrap();
+    let guard = given::begun(store, Begin { slots, ..given::begin("running", &["t"]) }).await;
+    let rows = vec![given::live("a", "t", &[]), given::live("b", "t", &["a"])];
+    let row_slots =
+        vec![RowSlot { row: "a".into(), slot: "slot".into(), sealed: Some(given::sealed("row")) }];
+    store.commit(&guard, Unit { rows, row_slots, ..Unit::default() }).await.unwrap();
+}
+
+/// Every record of every table that the database has, whatever the backup thinks it has.
+fn contents(path: &Path) -> BTreeMap<String, Vec<Vec<Value>>> {
+    let database = rusqlite::Connection::open(path).unwrap();
+    let all = |sql: &str| -> Vec<Vec<Value>> {
+        let mut statement = database.prepare(sql).unwrap();
+        let width = statement.column_count();
+        let rows = statement.query_map([], |row| (0..width).map(|at| row.get(at)).collect());
+        rows.unwrap().map(Result::unwrap).collect()
+    };
+    let names = all("SELECT name FROM sqlite_master WHERE type = 'table'").into_iter().flatten();
+    let table = |name| {
+        let Value::Text(name) = name else { panic!("{name:?}") };
+        let records = all(&format!("SELECT * FROM {name} ORDER BY 1, 2"));
+        (name, records)
+    };
+    names.map(table).collect()
+}
+
+#[test]
+fn every_table_survives_a_trip_through_postgresql() {
+    let place = Place::new();
+    let _running = place.filled("first");
+    let mut bytes = place.backup("first");
+    if let Some(server) = TestPostgres::shared() {
+        let url = server.fresh_database();
+        let open = |access| Ledger::postgres(&url, access).unwrap();
+        assert!(matches!(open(Access::Read).backup(Vec::new()), Err(AdminError::NoLedger)));
+        open(Access::Write).restore(bytes.as_slice()).unwrap();
+        assert!(matches!(open(Access::Write).restore(bytes.as_slice()), Err(AdminError::NotEmpty(_))));
+        bytes = backup(open(Access::Read));
+    }
+    assert_eq!(place.ledger("second").restore(bytes.as_slice()).unwrap().unfinished, [given::id("running")]);
+    let mut after = contents(&place.path("second"));
+    for (table, before) in contents(&place.path("first")) {
+        assert!(!before.is_empty(), "`fill` leaves the table `{table}` empty");
+        let after = after.remove(&table).unwrap();
+        // A restore adds an audit record, and marks the running operation and its lease.
+        let changed = usize::from(matches!(table.as_str(), "operations" | "leases"));
+        assert_eq!(before.iter().filter(|record| !after.contains(record)).count(), changed, "{table}");
+        assert!(after.len() == before.len() || table == "audit", "{table}");
+    }
+    let store = place.open("second");
+    place.runtime.block_on(async {
+        let id = given::id("running");
+        assert!(is_restored(&store.reader().operation(&id).await.unwrap().unwrap()));
+        let taken = store.take_over(&id, &"next".into(), None, given::LONG).await.unwrap();
+        assert!(matches!(taken, TakenOver::Taken(_)), "{taken:?}");
+    });
+}
+
+/// Lets an operation run each time that the backup writes.
+struct Meanwhile<'a> {
+    place: &'a Place,
+    store: &'a dyn Store,
+    bytes: Vec<u8>,
+    operations: usize,
+}
+
+impl std::io::Write for Meanwhile<'_> {
+    fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
+        self.operations += 1;
+        let id = format!("during{}", self.operations);
+        self.place.runtime.block_on(given::settle(self.store, &id, "u", vec![given::live(&id, "u", &[])]));
+        self.bytes.write(bytes)
+    }
+
+    fn flush(&mut self) -> std::io::Result<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_backup_is_one_snapshot_while_others_write() {
+    let place = Place::new();
+    let mut pairs: Vec<(Arc<dyn Store>, Ledger)> =
+        vec![(Arc::new(place.open("live")), Ledger::sqlite(&place.path("live"), Access::Read).unwrap())];
+    if let Some(server) = TestPostgres::shared() {
+        let url = server.fresh_database();
+        let store = place.runtime.block_on(PostgresStore::open(&url, &PostgresOptions::default())).unwrap();
+        pairs.push((Arc::new(store), Ledger::postgres(&url, Access::Read).unwrap()));
+    }
+    for (store, mut ledger) in pairs {
+        // More than the backup buffers, in the table that it writes second.
+        place.runtime.block_on(apply(&*store, "before", 1, (0, &"x".repeat(200_000))));
+        let mut out = Meanwhile { place: &place, store: &*store, bytes: Vec::new(), operations: 0 };
+        let tables = ledger.backup(&mut out).unwrap().tables;
+        assert!(out.operations > 1);
+        assert_eq!((tables["operations"], tables["plans"], tables["rows"]), (1, 1, 1));
+    }
+}
+
+#[test]
+fn a_damaged_backup_is_rejected_and_leaves_no_table() {
+    let place = Place::new();
+    drop(place.filled("first"));
+    let bytes = place.backup("first");
+    let mut text = String::new();
+    flate2::read::GzDecoder::new(bytes.as_slice()).read_to_string(&mut text).unwrap();
+    let compressed = |text: String| {
+        let mut out = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        out.write_all(text.as_bytes()).unwrap();
+        out.finish().unwrap()
+    };
+    let mut flipped = bytes.clone();
+    flipped[bytes.len() / 2] ^= 1;
+    let cut = [1, 20, bytes.len() / 2, bytes.len() - 9, bytes.len() - 1].map(|end| bytes[..end].to_vec());
+    let edited = [text.replace("näme", "name"), text.replace("\"row_slots\"", "\"other\"")].map(compressed);
+    for damaged in cut.into_iter().chain(edited).chain([flipped, [&bytes[..], b"x"].concat()]) {
+        assert!(matches!(verify(damaged.as_slice()), Err(AdminError::Damaged(_))), "{} bytes", damaged.len());
+        assert!(place.ledger("second").restore(damaged.as_slice()).is_err());
+        assert_eq!(contents(&place.path("second")), BTreeMap::new());
+    }
+    for other in [Vec::new(), b"SQLite format 3\0".to_vec(), compressed("{}\n".to_owned())] {
+        assert!(matches!(verify(other.as_slice()), Err(AdminError::NotABackup)));
+    }
+    let newer = compressed(text.replacen("\"format\":", "\"format\":9", 1));
+    assert!(matches!(verify(newer.as_slice()), Err(AdminError::Newer(_))));
+}
+
+#[test]
+fn a_ledger_of_format_3_is_backed_up_as_it_is_and_restored_whole() {
+    let place = Place::new();
+    let statements = migration::format_3("TEXT", " WITHOUT ROWID", "INTEGER PRIMARY KEY");
+    rusqlite::Connection::open(place.path("old")).unwrap().execute_batch(&statements).unwrap();
+    let before = contents(&place.path("old"));
+    let bytes = place.backup("old");
+    assert_eq!(contents(&place.path("old")), before);
+    // Tables without records count as empty.
+    drop(place.open("new"));
+    assert_eq!(place.ledger("new").restore(bytes.as_slice()).unwrap().summary.header.format, 3);
+    place.runtime.block_on(migration::assert_whole(&place.open("new")));
+}
+
+#[test]
+fn rotation_leaves_no_value_under_the_old_key() {
+    let place = Place::new();
+    drop(place.filled("first"));
+    assert!(matches!(place.ledger("first").rotate_key(&key(1), &key(2)), Err(AdminError::Running(_))));
+    let bytes = place.backup("first");
+    let mut ledgers = vec![place.ledger("second")];
+    ledgers.extend(
+        TestPostgres::shared().map(|it| Ledger::postgres(&it.fresh_database(), Access::Write).unwrap()),
+    );
+    for mut ledger in ledgers {
+        ledger.restore(bytes.as_slice()).unwrap();
+        assert!(matches!(ledger.rotate_key(&key(3), &key(2)), Err(AdminError::OtherKey)));
+        assert_eq!(ledger.rotate_key(&key(1), &key(2)).unwrap(), 5);
+        assert!(matches!(ledger.rotate_key(&key(2), &key(1)), Err(AdminError::UsedKey)));
+        assert_eq!(ledger.rotate_key(&key(2), &key(3)).unwrap(), 5);
+    }
+    let all = format!("{:?}", contents(&place.path("second")));
+    assert!([1, 2].iter().all(|old| !all.contains(&format!("v1.{}.", key(*old).id()))));
+    let record = place.ledger("second").instance().unwrap().unwrap();
+    let newest = key(3).inherit(&record.inheritance.unwrap()).unwrap();
+    let slots = place.runtime.block_on(place.open("second").reader().row_slots(&"a".into())).unwrap();
+    assert_eq!(newest.open(b"record", &slots[0].1).unwrap().expose(), b"row");
+}
+
+#[test]
+fn pruning_deletes_history_with_its_blobs_and_no_state() {
+    let place = Place::new();
+    let store = place.filled("store");
+    let (path, reader) = (place.path("store"), store.reader());
+    let (before, size) = (contents(&path), used_bytes(&path));
+    let state = || {
+        let (stack, id) = ("s".into(), given::id("new"));
+        let all =
+            async { (reader.rows(&stack).await, reader.plan(&id).await, reader.events(&id, 0, 9_999).await) };
+        let (rows, plan, events) = place.runtime.block_on(all);
+        (rows.unwrap(), plan.unwrap().unwrap(), events.unwrap())
+    };
+    let kept = state();
+    let prune = |older_than_millis, dry_run| Prune { older_than_millis, audit: false, dry_run };
+    let expected = Pruned { operations: 1, saved_plans: 1, audit_records: 0 };
+    assert_eq!(place.ledger("store").prune(prune(u64::MAX, false)).unwrap(), Pruned::default());
+    assert_eq!(place.ledger("store").prune(prune(0, true)).unwrap(), expected);
+    assert_eq!(contents(&path), before);
+    let bytes = place.backup("store");
+    assert_eq!(place.ledger("store").prune(prune(0, false)).unwrap(), expected);
+
+    let after = contents(&path);
+    assert!(!format!("{after:?}").contains("oldold") && !format!("{after:?}").contains("\"old\""));
+    for table in ["rows", "row_slots", "row_refs", "row_objects", "objects", "leases", "slots"] {
+        assert_eq!(after[table], before[table], "{table}");
+    }
+    assert!(state() == kept && used_bytes(&path) < size);
+    assert_eq!(place.runtime.block_on(reader.operations(&"s".into(), 9, 0)).unwrap().total, 1);
+    if let Some(server) = TestPostgres::shared() {
+        let mut ledger = Ledger::postgres(&server.fresh_database(), Access::Write).unwrap();
+        ledger.restore(bytes.as_slice()).unwrap();
+        let pruned = ledger.prune(Prune { audit: true, ..prune(3_600_000, false) }).unwrap();
+        assert_eq!(pruned, Pruned { audit_records: 1, ..expected });
+    }
+}
+
+#[test]
+fn a_copy_without_its_log_and_an_older_copy_are_reported() {
+    let place = Place::new();
+    let (path, copy) = (place.path("store"), place.path("copy"));
+    let copy_file = |from: &Path, to: &Path| {
+        // Closing the file in this process would drop the store's locks.
+        assert!(std::process::Command::new("cp").args([from, to]).status().unwrap().success());
+    };
+    assert!(SqliteStore::check_files(&path, true).is_ok(), "nothing was stored yet");
+    let store = place.open("store");
+    // Enough for several checkpoints.
+    for run in 0..6 {
+        place.runtime.block_on(apply(&store, &format!("op{run}"), 1, (0, &run.to_string().repeat(2 << 20))));
+        copy_file(&path, &copy);
+        assert!(matches!(SqliteStore::check_files(&copy, false), Err(Incomplete::NoLog { .. })), "{run}");
+    }
+    assert!(std::fs::metadata(path.with_extension("db-wal")).unwrap().len() < 8 << 20);
+    let whole = place.path("whole");
+    rusqlite::Connection::open(&path).unwrap().execute("VACUUM INTO $1", [whole.to_str()]).unwrap();
+    assert!(SqliteStore::check_files(&whole, true).is_ok(), "SQLite's own copy includes the log");
+    drop(store);
+    copy_file(&path, &copy);
+    assert!(SqliteStore::check_files(&path, true).is_ok() && SqliteStore::check_files(&copy, true).is_ok());
+    copy_file(&whole, &path);
+    assert!(matches!(SqliteStore::check_files(&path, true), Err(Incomplete::Older { .. })));
+    std::fs::write(&path, "").unwrap();
+    assert!(matches!(SqliteStore::check_files(&path, true), Err(Incomplete::Missing { .. })));
+}
