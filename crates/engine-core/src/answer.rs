@@ -356,7 +356,7 @@ impl Operation {
     /// Whether there is an attempt left.
     pub(crate) fn may_try_again(&self, key: Key) -> bool {
         let made = self.facts.track(key).map_or(0, |track| track.calls.max(track.retries + 1));
-        made < self.attempts(key)
+        !self.restored && made < self.attempts(key)
     }
 }
 

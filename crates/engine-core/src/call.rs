@@ -61,7 +61,7 @@ impl Operation {
         step.action == Action::Resolve && self.row_for(&step.row).is_some_and(|row| row.intent.is_some())
     }
 
-    fn issue(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
+    pub(crate) fn issue(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
         let (intent, call) = match self.compose(now, key, step, pending_call) {
@@ -71,6 +71,9 @@ impl Operation {
         let attempt = intent.attempt;
         let row = call.row.clone();
         self.record(now, Entry::Intent { row: row.clone(), intent: Box::new(intent) });
+        if self.restored {
+            return self.inspect(now, key);
+        }
         self.tell_started(now, key, &row, attempt);
         self.set_live(now, key, State::Calling);
         self.out.then.push(Act::Call(Box::new(call)));

@@ -34,6 +34,7 @@ impl Operation {
 
     fn verdict(&self) -> (OperationStatus, Option<Failure>) {
         match &self.facts.first_failure {
+            Some(_) if self.restored => (OperationStatus::Failed, Some(crate::restored::not_continued())),
             Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),
             Some(FirstFailure::Step(_)) if self.plan.kind == OperationKind::Delete => {
                 (OperationStatus::Failed, Some(self.not_torn_down()))

@@ -26,6 +26,7 @@ mod operation;
 mod outputs;
 mod provider;
 mod reading;
+mod restored;
 mod retry;
 mod rollback;
 mod schedule;

@@ -4,13 +4,18 @@ use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
 use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
-use formwork_model::{Failure, NativeId, Timestamp};
+use formwork_model::{Failure, Inputs, Json, NativeId, Timestamp};
+
+/// The bytes of a step's inputs for which it takes one more slot.
+const BYTES_PER_SLOT: usize = 64 << 10;
 
 /// What a step, or its undo, is at right now.
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) state: State,
     pub(crate) since: Timestamp,
+    /// How many of the operation's slots it takes.
+    slots: usize,
 }
 
 /// See [`Live`].
@@ -63,15 +68,22 @@ impl State {
 impl Operation {
     pub(crate) fn set_live(&mut self, now: Timestamp, key: Key, state: State) {
         self.again.remove(&key);
-        self.slots_used += usize::from(state.occupies());
-        let before = self.live.insert(key, Live { state, since: now });
-        self.slots_used -= usize::from(before.is_some_and(|before| before.state.occupies()));
+        let slots = if state.occupies() { self.slots_of(key) } else { 0 };
+        self.slots_used += slots;
+        let before = self.live.insert(key, Live { state, since: now, slots });
+        self.slots_used -= before.map_or(0, |before| before.slots);
     }
 
     pub(crate) fn take_live(&mut self, key: Key) -> Option<State> {
         let live = self.live.remove(&key)?;
-        self.slots_used -= usize::from(live.state.occupies());
+        self.slots_used -= live.slots;
         Some(live.state)
+    }
+
+    /// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
+    fn slots_of(&self, key: Key) -> usize {
+        let inputs = self.step(key.step).and_then(|step| step.inputs.as_ref());
+        1 + inputs.map_or(0, input_bytes) / BYTES_PER_SLOT
     }
 
     pub(crate) fn state(&self, key: Key) -> Option<&State> {
@@ -118,5 +130,24 @@ impl Operation {
             (State::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
             _ => WaitsFor::Read,
         }
+    }
+}
+
+/// The bytes of the strings in a step's inputs.
+fn input_bytes(inputs: &Inputs) -> usize {
+    match inputs {
+        Inputs::Plain(value) => string_bytes(value),
+        Inputs::Leaf(_) => 0,
+        Inputs::Array(items) => items.iter().map(input_bytes).sum(),
+        Inputs::Object(members) => members.values().map(input_bytes).sum(),
+    }
+}
+
+fn string_bytes(value: &Json) -> usize {
+    match value {
+        Json::String(text) => text.len(),
+        Json::Array(items) => items.iter().map(string_bytes).sum(),
+        Json::Object(members) => members.values().map(string_bytes).sum(),
+        _ => 0,
     }
 }

@@ -60,6 +60,8 @@ pub struct Operation {
     pub(crate) decisions: FxHashMap<StepId, Option<(NativeId, Stored)>>,
     /// Rows that the store does not let go, and why.
     refused: FxHashMap<RowId, Failure>,
+    /// Whether it comes from a backup, and so may only read.
+    pub(crate) restored: bool,
     pub(crate) out: Draft,
     stacks: FxHashSet<StackId>,
 }
@@ -115,6 +117,7 @@ impl Operation {
             decisions: FxHashMap::default(),
             refused: FxHashMap::default(),
             undoing: Rollback::default(),
+            restored: false,
             out: Draft::default(),
             stacks: spec.plan.stacks.iter().map(|stack| stack.id.clone()).collect(),
             plan: spec.plan,
@@ -255,6 +258,9 @@ impl Operation {
 
     /// Takes up a step, or an undo, where an earlier process left it.
     fn take_up(&mut self, now: Timestamp, key: Key) {
+        if self.restored && self.intent(key).is_some() {
+            return self.inspect(now, key);
+        }
         let Some(track) = self.facts.track(key) else { return };
         let kind = self.kind(key);
         let (state, timer, at) = match track.phase {

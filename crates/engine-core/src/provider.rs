@@ -72,7 +72,9 @@ impl Operation {
     }
 
     pub(crate) fn in_scope(&self, type_name: &TypeName, token: ClientToken) -> ClientToken {
-        self.token_scopes.get(type_name).map_or(token, |scope| scoped(token, scope))
+        // A restored operation's calls left no receipts here, so a missing one must not prove that none was made.
+        let scope = self.token_scopes.get(type_name).filter(|_| !self.restored);
+        scope.map_or(token, |scope| scoped(token, scope))
     }
 
     pub(crate) fn abilities(&self, type_name: &TypeName) -> TypeAbilities {

@@ -16,6 +16,9 @@ impl Operation {
     pub(crate) fn on_read(&mut self, now: Timestamp, step: StepId, answer: ReadAnswer) {
         let key = Key::forward(step);
         if matches!(self.state(key), Some(State::Reviewing)) {
+            if crate::restored::deletes(self.kind(key)) {
+                return self.on_delete_reviewed(now, key, &answer);
+            }
             return self.on_reviewed(now, key, answer);
         }
         if !matches!(self.state(key), Some(State::Reading(_))) {

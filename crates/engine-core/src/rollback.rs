@@ -47,6 +47,7 @@ impl Operation {
     fn will_undo(&self) -> bool {
         self.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
             && self.facts.canceled != Some(true)
+            && !self.restored
     }
 
     /// Begins an undo that may begin.

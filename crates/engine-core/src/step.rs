@@ -161,7 +161,8 @@ impl Operation {
             // Planned because the row's object was seen to be gone: it must still be.
             _ => step.action == Action::Create && !self.was_resolved(row),
         };
-        let reads = reads && capabilities.read;
+        // In a restored operation, an object that has changed since the plan may show the step's own effect.
+        let reads = reads && capabilities.read && !(self.restored && step.action.has_effect());
         Ok((prepared, object.filter(|_| reads)))
     }
 
@@ -395,6 +396,9 @@ impl Operation {
     }
 
     pub(crate) fn request_permit(&mut self, now: Timestamp, key: Key, pending_call: PendingCall) {
+        if self.restored {
+            return self.issue(now, key, pending_call);
+        }
         let Some(step) = self.step(key.step) else { return };
         let act =
             Act::RequestPermit { step: step.id, kind: self.kind(key), type_name: step.type_name.clone() };

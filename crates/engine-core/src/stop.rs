@@ -27,7 +27,7 @@ impl Operation {
     }
 
     fn roll_back_if_due(&mut self, now: Timestamp, step: StepId) {
-        if self.is_leak(step) {
+        if self.is_leak(step) || self.restored {
             return;
         }
         let due: Vec<_> = self.stops(Some(step)).into_iter().filter(|stack| !self.stopped[*stack]).collect();

@@ -109,7 +109,7 @@ impl Operation {
     }
 
     /// The moment has come to find out.
-    fn resolve(&mut self, now: Timestamp, key: Key) {
+    pub(crate) fn resolve(&mut self, now: Timestamp, key: Key) {
         self.take_live(key);
         let Some(intent) = self.intent(key) else { return };
         if self.repeats(key, intent) {

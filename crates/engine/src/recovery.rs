@@ -81,7 +81,10 @@ pub(crate) async fn load(
         key: shared.key.clone(),
         limits: shared.options.limits.clone(),
     };
-    let operation = Operation::replay(spec, &journal).map_err(|error| unreadable(error.into()))?;
+    let mut operation = Operation::replay(spec, &journal).map_err(|error| unreadable(error.into()))?;
+    if formwork_store_core::is_restored(&record) {
+        operation.note_restored();
+    }
     let parts = Parts {
         id: id.clone(),
         project: record.project,

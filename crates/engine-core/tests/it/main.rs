@@ -4,6 +4,7 @@ mod adopting;
 mod doubts;
 mod replacing;
 mod replay;
+mod restored;
 mod runs;
 mod scheduling;
 mod support;

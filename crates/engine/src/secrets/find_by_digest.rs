@@ -40,7 +40,7 @@ impl Recogniser {
                 row.current.iter().chain(&row.deposed).flat_map(|object| [&object.sent, &object.echo]);
             for stored in objects.chain(row.intent.iter().map(|intent| &intent.sent)) {
                 stored.for_each_leaf(&mut |_, leaf| {
-                    let digest = leaf.digest().filter(|digest| digest.key_id == key.id());
+                    let digest = leaf.digest().filter(|digest| digest.key_id == key.digest_id());
                     digests.extend(digest);
                     shown.extend(digest.filter(|_| is_shown(leaf)).map(|digest| digest.hex()));
                 });

@@ -1,0 +1,75 @@
+//! An operation that was running when a backup was taken. The original may have gone on, so no call is made again.
+//!
+//! The steps run in their usual order, but each call counts as sent and unanswered, and a read decides its outcome. So
+//! the ledger learns of every step that the original finished after the backup. Nothing is retried or rolled back.
+
+use crate::durable_state::Key;
+use crate::live::State;
+use crate::operation::Operation;
+use crate::{Act, ReadAnswer, ReadCall};
+use formwork_model::{Attempt, Entry, Failure, IntentKind, Outcome, Timestamp, WireCode};
+
+impl Operation {
+    /// Notes that the operation comes from a backup. Given between [`replay`](Self::replay) and
+    /// [`resume`](Self::resume).
+    pub fn note_restored(&mut self) {
+        self.restored = true;
+    }
+
+    /// Finds out, without a call, what became of a step's open intent.
+    pub(crate) fn inspect(&mut self, now: Timestamp, key: Key) {
+        let Some(intent) = self.intent(key) else { return };
+        let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
+        let failure = Failure::new(
+            WireCode::Canceled,
+            "The ledger was restored from a backup taken before this step ended.",
+        );
+        self.record(now, Entry::Ambiguous { attempt, resolve_at: now, failure });
+        match self.read_of_deleted(now, key) {
+            Some(read) => {
+                self.set_live(now, key, State::Reviewing);
+                self.out.then.push(Act::Read(read));
+            }
+            None => self.resolve(now, key),
+        }
+    }
+
+    /// The read that shows whether a step's delete took place; `None` for any other step.
+    fn read_of_deleted(&self, now: Timestamp, key: Key) -> Option<ReadCall> {
+        let intent = self.intent(key).filter(|intent| deletes(intent.kind))?;
+        let capabilities = self.called_capabilities(key).filter(|capabilities| capabilities.read)?;
+        let row = self.row_of(key.step)?;
+        let mut objects = row.current.iter().chain(&row.deposed);
+        let object = objects.find(|object| Some(&object.native_id) == intent.native_id.as_ref())?;
+        Some(ReadCall {
+            step: key.step,
+            type_name: object.type_name.clone(),
+            target: object.target.clone(),
+            native_id: object.native_id.clone(),
+            prior: Some(object.echo.clone()),
+            deadline: now.plus(capabilities.timeout_millis),
+        })
+    }
+
+    /// Takes the answer of that read. An object that is still there is left to the next plan.
+    pub(crate) fn on_delete_reviewed(&mut self, now: Timestamp, key: Key, answer: &ReadAnswer) {
+        let outcome = match (answer, self.intent(key).and_then(|intent| intent.native_id.clone())) {
+            (ReadAnswer::Gone, Some(native_id)) => Outcome::Absent { native_id },
+            _ => Outcome::Uncertain { failure: self.last_failure(key) },
+        };
+        self.settle(now, key, outcome);
+    }
+}
+
+/// Whether an intent of a step, and not of its undo, deletes an object.
+pub(crate) fn deletes(kind: IntentKind) -> bool {
+    matches!(kind, IntentKind::Delete | IntentKind::Cleanup)
+}
+
+/// The failure of a restored operation that the original had not finished.
+pub(crate) fn not_continued() -> Failure {
+    Failure::new(
+        WireCode::Canceled,
+        "The operation was running when the backup was taken, and was not continued. Apply again to finish it.",
+    )
+}
