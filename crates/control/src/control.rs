@@ -91,6 +91,7 @@ impl Control {
     ) -> Result<Arc<Self>, ControlError> {
         let OutsideTypes { custom, plugins } = outside.into();
         instance::claim(&*store, &key).await?;
+        let key = instance::with_inheritance(&*store.reader(), key).await?;
         let platform = Platform::new(store.clone(), key.clone());
         let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
         let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
@@ -156,6 +157,8 @@ impl Control {
         &self,
         is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
     ) -> Result<Vec<OperationId>, ControlError> {
+        // A server that outlived a rotation of the key could not decrypt what it takes over.
+        instance::claim(&*self.store, &self.key).await?;
         let handles = self.engine.recover(is_dead).await?;
         Ok(handles.iter().map(|handle| handle.id().clone()).collect())
     }

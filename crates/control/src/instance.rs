@@ -4,10 +4,9 @@
 use crate::ControlError;
 use formwork_model::{InstanceKey, Json, WireCode};
 use formwork_secret::KeyId;
-use formwork_store_core::{DomainTx, NewObject, Reader, Store};
+use formwork_store_core::{DomainTx, InstanceRecord, NewObject, Reader, Store};
 
-const ID: &str = "instance";
-const TYPE: &str = "instance";
+const ID: &str = InstanceRecord::ID;
 const KEY_ID: &str = "key_id";
 
 /// The public name of the key that a store belongs to; `None` for one that nobody has used yet.
@@ -15,8 +14,25 @@ const KEY_ID: &str = "key_id";
 /// # Errors
 /// Faults of the store.
 pub async fn key_of_store(reader: &dyn Reader) -> Result<Option<KeyId>, ControlError> {
-    let found = reader.object(ID).await?.filter(|object| object.type_name == TYPE);
+    let found = reader.object(ID).await?.filter(|object| object.type_name == ID);
     Ok(found.and_then(|object| named(&object.doc)))
+}
+
+/// A store's key with what it inherits from the keys that it has replaced. Without that, it neither decrypts what was
+/// stored before a rotation nor makes the same digests.
+///
+/// # Errors
+/// `SECRET_NOT_DECRYPTABLE` if the inheritance is damaged or for another key; faults of the store.
+pub async fn with_inheritance(reader: &dyn Reader, key: InstanceKey) -> Result<InstanceKey, ControlError> {
+    let Some(object) = reader.object(ID).await? else { return Ok(key) };
+    let inherited = InstanceRecord::of(&object).and_then(|record| match record.inheritance {
+        Some(inheritance) => key.inherit(&inheritance).ok(),
+        None => Some(key),
+    });
+    inherited.ok_or_else(|| {
+        let message = "The store's record of its instance key cannot be decrypted. Restore a backup.";
+        ControlError::new(WireCode::SecretNotDecryptable, message)
+    })
 }
 
 /// Makes a key the store's, if it has none yet.
@@ -46,7 +62,7 @@ async fn first_to_claim(store: &dyn Store, id: KeyId) -> Result<KeyId, ControlEr
         let doc = serde_json::json!({ KEY_ID: id });
         tx.insert(NewObject {
             id: ID.to_owned(),
-            type_name: TYPE.to_owned(),
+            type_name: ID.to_owned(),
             project: None,
             doc: doc.clone(),
             keys: Vec::new(),

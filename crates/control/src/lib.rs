@@ -70,7 +70,7 @@ pub use formation::{
 };
 pub use gate::Gate;
 pub use input::{JsonMap, Parameters, TemplateInput};
-pub use instance::key_of_store;
+pub use instance::{key_of_store, with_inheritance};
 pub use inventory::{
     ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph,
     FormaNode, FormationDrift, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack,

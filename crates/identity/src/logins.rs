@@ -40,7 +40,7 @@ impl Logins {
             passwords: Passwords::default(),
             limiter: Mutex::default(),
             places: key.clone(),
-            own_key: Secret::new(key.token(&[b"login"]).to_vec()),
+            own_key: Secret::new(key.signing_key(b"login").to_vec()),
             given_key: OnceLock::new(),
         }
     }

@@ -218,18 +218,18 @@ impl Control {
             return Err(ControlError::new(
                 WireCode::SecretNotDecryptable,
                 "The plan file was made by another instance: only the instance that made a plan can apply \
-                 it.",
+                 it. If the instance key was rotated, plan again.",
             ));
         }
         let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
         let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
-        let rest = self.key.open(&bound(&document, REST), &rest).map_err(|_| edited())?;
+        let rest = self.key.open_own(&bound(&document, REST), &rest).map_err(|_| edited())?;
         let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
         let slots: Vec<(SlotId, Sealed)> =
             serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
         let mut secrets = SecretSlots::new();
         for (slot, sealed) in &slots {
-            let opened = self.key.open(&bound(&document, slot.as_str()), sealed).map_err(|_| edited())?;
+            let opened = self.key.open_own(&bound(&document, slot.as_str()), sealed).map_err(|_| edited())?;
             let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
             secrets.insert(slot.clone(), Secret::new(secret));
         }

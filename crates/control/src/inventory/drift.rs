@@ -173,7 +173,7 @@ impl Control {
             if open.is_empty() {
                 break;
             }
-            let Some(plan) = self.reader.plan(&operation.id).await? else { continue };
+            let Some(plan) = self.reader.plan_outline(&operation.id).await? else { continue };
             for step in plan.steps.iter().filter(|step| step.stack == *stack && step.action != Action::NoOp) {
                 let key = (step.type_name.clone(), step.label.to_string());
                 let Some(resource) = open.get_mut(&key) else { continue };

@@ -30,7 +30,7 @@ pub struct OperationView {
     pub record: OperationRecord,
     /// What happened, in order.
     pub events: Vec<Event>,
-    /// The plan it carries out.
+    /// The plan it carries out. Very large strings in it may be empty.
     pub plan: Option<Arc<Plan>>,
     /// The formation.
     pub formation: StackId,
@@ -66,7 +66,7 @@ impl Control {
         record: OperationRecord,
     ) -> Result<OperationView, ControlError> {
         let events = self.reader.events(&record.id, 0, MOST_EVENTS).await?;
-        let plan = self.reader.plan(&record.id).await?;
+        let plan = self.reader.plan_outline(&record.id).await?;
         let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
         Ok(OperationView { record, events, plan, formation })
     }
