@@ -20,7 +20,17 @@ pub(crate) fn forma(
     let details = planned.changes.iter().map(change_details).collect();
     let mut further = wire::PlanDetails::default();
     further.settings = planned.settings.iter().map(setting).collect();
-    let mut answer = serde_json::json!(answer(views::planned_forma(planned)));
+    let mut plan = views::planned_forma(planned);
+    // The properties may be large, and converting would copy them. So they are moved around the conversion.
+    let take = |diff: &mut wire::PlanDiff| (diff.desired.take(), diff.current.take());
+    let diffs: Vec<_> = plan.changes.iter_mut().map(|change| change.diff.as_mut().map(take)).collect();
+    let mut answer = serde_json::json!(answer(plan));
+    for (change, diff) in answer["plan"]["changes"].as_array_mut().into_iter().flatten().zip(diffs) {
+        if let Some((desired, current)) = diff {
+            change["diff"]["desired"] = desired;
+            change["diff"]["current"] = current.unwrap_or_default();
+        }
+    }
     add_details(&mut answer["plan"], details);
     merge(&mut answer["plan"], &further);
     answer

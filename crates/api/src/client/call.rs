@@ -104,6 +104,21 @@ impl Client {
         self.call(HttpMethod::Post, "/commands").query(query.iter().copied()).body(command).answer().await
     }
 
+    /// [`submit_command_with_query`](Self::submit_command_with_query) for a large command, which is freed before the
+    /// answer is awaited.
+    ///
+    /// # Errors
+    /// The same.
+    pub async fn submit_owned_command(
+        &self,
+        command: crate::FormaCommand,
+        query: &[(&str, &str)],
+    ) -> Result<Answer, ClientError> {
+        let call = self.call(HttpMethod::Post, "/commands").query(query.iter().copied()).body(&command);
+        drop(command);
+        call.answer().await
+    }
+
     /// A text as one segment of a path.
     pub fn segment(text: &str) -> String {
         encode::component(text)
@@ -257,7 +272,12 @@ pub(super) async fn collect(
         if bytes.len() + data.len() > limit {
             return Err(TransportError::TooLarge { limit });
         }
-        bytes.extend_from_slice(&data);
+        if bytes.is_empty() {
+            // Takes the buffer over if it is not shared, as that of a server in this process.
+            bytes = data.into();
+        } else {
+            bytes.extend_from_slice(&data);
+        }
     }
     Ok(bytes.freeze())
 }

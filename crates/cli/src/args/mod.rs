@@ -57,7 +57,7 @@ pub(crate) use import::ManifestFiles;
 pub(crate) use import::{Import, ImportManifests, SchemaFromCrd};
 pub(crate) use import_terraform::ImportTerraform;
 pub(crate) use only_pkl::calls_pkl;
-pub(crate) use operator::{Admin, Agent, AgentStart, Configure};
+pub(crate) use operator::{Admin, Agent, AgentStart, Configure, PruneHistory};
 pub(crate) use pkl::{
     Assignment, ExternalReader, Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports,
     PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklTest, TraceMode,

@@ -3,16 +3,70 @@
 use super::FormaOutput;
 use clap::{Args, Subcommand};
 use formwork_secret::Secret;
+use std::path::PathBuf;
 
 /// Commands of an operator.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Admin {
+    /// Write a consistent backup of the ledger, also while servers run; the instance key is not in it
+    Backup {
+        /// The file to write, or `-` for standard output; an earlier backup is replaced
+        file: PathBuf,
+        /// Back up a SQLite ledger even though it is reported as an incomplete or outdated copy
+        #[arg(long)]
+        as_is: bool,
+    },
+    /// Check that a backup is complete and undamaged
+    Verify {
+        /// The backup, or `-` for standard input
+        file: PathBuf,
+    },
+    /// Restore a backup into an empty ledger, in SQLite or PostgreSQL
+    Restore {
+        /// The backup, or `-` for standard input
+        file: PathBuf,
+        /// A file with the backup's instance key, which is copied into the data directory
+        #[arg(long, value_name = "FILE")]
+        key_file: Option<PathBuf>,
+    },
+    /// Replace the instance key and encrypt all stored secrets for the new one; stop all servers first
+    RotateKey {
+        /// Use the key in this file, which is created with a random key if it does not exist
+        #[arg(long, value_name = "FILE")]
+        new_key_file: Option<PathBuf>,
+    },
+    /// Delete old operations and saved plans, also while servers run; current state is never deleted
+    Prune(PruneHistory),
     /// Remove credentials from the stored outputs of old formations
     PurgeSecretOutputs {
         /// List the outputs without removing them
         #[arg(long)]
         dry_run: bool,
     },
+}
+
+#[derive(Clone, Copy, Debug, Args)]
+pub(crate) struct PruneHistory {
+    /// Delete history older than this: a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`
+    #[arg(long, value_name = "AGE", value_parser = age_in_millis)]
+    pub(crate) older_than: u64,
+    /// Delete old audit records too
+    #[arg(long)]
+    pub(crate) audit: bool,
+    /// Count the records without deleting them
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+}
+
+fn age_in_millis(text: &str) -> Result<u64, &'static str> {
+    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 7 * 86_400)];
+    let millis = |(unit, seconds): (char, u64)| {
+        text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(seconds * 1_000)
+    };
+    units
+        .into_iter()
+        .find_map(millis)
+        .ok_or("expected a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`")
 }
 
 /// Commands of the agent.

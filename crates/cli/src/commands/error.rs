@@ -80,6 +80,9 @@ pub(crate) enum CommandError {
     /// No page for a code.
     #[error("unknown error code `{code}`")]
     UnknownCode { code: String, near: Option<String> },
+    /// A command on the ledger itself fails.
+    #[error(transparent)]
+    Operator(#[from] super::admin::OperatorError),
     /// A `plugin` command fails.
     #[error(transparent)]
     Plugin(#[from] super::plugin::PluginError),
@@ -143,6 +146,7 @@ impl CommandError {
             Self::Config(error) => error.hint(),
             Self::Session(error) => error.hint(),
             Self::Pkl(error) => error.hint().map(str::to_owned),
+            Self::Operator(error) => error.hint(),
             Self::Plugin(error) => error.hint(),
             #[cfg(feature = "terraform")]
             Self::Provider(error) => error.hint(),

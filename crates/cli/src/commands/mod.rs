@@ -101,6 +101,7 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
                     "this `formwork` was built without the feature `terraform`, so it has no providers";
                 Err(CommandError::Nothing(message.to_owned()))
             }
+            Command::Static(Static::Admin(command)) => admin::run(&global, command).await,
             Command::Static(Static::Schema(command)) => plugin::schema(command).await,
             Command::Static(Static::Import(command)) => import::run(&global, command).await,
             Command::Static(Static::Project(command)) => project::run(command).await,
@@ -224,7 +225,6 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::ListFormationRevisions(arguments) => revisions::list(session, &arguments).await,
         Static::GetFormationRevision(arguments) => revisions::get(session, &arguments).await,
         Static::DiffFormationRevisions(arguments) => revisions::diff(session, &arguments).await,
-        Static::Admin(command) => admin::run(session, &command).await,
         Static::GetPlan(plan) => basics::get(session, "/plans", &plan.plan_hash).await,
         Static::ApplyPlan(arguments) => deploy::apply_plan(session, &arguments).await,
         Static::GetOperation(operation) => basics::get_operation(session, &operation).await,
@@ -257,6 +257,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         | Static::Status(Status::Agent(_))
         | Static::Plugin(_)
         | Static::Provider(_)
+        | Static::Admin(_)
         | Static::Schema(_)
         | Static::Import(_)
         | Static::Project(_)

@@ -5,7 +5,7 @@ use formwork_config::ConfigError;
 use formwork_control::{ControlError, RegistrationError};
 use formwork_secret::{KeyError, KeyId};
 use formwork_server::{ListenError, TlsError};
-use formwork_store::StoreError;
+use formwork_store::{Incomplete, StoreError};
 use std::io;
 use std::path::PathBuf;
 
@@ -30,6 +30,8 @@ pub(crate) enum SessionError {
         "{place} holds a different instance key ({found}) from the one that the store is encrypted with ({id})"
     )]
     WrongKey { place: String, id: KeyId, found: KeyId },
+    #[error(transparent)]
+    Incomplete(#[from] Incomplete),
     #[error("cannot open the store")]
     Store(#[from] StoreError),
     #[error("cannot start")]
@@ -58,6 +60,15 @@ impl SessionError {
             Self::WrongKey { .. } => Some(
                 "all processes that share a store need the same key: copy the key file from the process that created \
                  the store, or set `FORMWORK_INSTANCE_KEY` to its contents"
+                    .to_owned(),
+            ),
+            Self::Incomplete(Incomplete::Missing { .. }) => Some(
+                "restore a backup with `formwork admin restore FILE`; to start again with an empty ledger, delete the marker"
+                    .to_owned(),
+            ),
+            Self::Incomplete(_) => Some(
+                "put back the files that belong together, or restore a backup into a new data directory; to use this copy \
+                 without its latest changes, run `formwork admin backup --as-is FILE` and restore that"
                     .to_owned(),
             ),
             Self::GivenUp { .. } => Some(

@@ -7,6 +7,7 @@ mod error;
 mod host;
 mod interrupt;
 mod jobs;
+pub(crate) mod keys;
 mod locator;
 mod lock;
 pub(crate) mod log;
@@ -14,13 +15,13 @@ pub(crate) mod plugins;
 mod recovery;
 pub(crate) mod remote;
 mod schema_source;
-mod stores;
+pub(crate) mod stores;
 pub(crate) mod telemetry;
 
 pub(crate) use error::SessionError;
 pub(crate) use host::Host;
 pub(crate) use interrupt::StopRequest;
-pub(crate) use lock::{Holder, current};
+pub(crate) use lock::{DataLock, Holder, current};
 
 use crate::args::{self, Global};
 use crate::exit::Exit;

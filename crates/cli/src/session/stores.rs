@@ -14,11 +14,23 @@ use std::sync::Arc;
 /// It can't be opened.
 pub(super) async fn open(settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
     Ok(match &settings.database {
-        Database::Sqlite(path) => Arc::new(SqliteStore::open(path, &SqliteOptions::default())?),
+        Database::Sqlite(path) => {
+            check_files(settings)?;
+            Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
+        }
         Database::Postgres(url) => {
             Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
         }
     })
+}
+
+/// Checks that a SQLite store is not a partial or an outdated copy. This process must not have it open.
+///
+/// # Errors
+/// It is one.
+pub(crate) fn check_files(settings: &Settings) -> Result<(), SessionError> {
+    let Database::Sqlite(path) = &settings.database else { return Ok(()) };
+    Ok(SqliteStore::check_files(path, settings.data_dir.instance_key().exists())?)
 }
 
 /// A store for a process that keeps nothing: it checks, or there is nothing to read.
@@ -35,23 +47,7 @@ pub(super) async fn instance_key(
     settings: &Settings,
     store: &dyn Store,
 ) -> Result<InstanceKey, SessionError> {
-    let of_store = formwork_control::key_of_store(&*store.reader()).await?;
-    let path = settings.data_dir.instance_key();
-    let key = match (&settings.instance_key, of_store) {
-        (Some(hex), _) => InstanceKey::from_hex(hex.expose())?,
-        (None, None) => InstanceKey::load_or_create(&path)?,
-        (None, Some(id)) => {
-            InstanceKey::load(&path)?.ok_or(SessionError::KeyLost { path: path.clone(), id })?
-        }
-    };
-    match of_store {
-        Some(id) if id != key.id() => {
-            let place = match &settings.instance_key {
-                Some(_) => format!("the variable `{}`", formwork_config::name::INSTANCE_KEY),
-                None => format!("`{}`", path.display()),
-            };
-            Err(SessionError::WrongKey { place, id, found: key.id() })
-        }
-        _ => Ok(key),
-    }
+    let reader = store.reader();
+    let key = super::keys::of_store(settings, formwork_control::key_of_store(&*reader).await?)?;
+    Ok(formwork_control::with_inheritance(&*reader, key).await?)
 }

@@ -18,6 +18,8 @@ use std::fmt::Write as _;
 const VALUE_WIDTH: usize = 60;
 /// With more creates than this, their properties are left out.
 const MOST_CREATES: usize = 50;
+/// The bytes of text from which a plan is printed in parts.
+const LONG_TEXT: usize = 1 << 20;
 /// The column of source locations.
 const PLACE_COLUMN: usize = 61;
 /// The indentation of everything below a change.
@@ -48,7 +50,12 @@ pub(crate) struct Options<'a> {
 
 /// Prints a plan and returns whether it changes anything.
 pub(crate) fn print(planned: &Plan, options: Options<'_>) -> bool {
-    let (text, changed) = render(planned, options, Styles::new());
+    let write_if_long = |text: &mut String| {
+        if text.len() > LONG_TEXT {
+            super::write(format_args!("{}", std::mem::take(text)));
+        }
+    };
+    let (text, changed) = render_in_parts(planned, options, Styles::new(), write_if_long);
     super::write(format_args!("{text}"));
     changed
 }
@@ -124,6 +131,16 @@ impl Change<'_> {
 
 /// The plan as text, and whether it changes anything. Unchanged resources are counted, not listed.
 pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (String, bool) {
+    render_in_parts(planned, options, style, |_| {})
+}
+
+/// The same. `drain` may take the text so far after each change.
+fn render_in_parts(
+    planned: &Plan,
+    options: Options<'_>,
+    style: Styles,
+    drain: impl Fn(&mut String),
+) -> (String, bool) {
     let all: Vec<Change<'_>> = planned.changes.iter().map(Change).collect();
     let settings = &planned.settings;
     let shown: Vec<&Change<'_>> = all.iter().filter(|change| change.action() != "no-op").collect();
@@ -148,6 +165,7 @@ pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (St
     };
     for change in &shown {
         page.change(change);
+        drain(&mut page.text);
     }
     for setting in settings {
         page.setting(setting);

@@ -4,6 +4,7 @@ mod extract;
 mod inventory;
 mod json_file;
 mod output;
+mod parked;
 mod plan_file;
 mod state;
 mod template;
@@ -265,6 +266,8 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_ref())
     };
+    // The request has its own copy, and they may be large.
+    forma.resources = Vec::new();
     let work = Work {
         verb: "apply",
         question: "Apply this plan?",

@@ -1,5 +1,6 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
+use super::parked::Parked;
 use super::template::FormationChange;
 use super::{answered, plan_file, print};
 use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
@@ -85,15 +86,18 @@ impl Work<'_> {
             // Within the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
+        let parked =
+            request.forma.as_mut().filter(|_| matches!(self.route, Route::Commands)).and_then(Parked::take);
+        let parked = parked.as_ref();
         if self.yes
             && !self.simulate
             && !matches!(self.route, Route::Formation(_))
-            && let Some(begun) = self.start_at_once(session, &mut request, &drawn).await?
+            && let Some(begun) = self.start_at_once(session, &mut request, parked, &drawn).await?
         {
-            return self.finish(session, &request, &begun).await;
+            return self.finish(session, &request, begun).await;
         }
-        let mut response = self.submit(session, &request, &drawn).await?;
-        let planned: FormaResult = decode(&response)?;
+        let mut response = self.submit(session, &request, parked, &drawn).await?;
+        let planned = self.result_of(&mut response)?;
         demand_only_was_read(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
         if let Some(path) = self.plan_out {
@@ -124,8 +128,9 @@ impl Work<'_> {
         // The plan that was shown, or none.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
-        let begun = self.submit(session, &request, &drawn).await?;
-        self.finish(session, &request, &begun).await
+        drop((planned.plan.changes, response));
+        let begun = self.submit(session, &request, parked, &drawn).await?;
+        self.finish(session, &request, begun).await
     }
 
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
@@ -135,18 +140,18 @@ impl Work<'_> {
         &self,
         session: &Session,
         request: &mut FormaCommand,
+        parked: Option<&Parked>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Option<Value>, CommandError> {
         request.simulate = false;
-        let answer = self.submit(session, request, drawn).await;
+        let mut answer = self.submit(session, request, parked, drawn).await;
         request.simulate = true;
+        if let Ok(begun) = &mut answer {
+            self.show(request, &self.result_of(begun)?, drawn)?;
+        }
         let refusal = match &answer {
-            Ok(begun) => {
-                self.show(request, &decode(begun)?, drawn)?;
-                return answer.map(Some);
-            }
             Err(CommandError::Refused { error, .. }) if error.status < 500 => &error.body,
-            Err(_) => return answer.map(Some),
+            _ => return answer.map(Some),
         };
         if refusal.known_meta().unknown_fields.is_some() {
             return Ok(None);
@@ -155,9 +160,20 @@ impl Work<'_> {
         // invalid in itself cannot be planned at all.
         let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
-            self.show(request, &decode(&self.submit(session, request, drawn).await?)?, drawn)?;
+            self.show(request, &decode(&self.submit(session, request, parked, drawn).await?)?, drawn)?;
         }
         answer.map(Some)
+    }
+
+    /// Reads an answer. Its changes may be large, so they are moved out of it unless it is to be printed.
+    fn result_of(&self, answer: &mut Value) -> Result<FormaResult, CommandError> {
+        let changes = answer.pointer_mut("/plan/changes").and_then(Value::as_array_mut);
+        let changes = changes.filter(|_| !self.is_machine()).map(std::mem::take);
+        let mut result: FormaResult = decode(answer)?;
+        for change in changes.into_iter().flatten() {
+            result.plan.changes.push(decode(&change)?);
+        }
+        Ok(result)
     }
 
     /// Prints a plan with its warnings and drift. Returns whether it changes anything.
@@ -193,15 +209,17 @@ impl Work<'_> {
         &self,
         session: &Session,
         request: &FormaCommand,
-        begun: &Value,
+        begun: Value,
     ) -> Result<Exit, CommandError> {
         let machine = self.is_machine();
-        let Some(operation) = &decode::<FormaResult>(begun)?.command_id else {
+        let Some(operation) = &begun["command_id"].as_str().map(str::to_owned) else {
+            decode::<FormaResult>(&begun)?;
             if machine {
-                print(begun, self.output.output_schema)?;
+                print(&begun, self.output.output_schema)?;
             }
             return Ok(Exit::Done);
         };
+        drop(begun);
         if let Some(exit) = follow(session, operation, Some(self.next(request))).await? {
             return Ok(exit);
         }
@@ -221,6 +239,7 @@ impl Work<'_> {
         &self,
         session: &Session,
         request: &FormaCommand,
+        parked: Option<&Parked>,
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         if let Route::Formation(change) = &self.route {
@@ -243,7 +262,13 @@ impl Work<'_> {
                 .await;
         }
         let client = session.client().clone().with_timeout(None);
-        answered(client.submit_command_with_query(request, &query).await, drawn)
+        let Some(parked) = parked else {
+            return answered(client.submit_command_with_query(request, &query).await, drawn);
+        };
+        let mut whole = request.clone();
+        let read = parked.put_back(whole.forma.get_or_insert_default());
+        read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
+        answered(client.submit_owned_command(whole, &query).await, drawn)
     }
 
     fn is_machine(&self) -> bool {

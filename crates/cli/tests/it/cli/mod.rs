@@ -1,6 +1,7 @@
 //! The binary, end to end: what people type, what they see, what is there afterwards.
 
 mod agent;
+mod backup;
 mod configure;
 mod contention;
 mod crud;

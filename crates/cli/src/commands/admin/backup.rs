@@ -1,0 +1,150 @@
+//! `admin backup`, `admin verify` and `admin restore`.
+
+use super::{OperatorError, counted, lock, open, place, print};
+use crate::session::{SessionError, keys, stores};
+use formwork_api::Time;
+use formwork_config::Settings;
+use formwork_model::InstanceKey;
+use formwork_store::admin::{self, Access, AdminError, BackupSummary};
+use std::fs::File;
+use std::io::{self, IsTerminal as _, Seek as _};
+use std::path::Path;
+
+/// The name of standard input or output.
+const STANDARD: &str = "-";
+
+pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<(), OperatorError> {
+    if !as_is {
+        stores::check_files(settings)?;
+    }
+    let failed = OperatorError::ledger(format!("back up {}", place(settings)));
+    let mut ledger = open(settings, Access::Read).map_err(&failed)?;
+    let report = |summary: &BackupSummary, to: &str| {
+        let key = format!("The instance key is not in the backup. It is in {}", keys::place(settings));
+        format!(
+            "Backed up {} to {to}.\n{}\n{key}; keep a copy apart from the backup.",
+            place(settings),
+            described(summary)
+        )
+    };
+    if path == Path::new(STANDARD) {
+        if io::stdout().is_terminal() {
+            return Err(OperatorError::Terminal);
+        }
+        let summary = ledger.backup(io::stdout().lock()).map_err(failed)?;
+        print(&report(&summary, "standard output"));
+        return Ok(());
+    }
+    if !may_replace(path) {
+        return Err(OperatorError::Occupied { path: path.to_owned() });
+    }
+    let unwritable = OperatorError::file("write", path);
+    let draft = keys::draft_for(path).map_err(&unwritable)?;
+    let summary = ledger.backup(draft.as_file()).map_err(failed)?;
+    keys::publish(draft, path).map_err(unwritable)?;
+    print(&report(&summary, &format!("`{}`", path.display())));
+    Ok(())
+}
+
+/// Whether a path is free, or has an empty file or an earlier backup. A slip must not overwrite the ledger or its key.
+fn may_replace(path: &Path) -> bool {
+    let Ok(found) = path.metadata() else { return true };
+    // Checked first, since opening a named pipe would block.
+    found.is_file()
+        && (found.len() == 0 || File::open(path).is_ok_and(|file| admin::read_header(file).is_ok()))
+}
+
+pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
+    let summary = if path == Path::new(STANDARD) {
+        admin::verify(io::stdin().lock())
+    } else {
+        admin::verify(File::open(path).map_err(OperatorError::file("read", path))?)
+    };
+    let summary = summary.map_err(OperatorError::ledger(format!("verify `{}`", path.display())))?;
+    print(&format!("The backup is complete.\n{}", described(&summary)));
+    Ok(())
+}
+
+/// Returns whether the backup has operations that were running.
+pub(super) fn restore(
+    settings: &Settings,
+    path: &Path,
+    key_file: Option<&Path>,
+) -> Result<bool, OperatorError> {
+    let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
+    let unreadable = OperatorError::file("read", path);
+    let mut file = rereadable(path).map_err(&unreadable)?;
+    let header = admin::verify(&file).map_err(&failed)?.header;
+    file.rewind().map_err(unreadable)?;
+    match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
+        Ok(()) | Err(AdminError::NoLedger) => {}
+        Err(error) => return Err(failed(error)),
+    }
+    let missing_key = header.key_id.map(|id| key_to_install(settings, id, key_file)).transpose()?.flatten();
+    let _lock = lock(settings)?;
+    if let Some(key) = missing_key {
+        let path = settings.data_dir.instance_key();
+        keys::write(&path, &key).map_err(OperatorError::file("write", &path))?;
+    }
+    let restored =
+        open(settings, Access::Write).and_then(|mut ledger| ledger.restore(&file)).map_err(failed)?;
+    print(&format!("Restored into {}.\n{}", place(settings), described(&restored.summary)));
+    Ok(!restored.unfinished.is_empty())
+}
+
+/// The backup as a file that can be read twice. What comes from a pipe is copied to a temporary file.
+fn rereadable(path: &Path) -> io::Result<File> {
+    let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
+        Box::new(io::stdin())
+    } else {
+        let file = File::open(path)?;
+        if file.metadata()?.is_file() {
+            return Ok(file);
+        }
+        Box::new(file)
+    };
+    let mut copy = tempfile::tempfile()?;
+    io::copy(&mut input, &mut copy)?;
+    copy.rewind().map(|()| copy)
+}
+
+/// Checks that the key of a backup is at hand, and returns it if the data directory does not have it yet.
+fn key_to_install(
+    settings: &Settings,
+    id: String,
+    key_file: Option<&Path>,
+) -> Result<Option<InstanceKey>, OperatorError> {
+    let own = keys::configured(settings)?;
+    let given = key_file.map(|path| match InstanceKey::load(path).map_err(SessionError::Key)? {
+        Some(key) => Ok((key, format!("`{}`", path.display()))),
+        None => Err(OperatorError::file("read", path)(io::ErrorKind::NotFound.into())),
+    });
+    let given = given.transpose()?;
+    let found = own.clone().map(|key| (key, keys::place(settings))).into_iter().chain(given.clone());
+    let problem = match found.map(|(key, place)| (key.id(), place)).find(|(found, _)| found.to_string() != id)
+    {
+        Some((found, place)) => format!("but {place} holds the key {found}"),
+        None if own.is_some() => return Ok(None),
+        None if given.is_some() => return Ok(given.map(|(key, _)| key)),
+        None => format!("which is not in {}", keys::place(settings)),
+    };
+    Err(OperatorError::BackupKey { id, problem })
+}
+
+fn described(BackupSummary { header, tables }: &BackupSummary) -> String {
+    let count = |table: &str| tables.get(table).copied().unwrap_or_default();
+    let running = match header.running {
+        0 => String::new(),
+        running => format!(" ({running} running)"),
+    };
+    format!(
+        "  taken     {} by Formwork {}, store format {}\n  contents  {}, {}{running}, {}\n  key       {}",
+        Time(header.created_at),
+        header.version,
+        header.format,
+        counted(count("rows"), "state record"),
+        counted(count("operations"), "operation"),
+        counted(count("objects"), "object"),
+        header.key_id.as_deref().unwrap_or("none"),
+    )
+}

@@ -1,0 +1,124 @@
+//! What only an operator does. All but one of these commands work on the ledger itself, and not through a server.
+
+mod backup;
+mod error;
+mod prune;
+mod rotate;
+
+pub(crate) use error::OperatorError;
+
+use super::CommandError;
+use super::basics::show;
+use crate::args::{Admin, Global};
+use crate::exit::Exit;
+use crate::session::{DataLock, Holder, Need, Session, SessionError};
+use crate::ui::say;
+use formwork_api::HttpMethod;
+use formwork_config::{Connection, ConnectionRequest, Database, Environment, Profiles, Settings, name};
+use formwork_engine::{Clock as _, SystemClock};
+use formwork_store::admin::{Access, AdminError, Ledger};
+
+pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, CommandError> {
+    match command {
+        Admin::Backup { file, as_is } => {
+            let settings = local_settings(global)?;
+            blocking(move || backup::backup(&settings, &file, as_is)).await?;
+        }
+        Admin::Verify { file } => blocking(move || backup::verify(&file)).await?,
+        Admin::Restore { file, key_file } => {
+            let settings = local_settings(global)?;
+            if blocking(move || backup::restore(&settings, &file, key_file.as_deref())).await? {
+                // Connecting recovers the operations, which settles them by reading.
+                Session::connect(global, Need::Write).await?.leave().await;
+                print(
+                    "Running operations were settled by reading, and not continued. Plan again to see what is left.",
+                );
+            }
+        }
+        Admin::RotateKey { new_key_file } => {
+            let settings = local_settings(global)?;
+            blocking(move || rotate::rotate(&settings, new_key_file.as_deref())).await?;
+        }
+        Admin::Prune(arguments) => {
+            let settings = local_settings(global)?;
+            blocking(move || prune::prune(&settings, &arguments)).await?;
+        }
+        Admin::PurgeSecretOutputs { dry_run } => {
+            let session = Session::connect(global, Need::Write).await?;
+            let outcome = purge_secret_outputs(&session, dry_run).await;
+            session.leave().await;
+            return outcome;
+        }
+    }
+    Ok(Exit::Done)
+}
+
+async fn purge_secret_outputs(session: &Session, dry_run: bool) -> Result<Exit, CommandError> {
+    // What cannot be read as a no must not purge.
+    let told = Environment::from_process().flag(name::PURGE_DRY_RUN)?;
+    let query = [("dry_run", if dry_run || told { "true" } else { "false" })];
+    show(session, HttpMethod::Post, "/formations/purge-secret-outputs", &query, None).await
+}
+
+/// Runs work on a ledger, whose database client must not run on a thread of the runtime.
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
+) -> Result<T, OperatorError> {
+    let (answer, answered) = tokio::sync::oneshot::channel();
+    let worker = std::thread::spawn(move || drop(answer.send(work())));
+    answered.await.unwrap_or_else(|_| match worker.join() {
+        Err(panic) => std::panic::resume_unwind(panic),
+        Ok(()) => unreachable!("a worker that does not panic answers"),
+    })
+}
+
+/// The settings of this machine's ledger. With a remote server configured, the user means another one.
+fn local_settings(global: &Global) -> Result<Settings, CommandError> {
+    let environment = Environment::from_process();
+    let request = ConnectionRequest { profile: global.profile.as_deref() };
+    if let Connection::Remote { .. } =
+        Connection::resolve(request, &environment, &Profiles::read(&environment)?)?
+    {
+        return Err(OperatorError::Remote.into());
+    }
+    Ok(Settings::from_environment(&environment)?)
+}
+
+fn open(settings: &Settings, access: Access) -> Result<Ledger, AdminError> {
+    match &settings.database {
+        Database::Sqlite(path) => Ledger::sqlite(path, access),
+        Database::Postgres(url) => Ledger::postgres(url.expose(), access),
+    }
+}
+
+/// The ledger's place, without any password.
+fn place(settings: &Settings) -> String {
+    match &settings.database {
+        Database::Sqlite(path) => format!("`{}`", path.display()),
+        Database::Postgres(_) => "the PostgreSQL database".to_owned(),
+    }
+}
+
+/// Takes the data directory, or returns the process that has it.
+fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<Holder>>, SessionError> {
+    settings.data_dir.prepare()?;
+    let path = settings.data_dir.agent_lock();
+    DataLock::take(&path, Holder::command(SystemClock.now().0, false))
+        .map_err(|source| SessionError::Lock { path, source })
+}
+
+fn lock(settings: &Settings) -> Result<DataLock, OperatorError> {
+    try_lock(settings)?.map_err(|holder| OperatorError::InUse { pid: holder.map(|holder| holder.pid) })
+}
+
+/// A number with its noun.
+fn counted(count: impl TryInto<u64>, noun: &str) -> String {
+    match count.try_into().unwrap_or(u64::MAX) {
+        1 => format!("1 {noun}"),
+        count => format!("{count} {noun}s"),
+    }
+}
+
+fn print(text: &str) {
+    say(format_args!("{}", crate::ui::text::lines(text)));
+}

@@ -1,0 +1,33 @@
+//! `admin prune`.
+
+use super::{OperatorError, counted, open, place, print, try_lock};
+use crate::args::PruneHistory;
+use crate::session::stores;
+use formwork_config::{Database, Settings};
+use formwork_store::SqliteStore;
+use formwork_store::admin::{Access, Prune, Pruned};
+
+pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(), OperatorError> {
+    let PruneHistory { older_than, audit, dry_run } = *arguments;
+    let failed = OperatorError::ledger(format!("prune {}", place(settings)));
+    stores::check_files(settings)?;
+    let run = |access, dry_run| {
+        let prune = Prune { older_than_millis: older_than, audit, dry_run };
+        open(settings, access).and_then(|mut ledger| ledger.prune(prune)).map_err(&failed)
+    };
+    // Reading first reports a missing ledger without creating one.
+    let found = run(Access::Read, true)?;
+    let pruned = if dry_run { found } else { run(Access::Write, false)? };
+    let mut parts = vec![counted(pruned.operations, "operation"), counted(pruned.saved_plans, "saved plan")];
+    parts.extend(audit.then(|| counted(pruned.audit_records, "audit record")));
+    print(&format!("{} {}.", if dry_run { "Would delete" } else { "Deleted" }, parts.join(", ")));
+    let Database::Sqlite(path) = &settings.database else { return Ok(()) };
+    if dry_run || pruned == Pruned::default() {
+        return Ok(());
+    }
+    match try_lock(settings)? {
+        Ok(_lock) => SqliteStore::vacuum(path).map_err(|error| failed(error.into()))?,
+        Err(_) => print("The ledger is in use, so its file keeps its size; new records reuse the space."),
+    }
+    Ok(())
+}

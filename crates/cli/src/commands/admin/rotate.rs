@@ -1,0 +1,69 @@
+//! `admin rotate-key`.
+//!
+//! The new key is on disk before the ledger uses it, and takes the old key's place only afterwards. So wherever the
+//! command is killed, one of the two files has the ledger's key, and the next start finds out which.
+
+use super::{OperatorError, counted, lock, open, place, print};
+use crate::session::{SessionError, keys, stores};
+use crate::ui::say;
+use formwork_config::{Database, Settings, name};
+use formwork_model::InstanceKey;
+use formwork_store::SqliteStore;
+use formwork_store::admin::{Access, AdminError};
+use std::path::Path;
+
+pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result<(), OperatorError> {
+    let in_file = settings.instance_key.is_none();
+    if !in_file && new_key_file.is_none() {
+        return Err(OperatorError::NoKeyFile);
+    }
+    let failed = OperatorError::ledger(format!("rotate the key of {}", place(settings)));
+    let _lock = lock(settings)?;
+    stores::check_files(settings)?;
+    let record = open(settings, Access::Read).and_then(|mut ledger| ledger.instance()).map_err(&failed)?;
+    let id =
+        record.and_then(|record| record.key_id.parse().ok()).ok_or_else(|| failed(AdminError::NoLedger))?;
+    let old = keys::of_store(settings, Some(id))?;
+
+    let (current, pending) = (settings.data_dir.instance_key(), keys::pending(settings));
+    let retired = current.with_extension(format!("key.{id}"));
+    let new = match new_key_file {
+        Some(path) => InstanceKey::load_or_create(path).map_err(SessionError::Key)?,
+        None => InstanceKey::generate(),
+    };
+    if in_file {
+        keys::write(&retired, &old).map_err(OperatorError::file("write", &retired))?;
+        keys::write(&pending, &new).map_err(OperatorError::file("write", &pending))?;
+    }
+    let rotated = open(settings, Access::Write).and_then(|mut ledger| ledger.rotate_key(&old, &new));
+    if in_file && matches!(rotated, Err(AdminError::Running(_) | AdminError::UsedKey)) {
+        // After any other error the commit may have taken place, and the files must stay.
+        drop((std::fs::remove_file(&pending), std::fs::remove_file(&retired)));
+    }
+    let count = rotated.map_err(failed)?;
+    let next = if let Some(path) = new_key_file.filter(|_| !in_file) {
+        let (variable, path) = (name::INSTANCE_KEY, path.display());
+        format!("Set `{variable}` to the contents of `{path}`. Earlier backups need the old key.")
+    } else {
+        keys::of_store(settings, Some(new.id()))?;
+        let (current, retired) = (current.display(), retired.display());
+        format!(
+            "The new key is in `{current}`.\nEarlier backups need the old key, now in `{retired}`; move it off this machine."
+        )
+    };
+    // Free pages still hold the values as the old key encrypted them.
+    if let Database::Sqlite(path) = &settings.database
+        && let Err(error) = SqliteStore::vacuum(path)
+    {
+        say(format_args!(
+            "warning: {error}; its free space may still hold values encrypted with the old key"
+        ));
+    }
+    print(&format!(
+        "Replaced the instance key {id} with {}, and encrypted {} for it.\n{next}\n\
+         Give the new key to every server, and take a new backup. Users must log in again.",
+        new.id(),
+        counted(count, "value"),
+    ));
+    Ok(())
+}

@@ -1,0 +1,86 @@
+//! The instance key: where it is, and whether it is the store's.
+
+use super::SessionError;
+use formwork_config::{Settings, name};
+use formwork_model::InstanceKey;
+use formwork_secret::{KeyError, KeyId};
+use std::fs::File;
+use std::io::{self, Write as _};
+use std::path::{Path, PathBuf};
+use tempfile::NamedTempFile;
+
+/// The variable or the file that the key comes from, for a message.
+pub(crate) fn place(settings: &Settings) -> String {
+    match &settings.instance_key {
+        Some(_) => format!("the variable `{}`", name::INSTANCE_KEY),
+        None => format!("`{}`", settings.data_dir.instance_key().display()),
+    }
+}
+
+/// The file in which a rotation keeps the new key until the store uses it.
+pub(crate) fn pending(settings: &Settings) -> PathBuf {
+    settings.data_dir.instance_key().with_extension("key.new")
+}
+
+/// The key of the environment, or else of the data directory, if there is one.
+pub(crate) fn configured(settings: &Settings) -> Result<Option<InstanceKey>, SessionError> {
+    Ok(match &settings.instance_key {
+        Some(hex) => Some(InstanceKey::from_hex(hex.expose())?),
+        None => InstanceKey::load(&settings.data_dir.instance_key())?,
+    })
+}
+
+/// The key that a store names. For a store that names none, it is created if there is none. The caller holds the data
+/// directory's lock.
+///
+/// # Errors
+/// It can't be read or made, or it is not the store's.
+pub(crate) fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey, SessionError> {
+    let path = settings.data_dir.instance_key();
+    let (key, id) = match (configured(settings)?, named) {
+        (None, None) => return Ok(InstanceKey::load_or_create(&path)?),
+        (Some(key), None) => return Ok(key),
+        (Some(key), Some(id)) if key.id() == id => return Ok(key),
+        (key, Some(id)) => (key, id),
+    };
+    // A rotation has changed the store, and its last step is due.
+    if settings.instance_key.is_none()
+        && let Some(new) = InstanceKey::load(&pending(settings))?.filter(|new| new.id() == id)
+    {
+        let renamed = std::fs::rename(pending(settings), &path).and_then(|()| sync_directory(&path));
+        renamed.map_err(|source| KeyError::Create { path, source })?;
+        return Ok(new);
+    }
+    Err(match key {
+        Some(key) => SessionError::WrongKey { place: place(settings), id, found: key.id() },
+        None => SessionError::KeyLost { path, id },
+    })
+}
+
+/// Writes a key file durably, in place of any other.
+pub(crate) fn write(path: &Path, key: &InstanceKey) -> io::Result<()> {
+    let mut draft = draft_for(path)?;
+    draft.write_all(key.to_hex().expose().as_bytes())?;
+    draft.write_all(b"\n")?;
+    publish(draft, path)
+}
+
+/// A temporary file beside a path, which only its owner can read.
+pub(crate) fn draft_for(path: &Path) -> io::Result<NamedTempFile> {
+    NamedTempFile::with_prefix_in(".formwork-", directory_of(path))
+}
+
+/// Gives a draft its name once it is on disk, so that the name never stands for a part of it.
+pub(crate) fn publish(draft: NamedTempFile, path: &Path) -> io::Result<()> {
+    draft.as_file().sync_all()?;
+    draft.persist(path).map_err(|error| error.error)?;
+    sync_directory(path)
+}
+
+fn directory_of(path: &Path) -> &Path {
+    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+fn sync_directory(path: &Path) -> io::Result<()> {
+    File::open(directory_of(path))?.sync_all()
+}
