@@ -10,6 +10,8 @@
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
 //!   bench pkl` those of Pkl programs, beside the official evaluator;
 //! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
+//! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
+//!   of the ledger, and the cost of large values;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
 //! - `cargo xtask webapp [--migrate] [--bin DIRECTORY]` runs the life cycle of `examples/aws-webapp` against the emulator,
 //!   or its migration from OpenTofu;
@@ -101,6 +103,7 @@ fn main() -> ExitCode {
         ["bench", "--write"] => bench::run(true),
         ["bench", "pkl"] => bench::pkl::run(false),
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
+        ["bench", "growth", rest @ ..] => bench::growth::run(rest),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
         ["webapp", rest @ ..] => webapp::run(rest),
         ["bench", "kubernetes", rest @ ..] => bench::kubernetes::run(rest),

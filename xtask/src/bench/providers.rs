@@ -175,7 +175,7 @@ fn unused_provider(with: &World, without: &World) -> Result<String, TaskError> {
 }
 
 /// The peak resident memory of a command and the sum of its children's, in MB. Linux reports it while they run.
-fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
+pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
     let failed = |source| TaskError::Run { command: "formwork plan".to_owned(), source };
     let mut child =
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(failed)?;

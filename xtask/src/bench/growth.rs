@@ -1,0 +1,139 @@
+//! How the ledger grows with small changes to a large stack, and what large values cost in memory and on disk.
+
+use super::providers::peak_memory;
+use super::{home, insert_between, run_in};
+use crate::TaskError;
+use crate::webapp::world::{binary, file_error};
+use std::fmt::Write as _;
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+const BEGIN: &str = "<!-- growth figures: begin -->\n";
+const END: &str = "<!-- growth figures: end -->\n";
+const APPLY: [&str; 3] = ["apply", "main.pkl", "--yes"];
+const LARGE_FILES: usize = 40;
+
+/// A project whose files are in its own home directory.
+struct Project<'a> {
+    binary: &'a Path,
+    home: tempfile::TempDir,
+}
+
+impl<'a> Project<'a> {
+    fn new(binary: &'a Path) -> Result<Self, TaskError> {
+        let project = Self { binary, home: home()? };
+        project.run(&["project", "init", ".", "--include", "local"])?;
+        Ok(project)
+    }
+
+    fn run(&self, arguments: &[&str]) -> Result<(), TaskError> {
+        run_in(self.binary, arguments, self.home.path(), self.home.path()).map(drop)
+    }
+
+    fn write(&self, name: &str, text: &str) -> Result<(), TaskError> {
+        let path = self.home.path().join(name);
+        fs::write(&path, text).map_err(file_error(&path))
+    }
+
+    /// Declares `count` files, whose content is this expression of their number `n`.
+    fn declare(&self, count: usize, content: &str) -> Result<(), TaskError> {
+        let forma = format!(
+            r#"amends "@formae/forma.pkl"
+import "@formae/formae.pkl"
+import "@local/fs.pkl"
+import "@local/target.pkl"
+forma {{
+  new formae.Stack {{ label = "files" }}
+  new formae.Target {{ label = "here"; config = new target.Config {{ root = read("env:HOME") }} }}
+  for (n in IntSeq(1, {count})) {{ new fs.File {{ label = "f\(n)"; path = "f\(n)"; content = {content} }} }}
+}}
+"#
+        );
+        self.write("main.pkl", &forma)
+    }
+
+    /// The bytes of the ledger and its write-ahead log.
+    fn ledger_bytes(&self) -> u64 {
+        let data = self.home.path().join(".local/share/formwork");
+        let size = |name| fs::metadata(data.join(name)).map_or(0, |file| file.len());
+        size("formwork.db") + size("formwork.db-wal")
+    }
+}
+
+/// Measures and prints the figures; `--write` puts them into the document.
+pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
+    let (mut bin, mut files, mut changes, mut kilobytes, mut write) = (None, 10_000, 100, 1_000, false);
+    let number = |text: &str| text.parse::<usize>().map_err(|_| TaskError::Usage);
+    loop {
+        match arguments {
+            [] => break,
+            ["--write", rest @ ..] => {
+                (write, arguments) = (true, rest);
+                continue;
+            }
+            ["--bin", directory, ..] => bin = Some(*directory),
+            ["--files", count, ..] => files = number(count)?,
+            ["--changes", count, ..] => changes = number(count)?,
+            ["--kilobytes", count, ..] => kilobytes = number(count)?,
+            _ => return Err(TaskError::Usage),
+        }
+        arguments = &arguments[2..];
+    }
+    let binary = binary(bin, "dist")?;
+    let mut report = "| work | measure | result |\n|---|---|---|\n".to_owned();
+    if files > 0 && changes > 0 {
+        small_changes(&mut report, &binary, files, changes)?;
+    }
+    if kilobytes > 0 {
+        large_values(&mut report, &binary, kilobytes)?;
+    }
+    print!("{report}");
+    if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
+}
+
+/// Each apply changes one more file, and the changed files are spread over the stack.
+fn small_changes(report: &mut String, binary: &Path, files: usize, changes: usize) -> Result<(), TaskError> {
+    eprintln!("xtask: {changes} changes of one of {files} files");
+    let (project, apart) = (Project::new(binary)?, (files / changes).max(1));
+    let apply = |changed: usize| {
+        let last = changed * apart;
+        project
+            .declare(files, &format!(r#"if (n % {apart} == 0 && n <= {last}) "new \(n)" else "old \(n)""#))?;
+        project.run(&APPLY).map(|()| project.ledger_bytes())
+    };
+    let created = apply(0)?;
+    let changed = (1..=changes).try_fold(created, |_, changed| apply(changed))?;
+    let _ = writeln!(report, "| create {files} files | ledger | {} |", megabytes(created));
+    let grown = megabytes(changed.saturating_sub(created));
+    let _ =
+        writeln!(report, "| then {changes} applies that each change one | growth of the ledger | {grown} |");
+    Ok(())
+}
+
+fn large_values(report: &mut String, binary: &Path, kilobytes: usize) -> Result<(), TaskError> {
+    eprintln!("xtask: {LARGE_FILES} files of {kilobytes} kB");
+    let project = Project::new(binary)?;
+    for file in 1..=LARGE_FILES {
+        let line = |at| format!("{:099}\n", file * 1_000_000_007 + at);
+        project.write(&format!("source{file}.txt"), &(0..kilobytes * 10).map(line).collect::<String>())?;
+    }
+    project.declare(LARGE_FILES, r#"read("source\(n).txt").text"#)?;
+    let mut command = Command::new(binary);
+    command.args(APPLY).current_dir(project.home.path()).env_clear().env("HOME", project.home.path());
+    let [own, plugin] = peak_memory(command)?;
+    // A failed apply would need little memory.
+    for file in 1..=LARGE_FILES {
+        let path = project.home.path().join(format!("f{file}"));
+        fs::metadata(&path).map_err(file_error(&path))?;
+    }
+    let work = format!("create {LARGE_FILES} files of {kilobytes} kB");
+    let _ =
+        writeln!(report, "| {work} | peak memory of `formwork`, and of its plugin | {own} MB, {plugin} MB |");
+    let _ = writeln!(report, "| {work} | ledger | {} |", megabytes(project.ledger_bytes()));
+    Ok(())
+}
+
+fn megabytes(bytes: u64) -> String {
+    format!("{}.{:02} MB", bytes / 1_000_000, bytes / 10_000 % 100)
+}
