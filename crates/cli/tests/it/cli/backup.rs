@@ -235,9 +235,19 @@ fn after_a_rotation_plans_are_empty_secrets_decrypt_and_logins_work() {
     fs::write(&key, &old).expect("written");
     assert_eq!(site.changes(&home, 0), []);
     assert!(!key.with_extension("key.new").exists());
-    let again = ["plan-formation", "--formation-id", &site.id, "--detailed-exitcode", "--parameter"];
-    home.run(&[&again[..], &[&format!("Secret={SECRET}")]].concat()).ok();
-    home.run(&[&again[..], &["Secret=another"]].concat()).exits(10);
+    let plan_with = |secret: &str| {
+        let parameter = format!("Secret={secret}");
+        home.run(&[
+            "plan-formation",
+            "--formation-id",
+            &site.id,
+            "--detailed-exitcode",
+            "--parameter",
+            &parameter,
+        ])
+    };
+    plan_with(SECRET).ok();
+    plan_with("another").exits(10);
     with(&session, "get-current-user").exits(5);
     with(&login(), "get-current-user").ok();
     with(text(&token, "token"), "list-projects").ok();
