@@ -107,6 +107,10 @@ impl Checkpoints {
         connection.pragma_update(None, "wal_autocheckpoint", 0)?;
         // A log that starts again is cut to this size, so a larger one is in use up to its end.
         connection.pragma_update(None, "journal_size_limit", LOG_BYTES)?;
+        // A process was killed during a checkpoint. Left odd, the file would seem incomplete once its log is emptied.
+        if current(connection)? % 2 == 1 {
+            raise(connection, 0)?;
+        }
         let (log, marker, due) = (log_of(database), marker_of(database), LOG_BYTES.into());
         Ok(Self { log, marker, changes: 0, first_attempts: FIRST_ATTEMPTS, due })
     }
@@ -146,10 +150,14 @@ impl Checkpoints {
     }
 }
 
+fn current(connection: &Connection) -> rusqlite::Result<u32> {
+    connection.pragma_query_value(None, "user_version", |row| row.get(0))
+}
+
 /// Raises the generation to the next number of this parity.
 fn raise(connection: &Connection, parity: u32) -> rusqlite::Result<u32> {
     let transaction = Transaction::new_unchecked(connection, TransactionBehavior::Immediate)?;
-    let before: u32 = transaction.pragma_query_value(None, "user_version", |row| row.get(0))?;
+    let before = current(&transaction)?;
     let generation = before + if before % 2 == parity { 2 } else { 1 };
     transaction.pragma_update(None, "user_version", generation)?;
     transaction.commit().map(|()| generation)

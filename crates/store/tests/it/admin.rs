@@ -317,3 +317,12 @@ fn a_copy_without_its_log_and_an_older_copy_are_reported() {
     std::fs::write(&path, "").unwrap();
     assert!(matches!(SqliteStore::check_files(&path, true), Err(Incomplete::Missing { .. })));
 }
+
+#[test]
+fn a_kill_during_a_checkpoint_does_not_make_the_file_seem_incomplete() {
+    let place = Place::new();
+    drop(place.filled("store"));
+    rusqlite::Connection::open(place.path("store")).unwrap().pragma_update(None, "user_version", 99).unwrap();
+    drop(place.open("store"));
+    assert!(SqliteStore::check_files(&place.path("store"), true).is_ok());
+}
