@@ -84,7 +84,7 @@ fn assert_one_trace(world: &World, receiver: &Receiver, more: &[(&str, &str)]) {
     reject_once(world, "bad", OperationErrorCode::InvalidRequest);
     let parent = format!("00-{TRACE}-{PARENT}-01");
     let variables = [&receiver.variables()[..], &[("TRACEPARENT", parent.as_str())], more].concat();
-    world.home.run_with(&["apply", "--yes", "--on-failure", "keep"], &variables).exits(1);
+    world.home.run_with(&["apply", "--yes", "--on-failure", "continue"], &variables).exits(1);
     let call =
         "formwork apply > POST /api/v1/commands > operation > create FAKE::Test::Resource > FAKE/create";
     let mut spans = Vec::new();
