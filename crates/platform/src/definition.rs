@@ -460,6 +460,7 @@ impl TypeRules for TypeEntry {
     fn check(&self, properties: &Expr, context: &mut CheckContext<'_>) {
         let mut findings = Findings::default();
         self.kind.check(Node::of(properties), &mut findings);
+        crate::not_running::warn(self.name(), Node::of(properties), &mut findings);
         for mut diagnostic in findings.into_diagnostics() {
             diagnostic.path = context.base.join(&diagnostic.path);
             context.found.push(diagnostic);

@@ -21,6 +21,7 @@ mod findings;
 mod ids;
 mod json_logic;
 mod node;
+mod not_running;
 #[cfg(test)]
 mod permissions;
 mod plugin;
@@ -49,7 +50,7 @@ pub use rest::{
     UpdateMode, openapi_schemas, page_where, rest_routes, rest_schema,
 };
 pub use tags::tags_body;
-pub use types::ApiKeyRecord;
+pub use types::{ApiKeyRecord, append_message, builtin_actions, demand_open_session, glob_matches};
 
 pub(crate) use bag::{Completeness, check_bag};
 pub(crate) use definition::{
@@ -96,6 +97,16 @@ impl Platform {
     /// its id.
     pub fn srn_parent(name: &TypeName) -> Option<&'static str> {
         PlatformCatalog::shared().entry(name.as_str()).and_then(|entry| entry.srn_parent())
+    }
+
+    /// The object that a new one cannot exist without, and whose project it therefore shares: the first
+    /// required property that refers to one type.
+    pub fn owner(name: &TypeName) -> Option<(TypeName, String)> {
+        let schema = PlatformCatalog::shared().entry(name.as_str())?.stored_schema();
+        schema.properties.iter().find_map(|(name, property)| match &property.refers_to[..] {
+            [to] if property.hint.required_on_create => Some((to.clone(), name.to_string())),
+            _ => None,
+        })
     }
 
     /// The properties of a type that say where its model comes from; if an object names none of them, it

@@ -4,8 +4,8 @@
 //! A versioned type names its [`Versions`]; nothing else is up to it.
 
 use crate::{
-    Act, Completeness, Definition, DependentRule, Dependents, PlatformCatalog, PlatformType, RestAction,
-    RestParent, RestRoute, TypeEntry,
+    Act, Completeness, Definition, DependentRule, Dependents, Extra, PlatformCatalog, PlatformType,
+    RestAction, RestParent, RestRoute, TypeEntry,
     document::Document,
     draft::{self, Given},
     ids::new_id,
@@ -151,6 +151,12 @@ pub(crate) static WORKFLOW: Versions = Versions {
     route: &WORKFLOW_ROUTE,
 };
 
+/// SOAT's names of `properties` and `version_label`.
+static EXTRAS: [Extra; 2] = [
+    Extra { name: "config", kind: "object", nullable: false, value: |_| Json::Null },
+    Extra { name: "label", kind: "string", nullable: true, value: |_| Json::Null },
+];
+
 impl PlatformType for Versions {
     fn define(&self) -> Definition {
         let parent = self.route.parent.map_or("", |parent| parent.type_name);
@@ -181,6 +187,15 @@ impl PlatformType for Versions {
 
     fn srn_parent(&self) -> Option<&'static str> {
         Some(self.of[0])
+    }
+
+    fn extras(&self) -> &'static [Extra] {
+        &EXTRAS
+    }
+
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        members.insert("config".to_owned(), properties[PROPERTIES].clone());
+        members.insert("label".to_owned(), properties[LABEL].clone());
     }
 
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {

@@ -66,11 +66,11 @@ impl Query {
         self.0.get(name).map(|text| text.parse().map_err(malformed)).transpose()
     }
 
-    /// The requested page of a list: 50 items by default, at most 100.
+    /// The requested page of a list: 50 items by default. A larger limit than 100 is lowered to 100.
     pub(crate) fn slice(&self) -> Result<Slice, ApiFailure> {
         let (default, max) = (Page::<()>::DEFAULT_LIMIT, Page::<()>::MAX_LIMIT);
-        let limit = self.number("limit")?.unwrap_or(default);
-        if !(1..=max).contains(&limit) {
+        let limit = self.number("limit")?.unwrap_or(default).min(max);
+        if limit == 0 {
             return Err(ApiFailure::validation(format!("`limit` must be between 1 and {max}")));
         }
         let offset = self.number("offset")?.unwrap_or(0);
@@ -113,17 +113,10 @@ mod tests {
     fn pages_have_fifty_items_and_at_most_a_hundred() {
         assert_eq!(slice(""), Ok(Slice { limit: 50, offset: 0 }));
         assert_eq!(slice("limit=100&offset=7"), Ok(Slice { limit: 100, offset: 7 }));
-        for refused in [
-            "limit=0",
-            "limit=101",
-            "limit=-1",
-            "offset=-1",
-            "limit=x",
-            "limit=",
-            "offset=",
-            "limit=1&limit=2",
-            "page=1",
-        ] {
+        assert_eq!(slice("limit=1000"), Ok(Slice { limit: 100, offset: 0 }));
+        for refused in
+            ["limit=0", "limit=-1", "offset=-1", "limit=x", "limit=", "offset=", "limit=1&limit=2", "page=1"]
+        {
             assert!(slice(refused).is_err(), "{refused}");
         }
     }

@@ -51,13 +51,18 @@ impl Control {
     /// are servers of the operator's, which not everybody who can log in may call.
     ///
     /// # Errors
+    /// `VALIDATION_FAILED`: an output would publish a credential, which a script must not overlook;
     /// `FORMATION_HANDLER_FAILED`: a handler could not say; `RATE_LIMITED`.
     pub async fn validate(
         &self,
         p: &Principal,
         request: &ValidateFormation,
     ) -> Result<Validation, ControlError> {
-        self.validate_with(p, request, Providers::Asked).await
+        let validation = self.validate_with(p, request, Providers::Asked).await?;
+        if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
+            return Err(ControlError::invalid_template(&validation.found));
+        }
+        Ok(validation)
     }
 
     /// Validates a template without calling any handler or plugin.

@@ -22,7 +22,7 @@ const PATIENCE: Duration = Duration::from_secs(8);
 const LONGEST_PAUSE: u64 = 100;
 
 impl Control {
-    /// Makes a resource. Its project is the body's `project_id`, or the credential's.
+    /// Makes a resource. Its project is the body's `project_id`, else its owner's, else the credential's.
     ///
     /// # Errors
     /// Those of the type, `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
@@ -34,6 +34,10 @@ impl Control {
     ) -> Result<Made, ControlError> {
         let access = self.access(type_name)?;
         let (named, body) = if Platform::is_global(type_name) { (None, body) } else { split_project(body)? };
+        let named = match named {
+            None => self.project_of_owner(p, type_name, &body).await?,
+            named => named,
+        };
         let project = self.home(p, type_name, named.as_ref(), &access).await?;
         let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
         let permit = self.permit(p, &question, "").await?;
@@ -51,6 +55,22 @@ impl Control {
             access::demand(p, &access.getting(p, &object))?;
         }
         Ok(made)
+    }
+
+    /// The project of the object that a new one belongs to, such as a session's agent, if the principal may
+    /// create the new one there. Otherwise the request goes on as if that object did not exist.
+    async fn project_of_owner(
+        &self,
+        p: &Principal,
+        type_name: &TypeName,
+        body: &Json,
+    ) -> Result<Option<ProjectId>, ControlError> {
+        let Some((owner, property)) = Platform::owner(type_name) else { return Ok(None) };
+        let Some(id) = body[&property].as_str() else { return Ok(None) };
+        let found = self.reader.object(id).await?.filter(|object| object.type_name == owner.as_str());
+        let Some(project) = found.and_then(|object| object.project) else { return Ok(None) };
+        let question = self.access(type_name)?.writing(p, Verb::Create, Some(&project), Target::New(body))?;
+        Ok(access::may(p, &question).then(|| project.clone()))
     }
 
     /// The project that a new resource is to be in; `None` for a type that is in none.

@@ -34,8 +34,9 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// `force` overrides price overrides and usage, which do not exist here; agents and chats it never overrides.
-static DEPENDENTS: [Dependents; 3] = [
+/// Its own prices are deleted with it. `force` never overrides agents and chats.
+static DEPENDENTS: [Dependents; 4] = [
+    Dependents { type_name: "provider_price", fields: &["ai_provider_id"], rule: DependentRule::Cascade },
     Dependents {
         type_name: "agent",
         fields: &["ai_provider_id", "knowledge_config.extraction.ai_provider_id"],

@@ -1,10 +1,11 @@
 //! `conversation`: a list of messages that several may write.
 
+use super::message;
 use crate::{
-    Act, Definition, DependentRule, Dependents, Findings, Listed, Node, PlatformType, RestAction, RestRoute,
-    UpdateMode, tags,
+    Act, ActionBody, ActionField, Definition, DependentRule, Dependents, Findings, Listed, Node,
+    PlatformType, Refusal, RestAction, RestRoute, UpdateMode, records, tags,
 };
-use formwork_model::{ImmutableRule, Json, Kind, PropertySchema};
+use formwork_model::{ImmutableRule, Json, Kind, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
 pub(super) struct Conversation;
@@ -14,6 +15,21 @@ const MESSAGES: &str = "ListConversationMessages";
 const SAID: Listed = Listed { type_name: "message", field: "conversation_id", as_tree: false };
 const TAGS: [RestAction; 3] =
     tags::actions(["GetConversationTags", "ReplaceConversationTags", "MergeConversationTags"]);
+
+const ADD: &str = "AddConversationMessage";
+
+static MESSAGE: [ActionField; 5] = [
+    ActionField { name: "message", kind: Kind::String, required: true, doc: "The text." },
+    ActionField { name: "role", kind: Kind::String, required: true, doc: "`user` or `assistant`." },
+    ActionField { name: "actor_id", kind: Kind::String, required: false, doc: "Who says it." },
+    ActionField {
+        name: "position",
+        kind: Kind::Integer,
+        required: false,
+        doc: "The number of messages before it. A message can only be added at the end.",
+    },
+    ActionField { name: "metadata", kind: Kind::Object, required: false, doc: "Anything else about it." },
+];
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "conversation",
@@ -28,12 +44,19 @@ static ROUTE: RestRoute = RestRoute {
     gated_as: &[
         ("GetConversationTags", "conversations:GetConversation"),
         ("ReplaceConversationTags", "conversations:UpdateConversation"),
+        (ADD, "conversations:UpdateConversation"),
         (MESSAGES, "conversations:GetConversation"),
         ("MergeConversationTags", "conversations:UpdateConversation"),
     ],
     update_modes: &[UpdateMode::Patch],
     list_filters: &["project_id", "actor_id"],
-    actions: &[RestAction::list("messages", MESSAGES, SAID), TAGS[0], TAGS[1], TAGS[2]],
+    actions: &[
+        RestAction::list("messages", MESSAGES, SAID),
+        RestAction::post("messages", ADD).taking(ActionBody::Fields(&MESSAGE)).answering(201),
+        TAGS[0],
+        TAGS[1],
+        TAGS[2],
+    ],
     ..RestRoute::USUAL
 };
 
@@ -65,7 +88,7 @@ impl PlatformType for Conversation {
     }
 
     fn act(&self, tx: &mut dyn DomainTx, act: Act<'_>) -> Result<Json, DomainError> {
-        tags::act(tx, &act)
+        if act.operation == ADD { add(tx, &act) } else { tags::act(tx, &act) }
     }
 
     fn rest_properties(&self) -> Vec<(&'static str, PropertySchema)> {
@@ -75,4 +98,39 @@ impl PlatformType for Conversation {
     fn check(&self, properties: Node<'_>, findings: &mut Findings) {
         tags::check(properties, findings);
     }
+}
+
+/// `POST …/messages`: the new message.
+fn add(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
+    let invalid = |message: String| Err(Refusal::new(WireCode::ValidationFailed, message).into());
+    let (id, text) = (&act.object.id, |name: &str| act.body.get(name).and_then(Json::as_str));
+    if act.object.doc["properties"]["status"] == "closed" {
+        return Err(Refusal::new(WireCode::SessionClosed, format!("Conversation '{id}' is closed.")).into());
+    }
+    match text("role") {
+        Some("user" | "assistant") => {}
+        Some("system") => {
+            let message = "A system message is not allowed: set the agent's `instructions` instead.";
+            return Err(Refusal::new(WireCode::SystemMessageNotAllowed, message).into());
+        }
+        _ => return invalid("`role` must be `user` or `assistant`".to_owned()),
+    }
+    if let Some(actor) = text("actor_id")
+        && !tx.get(actor)?.is_some_and(|it| it.type_name == "actor" && it.project == act.object.project)
+    {
+        return Err(Refusal::new(WireCode::ActorNotFound, format!("Actor not found: {actor}")).into());
+    }
+    if let (Some(position), Some(project)) =
+        (act.body.get("position").filter(|it| !it.is_null()), &act.object.project)
+    {
+        let count = message::said(tx, project, id)?;
+        if Node::Plain(position).integer() != i64::try_from(count).ok() {
+            return invalid(format!(
+                "A message can only be added at the end: omit `position`, or give {count}"
+            ));
+        }
+    }
+    let about = act.body.iter().filter(|(name, _)| ["role", "actor_id", "metadata"].contains(&name.as_str()));
+    let about = about.map(|(name, value)| (name.clone(), value.clone())).collect();
+    records::shown(&message::append_message(tx, act.key, id, text("message").unwrap_or_default(), about)?)
 }

@@ -65,7 +65,7 @@ impl PlatformType for Memory {
 
 /// Whether a text matches a pattern in which `*` stands for any text and `?` for one character.
 /// Linear space and no recursion: on a mismatch it goes back to the last `*` only.
-fn glob_matches(pattern: &str, text: &str) -> bool {
+pub fn glob_matches(pattern: &str, text: &str) -> bool {
     let (pattern, text): (Vec<char>, Vec<char>) = (pattern.chars().collect(), text.chars().collect());
     let (mut at, mut here) = (0, 0);
     let mut last_star: Option<(usize, usize)> = None;

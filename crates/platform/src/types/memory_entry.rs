@@ -21,10 +21,14 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// Where an entry came from and what became of it. Only running agents set these, and there are
-/// none yet.
+/// Where an entry came from. A changed fact is updated in place, so no entry is invalidated or superseded.
 static EXTRAS: [Extra; 4] = [
-    Extra { name: "source_generation_id", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra {
+        name: "source_generation_id",
+        kind: "string",
+        nullable: true,
+        value: |system| system.get("source_generation_id").cloned().unwrap_or_default(),
+    },
     Extra { name: "source_conversation_id", kind: "string", nullable: true, value: |_| Json::Null },
     Extra { name: "invalidated_at", kind: "string", nullable: true, value: |_| Json::Null },
     Extra { name: "superseded_by_entry_id", kind: "string", nullable: true, value: |_| Json::Null },
@@ -61,7 +65,7 @@ impl PlatformType for MemoryEntry {
             // as good: the old one goes once the new one is there.
             on_immutable: ImmutableRule::Replace,
             srn_type: "memory",
-            dependents: &[],
+            dependents: &[super::document::VECTORS],
             route: &ROUTE,
         }
     }

@@ -1,14 +1,22 @@
-//! Messages of sessions. Routes create these records; templates cannot declare them. Answering one requires an agent
-//! runtime, which Formwork does not include.
+//! Messages of sessions and conversations. Routes and agents create these records; templates cannot declare them.
 
 use super::session::{self, CONVERSATION_ID, LAST_ACTIVITY};
 use crate::{
-    Definition, Extra, Findings, Node, PlatformType, Refusal, RestParent, RestRoute, document::Document,
-    rewrite::rewrite, scene::Scene, view::iso,
+    Definition, Extra, Findings, Node, PlatformType, Refusal, RestParent, RestRoute,
+    document::{Document, Opened},
+    ids::new_id,
+    rewrite::rewrite,
+    scene::Scene,
+    view::iso,
 };
-use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
-use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject, UniqueKey};
+use formwork_model::{
+    DiagnosticCode, ImmutableRule, InstanceKey, Json, Kind, Path, ProjectId, PropertySchema, Timestamp,
+    WireCode,
+};
+use formwork_secret::Secret;
+use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject, UniqueKey};
 use serde_json::{Map, json};
+use std::collections::BTreeSet;
 
 pub(super) struct Message;
 
@@ -31,8 +39,23 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static EXTRAS: [Extra; 4] = [
-    Extra { name: "role", kind: "string", nullable: false, value: |_| json!("user") },
+static EXTRAS: [Extra; 8] = [
+    Extra {
+        name: "role",
+        kind: "string",
+        nullable: false,
+        value: |system| system.get("role").cloned().unwrap_or_else(|| json!("user")),
+    },
+    // SOAT's name of `message`.
+    Extra { name: "content", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra { name: "agent_id", kind: "string", nullable: true, value: |system| of_system(system, "agent_id") },
+    Extra {
+        name: "generation_id",
+        kind: "string",
+        nullable: true,
+        value: |system| of_system(system, "generation_id"),
+    },
+    Extra { name: "metadata", kind: "object", nullable: true, value: |system| of_system(system, "metadata") },
     Extra {
         name: CONVERSATION_ID,
         kind: "string",
@@ -55,9 +78,12 @@ impl PlatformType for Message {
             title: "message",
             noun: "Message",
             id_prefix: "msg",
-            doc: "A message in a session.",
+            doc: "A message in a session or conversation.",
             properties: vec![
-                ("session_id", text("The session that it belongs to.").required().refers_to("session")),
+                (
+                    "session_id",
+                    text("The session that it belongs to.").required().nullable().refers_to("session"),
+                ),
                 ("message", text("The message; excludes `document_id`.").nullable()),
                 (
                     "document_id",
@@ -120,12 +146,7 @@ impl PlatformType for Message {
         let Some(stored) = tx.get(id)? else { return Err(DomainError::NotFound { id: id.to_owned() }) };
         let session = Document::of(&stored)?;
         let now = tx.now()?;
-        if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
-            return Err(Refusal::new(WireCode::SessionClosed, format!("Session '{id}' is closed.")).into());
-        }
-        if session::expires(&session).is_some_and(|end| end < now) {
-            return Err(Refusal::new(WireCode::SessionExpired, format!("Session '{id}' has expired.")).into());
-        }
+        demand_open_session(&stored, now)?;
         let conversation = of_system(&session.system, CONVERSATION_ID);
         let conversation_id = conversation.as_str().unwrap_or_default();
         // A conversation can be deleted under its session; what is said then would be lost.
@@ -151,10 +172,87 @@ impl PlatformType for Message {
     fn extras(&self) -> &'static [Extra] {
         &EXTRAS
     }
+
+    fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {
+        members.insert("content".to_owned(), json!(properties["message"].as_str()));
+    }
+}
+
+/// Checks that a session accepts messages.
+///
+/// # Errors
+/// `SESSION_CLOSED`, `SESSION_EXPIRED`.
+pub fn demand_open_session(stored: &StoredObject, now: Timestamp) -> Result<(), DomainError> {
+    let (session, id) = (Document::of(stored)?, &stored.id);
+    if session.properties.get("status").and_then(Json::as_str) == Some("closed") {
+        return Err(Refusal::new(WireCode::SessionClosed, format!("Session '{id}' is closed.")).into());
+    }
+    if session::expires(&session).is_some_and(|end| end < now) {
+        return Err(Refusal::new(WireCode::SessionExpired, format!("Session '{id}' has expired.")).into());
+    }
+    Ok(())
+}
+
+/// Adds a message to the end of a conversation. `about` holds its `role` and, where they apply, `actor_id`,
+/// `agent_id`, `generation_id` and `metadata`.
+///
+/// # Errors
+/// The conversation does not exist, or a fault of the store.
+pub fn append_message(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    conversation_id: &str,
+    text: &str,
+    mut about: Map<String, Json>,
+) -> Result<StoredObject, DomainError> {
+    let mut properties = json!({ "message": text });
+    let sessions = tx.list(&ListQuery {
+        type_name: "session".to_owned(),
+        projects: Vec::new(),
+        linked: Some(Link { field: CONVERSATION_ID.to_owned(), to: conversation_id.to_owned() }),
+        limit: 1,
+        offset: 0,
+    })?;
+    if let Some(session) = sessions.items.first() {
+        properties["session_id"] = json!(session.id);
+    }
+    about.retain(|_, value| !value.is_null());
+    let content =
+        Opened { properties: Secret::new(properties), secrets: BTreeSet::new(), shut: BTreeSet::new() };
+    insert(tx, key, conversation_id, &content, about)
+}
+
+/// Writes a message as the last of its conversation.
+pub(super) fn insert(
+    tx: &mut dyn DomainTx,
+    key: &InstanceKey,
+    conversation_id: &str,
+    content: &Opened,
+    mut system: Map<String, Json>,
+) -> Result<StoredObject, DomainError> {
+    let project = tx.get(conversation_id)?.and_then(|conversation| conversation.project);
+    let project = project.ok_or_else(|| DomainError::NotFound { id: conversation_id.to_owned() })?;
+    system.insert(POSITION.to_owned(), json!(said(tx, &project, conversation_id)? + 1));
+    system.insert(CONVERSATION_ID.to_owned(), json!(conversation_id));
+    let entry = crate::PlatformCatalog::shared().entry("message");
+    let links = entry.map(|entry| entry.links(content.properties.expose(), &system)).unwrap_or_default();
+    let id = new_id("msg");
+    tx.insert(NewObject {
+        doc: Document::seal(key, &id, &content.properties, &content.secrets, system).to_json(),
+        id,
+        type_name: "message".to_owned(),
+        project: Some(project),
+        keys: Vec::new(),
+        links,
+    })
 }
 
 /// How many messages a conversation has already.
-fn said(tx: &mut dyn DomainTx, project: &ProjectId, conversation: &str) -> Result<usize, DomainError> {
+pub(super) fn said(
+    tx: &mut dyn DomainTx,
+    project: &ProjectId,
+    conversation: &str,
+) -> Result<usize, DomainError> {
     let query = ListQuery {
         type_name: "message".to_owned(),
         projects: vec![project.clone()],

@@ -39,15 +39,20 @@ mod workflow;
 
 pub use api_key::ApiKeyRecord;
 pub use trigger_firing::NewFiring;
+pub use memory::glob_matches;
+pub use message::{append_message, demand_open_session};
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
 use formwork_model::{DiagnosticCode, Json, Path, WireCode};
 use formwork_store_core::UniqueKey;
 use serde_json::json;
 
+pub use tool::actions::builtin_actions;
+
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
 pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
+pub(crate) use tool::actions::is_absent as is_absent_action;
 
 /// All types, in the order in which messages list them.
 pub(crate) const ALL: &[&dyn PlatformType] = &[

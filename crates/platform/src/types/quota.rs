@@ -30,7 +30,7 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// Only running agents use anything, and there are none yet.
+/// The agent runtime fills this in for the routes that read quotas.
 static EXTRAS: [Extra; 1] =
     [Extra { name: "current_usage", kind: "number", nullable: false, value: |_| json!(0) }];
 

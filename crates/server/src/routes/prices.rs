@@ -1,6 +1,6 @@
 //! `/projects/{project_id}/prices`: a project's whole price list.
 
-use super::{Answer, Id, Reading, detached, json, page};
+use super::{Answer, Id, Reading, detached, json};
 use crate::endpoint::{Endpoint, PAGING};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -23,11 +23,14 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         "additionalProperties": false,
         "properties": { "prices": { "type": "array", "items": reference("ProjectPriceCreate") } },
     });
+    let prices = json!({ "type": "array", "items": reference("ProjectPrice") });
     let set = json!({
         "type": "object",
-        "required": ["data"],
-        "properties": { "data": { "type": "array", "items": reference("ProjectPrice") } },
+        "required": ["data", "prices"],
+        "properties": { "data": prices, "prices": prices },
     });
+    let mut listed = page_of("ProjectPrice");
+    listed["properties"]["prices"] = prices;
     let route = |method, id: &str, action: &str, summary: &str, handler| {
         Endpoint::new(method, path, id, summary, handler)
             .tag("projects")
@@ -43,7 +46,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             get(list),
         )
         .query(PAGING)
-        .answers(200, page_of("ProjectPrice")),
+        .answers(200, listed),
         route(
             Method::PUT,
             "updateProjectPrices",
@@ -62,9 +65,22 @@ async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, que
     app.control.get_project(&principal, &ProjectId::from(id.as_str())).await?;
     let filters = BTreeMap::from([("project_id".to_owned(), id)]);
     let type_name = TypeName::from("project_price");
-    let found =
-        app.control.list_resources(&principal, &type_name, filters, slice.limit, slice.offset).await?;
-    page(found.items, found.total, slice, |item| item)
+    let read =
+        |limit, offset| app.control.list_resources(&principal, &type_name, filters.clone(), limit, offset);
+    let found = read(slice.limit, slice.offset).await?;
+    // SOAT's clients read `prices` and ask for no page, so they get the whole list there.
+    let mut prices = found.items.clone();
+    while query.text("limit").or(query.text("offset")).is_none() && prices.len() < found.total {
+        let more = read(slice.limit, prices.len()).await?.items;
+        if more.is_empty() {
+            break;
+        }
+        prices.extend(more);
+    }
+    let answer = json!({
+        "data": found.items, "total": found.total, "limit": slice.limit, "offset": slice.offset, "prices": prices,
+    });
+    json(StatusCode::OK, &answer)
 }
 
 async fn set_prices(
@@ -81,5 +97,5 @@ async fn set_prices(
     };
     let control = app.control.clone();
     let set = detached(async move { control.set_project_prices(&principal, &project, prices).await }).await?;
-    json(StatusCode::OK, &json!({ "data": set }))
+    json(StatusCode::OK, &json!({ "data": set, "prices": set }))
 }

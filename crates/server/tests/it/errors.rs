@@ -97,12 +97,14 @@ async fn every_route_refuses_a_query_parameter_it_does_not_document() {
 }
 
 #[tokio::test]
-async fn every_list_refuses_a_page_that_is_too_large() {
+async fn every_list_shortens_a_page_that_is_too_large() {
     let world = World::new().await;
     let lists = endpoints();
     let lists = lists.iter().filter(|endpoint| endpoint.query.contains(&"offset") && !has_id(endpoint));
     for endpoint in lists {
         let reply = world.get(&format!("{}?limit=101", endpoint.path)).await;
+        assert_eq!((reply.status, &reply.body["limit"]), (200, &json!(100)), "{endpoint:?}");
+        let reply = world.get(&format!("{}?limit=0", endpoint.path)).await;
         assert_eq!(reply.message(), "`limit` must be between 1 and 100", "{endpoint:?}");
         let reply = world.get(&format!("{}?limit=1&offset=1000", endpoint.path)).await;
         assert_eq!(reply.status, 200, "{endpoint:?}");

@@ -30,6 +30,7 @@ mod routes;
 mod saved_plans;
 mod secrecy;
 mod shapes;
+mod soat;
 mod sockets;
 mod tags;
 mod tls;

@@ -1,20 +1,9 @@
-//! The OpenAPI document: checked in, well formed, and true.
+//! The OpenAPI document: well formed, and true. `cargo xtask check` compares the file with the code.
 
 use crate::world::World;
 use formwork_model::Json;
 use formwork_server::{endpoints, openapi_document};
 use std::collections::BTreeSet;
-
-#[test]
-fn the_document_that_is_checked_in_is_the_one_that_is_served() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/openapi.json");
-    let now = format!("{}\n", serde_json::to_string_pretty(&openapi_document()).expect("JSON"));
-    if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(path, &now).expect("written");
-    }
-    let kept = std::fs::read_to_string(path).unwrap_or_default();
-    assert!(kept == now, "the API changed: run `UPDATE=1 cargo test -p formwork-server openapi` and review");
-}
 
 #[tokio::test]
 async fn the_server_serves_it() {

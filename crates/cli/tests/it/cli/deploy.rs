@@ -44,7 +44,7 @@ fn the_example_becomes_active_and_a_second_deploy_does_nothing() {
     golden!("formation of the example", ran.stdout);
     assert_eq!(formation["status"], "active");
     assert_eq!(formation["outputs"]["agent_id"], physical(&formation, "Agent"));
-    assert_eq!(formation["outputs"]["tickets_url"], "https://tickets.example.com/api");
+    assert_eq!(formation["outputs"]["tickets_url"], "http://127.0.0.1:8042/api");
     assert_eq!(formation["resolved_metadata"]["agent"], physical(&formation, "Agent"));
     assert_eq!(formation["resolved_parameters"]["ApiKey"], "***");
 

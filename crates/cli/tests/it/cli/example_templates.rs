@@ -136,10 +136,8 @@ fn a_generated_secret_is_no_output_of_any_call() {
         &["create-formation", "--name", "t"],
         &["update-formation", "--formation-id", id],
     ];
-    for (index, call) in calls.into_iter().enumerate() {
-        // Validating is an answer whatever it finds.
-        let exit = i32::from(index != 0);
-        let refused = home.run(&[call, &["--template-file", "bad.json"]].concat()).exits(exit);
+    for call in calls {
+        let refused = home.run(&[call, &["--template-file", "bad.json"]].concat()).exits(1);
         assert!(refused.shown().contains("MyWebhook.secret"), "{}", refused.shown());
     }
     let webhook = object(&home, &formation, "MyWebhook", "get-webhook");

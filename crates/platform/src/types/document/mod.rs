@@ -47,8 +47,12 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-static DEPENDENTS: [Dependents; 1] =
-    [Dependents { type_name: CHUNK, fields: &[DOCUMENT_LINK], rule: DependentRule::Cascade }];
+/// The vectors that searches have stored for a document or a memory entry.
+pub(super) const VECTORS: Dependents =
+    Dependents { type_name: "embedding", fields: &["owner_id"], rule: DependentRule::Cascade };
+
+static DEPENDENTS: [Dependents; 2] =
+    [Dependents { type_name: CHUNK, fields: &[DOCUMENT_LINK], rule: DependentRule::Cascade }, VECTORS];
 
 static EXTRAS: [Extra; 4] = [
     Extra { name: "file_id", kind: "string", nullable: false, value: |system| of_system(system, FILE_ID) },

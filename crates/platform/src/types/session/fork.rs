@@ -8,9 +8,10 @@ use crate::{
     draft::{self, Given},
     ids::new_id,
     rewrite::rewrite,
+    types::message,
     view::representation,
 };
-use formwork_model::{Json, Kind, WireCode};
+use formwork_model::{Json, Kind, Path, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, StoredObject};
 use serde_json::{Map, json};
@@ -25,7 +26,7 @@ pub(super) const FORKED: Listed = Listed { type_name: "session", field: FROM, as
 /// How many messages a fork may take along.
 const MOST: usize = 500;
 
-pub(super) static FIELDS: [ActionField; 2] = [
+pub(super) static FIELDS: [ActionField; 6] = [
     ActionField {
         name: "position",
         kind: Kind::Integer,
@@ -33,19 +34,32 @@ pub(super) static FIELDS: [ActionField; 2] = [
         doc: "The last message to copy; all of them by default.",
     },
     ActionField { name: "name", kind: Kind::String, required: false, doc: "The name of the new one." },
+    ActionField {
+        name: "fork_at_position",
+        kind: Kind::Integer,
+        required: false,
+        doc: "The last message to copy, counted from 0; excludes `position`.",
+    },
+    ActionField {
+        name: "agent_id",
+        kind: Kind::String,
+        required: false,
+        doc: "Another agent for the new one.",
+    },
+    ActionField { name: "tags", kind: Kind::Object, required: false, doc: "Other tags for the new one." },
+    ActionField {
+        name: "tool_context",
+        kind: Kind::Object,
+        required: false,
+        doc: "Another tool context for the new one.",
+    },
 ];
 
 /// `POST …/fork`: the new session.
 pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainError> {
     let session = Document::of(&act.object)?.open_whole(act.key, &act.object.id)?;
     let (said, total) = messages(tx, &act.object)?;
-    let position = match act.body.get("position") {
-        None | Some(Json::Null) => total,
-        Some(value) => whole(value).filter(|at| *at <= total).ok_or_else(|| {
-            let message = format!("`position` must be from 0 to {total}, the number of messages");
-            Refusal::new(WireCode::ValidationFailed, message)
-        })?,
-    };
+    let position = copied(act.body, total)?;
     if position > said.len() {
         let message = format!("A fork takes {MOST} messages along at most");
         return Err(Refusal::new(WireCode::ValidationFailed, message).into());
@@ -55,22 +69,46 @@ pub(super) fn fork(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, DomainE
     if let Some(name) = act.body.get("name") {
         properties.insert("name".to_owned(), name.clone());
     }
-    let secrets = session.secrets.into_iter().collect();
-    let made = made(tx, act, "session", properties, secrets)?;
-    for message in &said[..position] {
-        let message = Document::of(message)?.open_whole(act.key, &message.id)?;
-        let mut properties = message.properties.expose().as_object().cloned().unwrap_or_default();
+    let mut secrets: Vec<_> = session.secrets.into_iter().collect();
+    for name in ["agent_id", "tags", "tool_context"] {
+        if let Some(value) = act.body.get(name).filter(|value| !value.is_null()) {
+            properties.insert(name.to_owned(), value.clone());
+            secrets.retain(|path| !Path::of([name]).contains(path));
+        }
+    }
+    let made = made(tx, act, properties, secrets)?;
+    let conversation = made.doc["system"][CONVERSATION_ID].as_str().unwrap_or_default();
+    for original in &said[..position] {
+        let stored = Document::of(original)?;
+        let mut content = stored.open_whole(act.key, &original.id)?;
+        let mut properties = content.properties.expose().as_object().cloned().unwrap_or_default();
         properties.insert("session_id".to_owned(), json!(made.id));
         // A key counts within its session, and this one was used there.
         properties.shift_remove("idempotency_key");
-        self::made(tx, act, "message", properties, message.secrets.into_iter().collect())?;
+        content.properties = Secret::new(Json::Object(properties));
+        message::insert(tx, act.key, conversation, &content, stored.system)?;
     }
-    let Some(made) = tx.get(&made.id)? else { return Err(DomainError::NotFound { id: made.id }) };
     let forked = rewrite(tx, act.key, &made, |document| {
         document.system.insert(FROM.to_owned(), json!(act.object.id));
         document.system.insert(POSITION.to_owned(), json!(position));
     })?;
     representation(act.entry, &forked)
+}
+
+/// How many of the session's messages the request asks for.
+fn copied(body: &Map<String, Json>, total: usize) -> Result<usize, Refusal> {
+    let given = |name: &str| body.get(name).filter(|value| !value.is_null());
+    let invalid = |message: String| Refusal::new(WireCode::ValidationFailed, message);
+    match (given("position"), given("fork_at_position")) {
+        (None, None) => Ok(total),
+        (Some(value), None) => whole(value)
+            .filter(|at| *at <= total)
+            .ok_or_else(|| invalid(format!("`position` must be from 0 to {total}, the number of messages"))),
+        (None, Some(value)) => whole(value).filter(|at| *at < total).map(|at| at + 1).ok_or_else(|| {
+            invalid(format!("`fork_at_position` must name one of the {total} messages, counted from 0"))
+        }),
+        (Some(_), Some(_)) => Err(invalid("Give `position` or `fork_at_position`, not both".to_owned())),
+    }
 }
 
 /// A whole number, however it is written.
@@ -81,11 +119,10 @@ fn whole(value: &Json) -> Option<usize> {
 fn made(
     tx: &mut dyn DomainTx,
     act: &Act<'_>,
-    type_name: &str,
     properties: Map<String, Json>,
-    secret_paths: Vec<formwork_model::Path>,
+    secret_paths: Vec<Path>,
 ) -> Result<StoredObject, DomainError> {
-    let Some(entry) = PlatformCatalog::shared().entry(type_name) else {
+    let Some(entry) = PlatformCatalog::shared().entry("session") else {
         return Err(DomainError::NotFound { id: act.object.id.clone() });
     };
     let given = Given {

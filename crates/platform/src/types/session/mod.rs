@@ -63,7 +63,6 @@ static ROUTE: RestRoute = RestRoute {
     ..RestRoute::USUAL
 };
 
-/// Generating takes a running agent, and there is none here.
 static EXTRAS: [Extra; 5] = [
     Extra {
         name: CONVERSATION_ID,
@@ -71,7 +70,12 @@ static EXTRAS: [Extra; 5] = [
         nullable: false,
         value: |system| system.get(CONVERSATION_ID).cloned().unwrap_or_default(),
     },
-    Extra { name: "generating_at", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra {
+        name: "generating_at",
+        kind: "string",
+        nullable: true,
+        value: |system| system.get("generating_at").cloned().unwrap_or_default(),
+    },
     Extra {
         name: LAST_ACTIVITY,
         kind: "string",

@@ -96,6 +96,11 @@ impl Machine {
         self.list("states").any(|found| found["name"] == state && found["terminal"] == true)
     }
 
+    /// Whether entering a state is meant to start work.
+    pub(super) fn has_on_enter(&self, state: &str) -> bool {
+        self.list("states").any(|found| found["name"] == state && !found["on_enter"].is_null())
+    }
+
     /// A transition by its name.
     pub(super) fn transition(&self, name: &str) -> Option<Transition<'_>> {
         let found = self.list("transitions").find(|transition| transition["name"] == name)?;

@@ -1,5 +1,5 @@
 //! `task`: an item that moves through the states of a workflow. Only routes create it. It moves only by transitions
-//! that a user or a runtime requests; a state's `on_enter` action is left to a runtime.
+//! that a client requests; a state's `on_enter` action is not run, which the task shows.
 
 mod guard_context;
 mod machine;
@@ -27,6 +27,8 @@ const STATUS: &str = "status";
 const LONGEST_NAME: usize = 200;
 /// Names the workflow while the task is open.
 const OPEN_IN: &str = "open_in";
+/// Says that the `on_enter` of the task's state was not run.
+const NOT_RUN: &str = "automation_error";
 
 static ROUTE: RestRoute = RestRoute {
     type_name: "task",
@@ -48,7 +50,8 @@ static ROUTE: RestRoute = RestRoute {
 static DEPENDENTS: [Dependents; 1] =
     [Dependents { type_name: "task_transition", fields: &["task_id"], rule: DependentRule::Cascade }];
 
-static EXTRAS: [Extra; 3] = [
+static EXTRAS: [Extra; 4] = [
+    Extra { name: NOT_RUN, kind: "object", nullable: true, value: |system| queued::of(system, NOT_RUN) },
     Extra { name: STATE, kind: "string", nullable: false, value: |system| queued::of(system, STATE) },
     Extra { name: STATUS, kind: "string", nullable: false, value: |system| queued::of(system, STATUS) },
     Extra { name: PINNED, kind: "integer", nullable: false, value: |system| queued::of(system, PINNED) },
@@ -157,6 +160,13 @@ fn enter(system: &mut Map<String, Json>, machine: &Machine, workflow: &str, stat
     let is_over = machine.is_terminal(state);
     system.insert(STATE.to_owned(), json!(state));
     system.insert(STATUS.to_owned(), json!(if is_over { "closed" } else { "open" }));
+    if machine.has_on_enter(state) {
+        let message =
+            format!("Formwork does not run the `on_enter` of state '{state}'. A client must do that work.");
+        system.insert(NOT_RUN.to_owned(), json!({ "code": "NOT_SUPPORTED", "message": message }));
+    } else {
+        system.shift_remove(NOT_RUN);
+    }
     if is_over {
         system.shift_remove(OPEN_IN);
     } else {

@@ -70,7 +70,7 @@ pub(super) fn transition(tx: &mut dyn DomainTx, act: &Act<'_>) -> Result<Json, D
     }
     if way.requires_approval {
         return Err(conflict(format!(
-            "Transition '{name}' requires approval, which is given by a runtime only."
+            "Transition '{name}' requires approval, which Formwork does not run for workflows."
         )));
     }
     let object = with_payload(tx, act)?;

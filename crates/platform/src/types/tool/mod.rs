@@ -1,5 +1,6 @@
 //! `tool`: something that an agent can call.
 
+pub(super) mod actions;
 mod auth;
 mod pipeline;
 mod sensitive;
@@ -8,11 +9,10 @@ mod tokens;
 use super::{check_known, check_texts};
 use crate::{
     Definition, DependentRule, Dependents, Findings, Node, PlatformType, RefKind, Reference, Refusal,
-    RestRoute, UpdateMode, json_logic, references, rest_routes,
+    RestRoute, UpdateMode, json_logic, references,
 };
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
-use std::sync::LazyLock;
 
 pub(super) use tokens::is_header_name;
 
@@ -54,21 +54,6 @@ pub(super) fn type_of(tx: &mut dyn DomainTx, id: &str) -> Result<Option<String>,
     let type_name =
         tool.as_ref().and_then(|tool| tool.doc.pointer("/properties/type")).and_then(Json::as_str);
     Ok(type_name.map(str::to_owned))
-}
-
-/// The actions of a builtin tool: our own REST operations in kebab case (`create-agent`).
-static ACTIONS: LazyLock<Vec<String>> =
-    LazyLock::new(|| rest_routes().iter().flat_map(RestRoute::operations).map(kebab).collect());
-
-fn kebab(operation: &str) -> String {
-    let mut name = String::new();
-    for (index, letter) in operation.chars().enumerate() {
-        if letter.is_ascii_uppercase() && index > 0 {
-            name.push('-');
-        }
-        name.push(letter.to_ascii_lowercase());
-    }
-    name
 }
 
 impl PlatformType for Tool {
@@ -207,9 +192,9 @@ fn check_actions(properties: Node<'_>, findings: &mut Findings) {
     if properties.member("type").and_then(Node::text) != Some("builtin") {
         return;
     }
-    let actions = properties.member("actions").map(Node::items).unwrap_or_default();
-    let named = actions.into_iter().filter_map(Node::text);
-    let unknown: Vec<&str> = named.filter(|name| !ACTIONS.iter().any(|action| action == name)).collect();
+    let listed = properties.member("actions").map(Node::items).unwrap_or_default();
+    let named = listed.into_iter().filter_map(Node::text);
+    let unknown: Vec<&str> = named.filter(|name| !actions::is_known(name)).collect();
     if !unknown.is_empty() {
         let message = format!("Unknown SOAT action(s): {}", unknown.join(", "));
         findings.error(DiagnosticCode::InvalidValue, at, message);
