@@ -116,6 +116,12 @@ impl Caller {
         self.sees(&record.project) && decide(&self.principal.subject, action, &srn, &context).allowed
     }
 
+    /// Whether a policy forbids an action on a record, rather than none allowing it.
+    pub fn is_denied(&self, action: &str, record: &Record) -> bool {
+        let (srn, context) = self.name_of(record);
+        self.principal.subject.is_denied(action, &srn, &context)
+    }
+
     /// Whether the caller may do an action on a project's objects of a type (`knowledge`), naming none.
     pub fn may_any(&self, action: &str, project: &ProjectId, srn_type: &str) -> bool {
         let srn = Srn::any(project, srn_type);

@@ -218,6 +218,13 @@ impl Extension for Served {
         })
     }
 
+    fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async move {
+            let Some(runtime) = self.0.upgrade().filter(|_| type_name == "quota") else { return Ok(()) };
+            usage::fill_quota(&runtime, shown).await.map_err(Refusal::from)
+        })
+    }
+
     fn answer(
         &self,
         route: usize,

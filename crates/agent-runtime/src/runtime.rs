@@ -163,7 +163,7 @@ impl Runtime {
 
     /// The background work of an agent process. It never returns.
     pub async fn serve(&self) {
-        tokio::join!(jobs::serve(self), knowledge::serve(self), generation::serve(self));
+        tokio::join!(jobs::serve(self), generation::serve(self));
         std::future::pending::<()>().await;
     }
 

@@ -118,6 +118,16 @@ variables! {
         "A PEM file of the certificate authorities to trust instead of the system's.";
     SSL_CERT_DIR = "SSL_CERT_DIR", default "the system's authorities", Public,
         "Directories of such files, separated by colons.";
+    EMBEDDING_PROVIDER = "EMBEDDING_PROVIDER", default "text search", Public,
+        "The protocol of the embedding model for [knowledge search](knowledge.md): `ollama` or `openai`.";
+    EMBEDDING_MODEL = "EMBEDDING_MODEL", default "none", Public,
+        "The embedding model's name. Required with `EMBEDDING_PROVIDER`.";
+    EMBEDDING_BASE_URL = "EMBEDDING_BASE_URL", default "Ollama's or OpenAI's address", Public,
+        "The embedding server. For `openai` the URL includes `/v1`; for `ollama` it does not.";
+    EMBEDDING_API_KEY = "EMBEDDING_API_KEY", default "none", Secret,
+        "The bearer token for the embedding server.";
+    EMBEDDING_DIMENSIONS = "EMBEDDING_DIMENSIONS", default "the model's", Public,
+        "The length that the model's vectors must have.";
     PURGE_DRY_RUN = "PURGE_DRY_RUN", default "`false`", Public,
         "With `1` or `true`, `admin purge-secret-outputs` only reports what it would remove, as with `--dry-run`.";
     LOG = "FORMWORK_LOG", default "`warn`", Public,

@@ -91,6 +91,12 @@ impl Subject {
         !self.layers.is_empty() && self.layers.iter().all(|layer| *layer == Layer::Admin)
     }
 
+    /// Whether a policy of any layer forbids an action, rather than none allowing it.
+    pub fn is_denied(&self, action: &str, srn: &Srn, context: &Context) -> bool {
+        let mut decisions = self.layers.iter().map(|layer| layer.decide(action, srn, context));
+        decisions.any(|decision| !decision.allowed && decision.by != Reason::Nothing)
+    }
+
     /// Whether a decision may depend on a resource's tags.
     pub fn asks_for_tags(&self) -> bool {
         let policies = self.layers.iter().flat_map(|layer| match layer {

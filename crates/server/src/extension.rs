@@ -33,6 +33,9 @@ pub trait Extension: Send + Sync + std::fmt::Debug {
     /// Asked before every authenticated request, whichever route it is for.
     fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>>;
 
+    /// Adds what only it knows to an object that the server's own routes have read.
+    fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>>;
+
     /// Answers a request for the route at this index of [`routes`](Self::routes).
     fn answer(&self, route: usize, call: Call) -> BoxFuture<'static, Result<Reply, Refusal>>;
 }

@@ -255,8 +255,11 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: Ids, query
         filters.insert(parent.property.to_owned(), parent.id.clone());
     }
     let type_name = TypeName::from(route.type_name);
-    let found =
+    let mut found =
         app.control.list_resources(&principal, &type_name, filters, slice.limit, slice.offset).await?;
+    for shown in &mut found.items {
+        complete(&app, route, shown).await?;
+    }
     if let (0, Some(of), Some(parent)) = (found.total, &route.parent, &parent) {
         app.control.demand_parent_seen(&principal, of, &parent.id).await?;
     }
@@ -280,10 +283,17 @@ async fn list_related(
 }
 
 async fn show(app: App, principal: Principal, route: &RestRoute, ids: Ids) -> Answer {
+    let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
-    let shown = app.control.get_resource(&principal, &type_name, id).await?;
+    let mut shown = app.control.get_resource(&principal, &type_name, id).await?;
+    complete(&app, route, &mut shown).await?;
     marked(Done::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
+}
+
+async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
+    let Some(extension) = &app.options.extension else { return Ok(()) };
+    Ok(extension.complete(route.type_name, shown).await?)
 }
 
 async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, request: Request) -> Answer {
@@ -322,6 +332,7 @@ async fn act(
     request: Request,
 ) -> Answer {
     let type_name = TypeName::from(route.type_name);
+    let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?.to_owned();
     let body = match body_schema(action) {
         None => Json::Null,
@@ -365,6 +376,27 @@ impl Ids {
     fn get(&self, parameter: &str) -> Result<&str, ApiFailure> {
         let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such resource.");
         self.0.get(parameter).map(String::as_str).ok_or_else(missing)
+    }
+
+    /// The same ids, with a version's id in place of its number, by which SOAT's clients name it.
+    async fn with_version_id(
+        mut self,
+        app: &App,
+        principal: &Principal,
+        route: &RestRoute,
+    ) -> Result<Self, ApiFailure> {
+        let number = self.0.get("version_id").and_then(|id| id.parse::<u32>().ok()?.checked_sub(1));
+        let (Some(earlier), Some(parent)) = (number, &route.parent) else { return Ok(self) };
+        let filters = BTreeMap::from([(parent.property.to_owned(), self.get(parent.property)?.to_owned())]);
+        // Versions are numbered from 1 without gaps, and are listed oldest first.
+        let found = app
+            .control
+            .list_resources(principal, &route.type_name.into(), filters, 1, earlier as usize)
+            .await?;
+        if let Some(id) = found.items.first().and_then(|version| version["id"].as_str()) {
+            self.0.insert(route.id_param.to_owned(), id.to_owned());
+        }
+        Ok(self)
     }
 
     /// The item's id, once it is sure to be in the collection that the path names.

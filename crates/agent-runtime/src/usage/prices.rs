@@ -1,0 +1,229 @@
+//! Prices. An AI provider's own price wins over its project's, which wins over the server's price book.
+
+use super::{CACHED, Component, INPUT, METER, ModelUse, query, scan};
+use crate::route::{Call, Reply, Route};
+use crate::{Error, Record, Result, Runtime, Tx};
+use formwork_http::Method;
+use formwork_model::{Json, ProjectId, Timestamp, WireCode};
+use formwork_platform::records::{iso, new_id};
+use formwork_store_core::{AuditRecord, Link, ListQuery, NewObject, StoredObject, UniqueKey};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use std::sync::Arc;
+
+const OF_PROVIDER: &str = "provider_price";
+const OF_SERVER: &str = "global_price";
+/// Links a price of the server's book to its model's name, so that a call reads only its own.
+const MODEL: &str = "model";
+const PROVIDER_ID: &str = "ai_provider_id";
+const MOST: usize = 500;
+const READ_PROVIDER: &str = "ai-providers:GetAiProviderPrices";
+const SET_PROVIDER: &str = "ai-providers:ManageAiProviderPrices";
+const SET_BOOK: &str = "usage:ManagePriceBook";
+
+/// The prices in effect for one model, the winning one first.
+pub(super) struct Book(Vec<StoredObject>);
+
+fn of<'p>(price: &'p StoredObject, name: &str) -> &'p str {
+    price.doc["properties"][name].as_str().unwrap_or_default()
+}
+
+impl Book {
+    pub(super) fn read(
+        tx: &mut Tx<'_>,
+        project: &ProjectId,
+        used: &ModelUse,
+        now: Timestamp,
+    ) -> Result<Self> {
+        let tiers = [
+            query(OF_PROVIDER, vec![project.clone()], Some((PROVIDER_ID, &used.ai_provider_id))),
+            query("project_price", vec![project.clone()], None),
+            query(OF_SERVER, Vec::new(), Some((MODEL, &used.model))),
+        ];
+        let (now, mut book) = (iso(now), Vec::new());
+        for tier in tiers {
+            let mut prices = all(tx, tier)?;
+            prices.retain(|price| {
+                (of(price, "provider"), of(price, MODEL)) == (used.provider.as_str(), used.model.as_str())
+                    && of(price, "effective_from") <= now.as_str()
+            });
+            prices.sort_by(|one, other| of(other, "effective_from").cmp(of(one, "effective_from")));
+            book.extend(prices);
+        }
+        Ok(Self(book))
+    }
+
+    /// A quantity with its cost. Cached tokens without a price of their own cost what other input does.
+    #[expect(clippy::cast_precision_loss, reason = "counts of tokens are far below 2^52")]
+    pub(super) fn component(&self, name: &'static str, quantity: u64) -> Component {
+        let find = |name: &str| self.0.iter().find(|price| of(price, "component") == name);
+        let price = find(name).or_else(|| find(INPUT).filter(|_| name == CACHED));
+        let unit_price = price.and_then(|price| price.doc["properties"]["unit_price"].as_f64());
+        let (cost_usd, price_id) =
+            (unit_price.map(|each| each * quantity as f64), price.map(|it| it.id.clone()));
+        Component { name, quantity, unit: "token", billable: true, unit_price, cost_usd, price_id }
+    }
+}
+
+fn all(tx: &mut Tx<'_>, mut query: ListQuery) -> Result<Vec<StoredObject>> {
+    let mut found = Vec::new();
+    loop {
+        let page = tx.raw.list(&query)?.items;
+        let is_last = page.len() < query.limit;
+        found.extend(page);
+        query.offset = found.len();
+        if is_last {
+            return Ok(found);
+        }
+    }
+}
+
+/// A price in a request.
+#[derive(Debug, Deserialize, Serialize)]
+#[serde(deny_unknown_fields)]
+struct Given {
+    provider: Option<String>,
+    meter_type: Option<String>,
+    model: String,
+    component: String,
+    unit: String,
+    unit_price: f64,
+    effective_from: Option<String>,
+}
+
+/// Writes a price of an AI provider, or of the server. One that is in effect never changes: costs were counted by it.
+fn set(tx: &mut Tx<'_>, owner: Option<&Record>, mut price: Given, now: Timestamp) -> Result<Json> {
+    let from = price.effective_from.as_deref().map(str::parse::<jiff::Timestamp>).transpose();
+    let from =
+        from.map_err(|_| Error::invalid("`effective_from` must be a time like 2026-01-31T00:00:00Z"))?;
+    let from = from.map_or(now, |from| Timestamp(from.as_millisecond()));
+    price.effective_from = Some(iso(from));
+    price.meter_type.get_or_insert_with(|| METER.to_owned());
+    price.provider = owner.and_then(|it| it.text("provider")).map(str::to_owned).or(price.provider);
+    let names = [price.provider.as_deref().unwrap_or_default(), &price.model, &price.component, &price.unit];
+    if price.unit_price < 0.0 || names.iter().any(|name| name.is_empty() || name.len() > 200) {
+        return Err(Error::invalid(
+            "A price needs a `provider`, `model`, `component` and `unit` of 1 to 200 bytes, and a `unit_price` of 0 or \
+             more",
+        ));
+    }
+    let (type_name, link) = match owner {
+        Some(provider) => (OF_PROVIDER, Link { field: PROVIDER_ID.to_owned(), to: provider.id.clone() }),
+        None => (OF_SERVER, Link { field: MODEL.to_owned(), to: price.model.clone() }),
+    };
+    let value =
+        json!([link.to, price.provider, price.model, price.component, price.effective_from]).to_string();
+    let (key, project) = (UniqueKey { key: "price".to_owned(), value }, owner.map(|it| it.project.clone()));
+    let doc = json!({ "properties": price, PROVIDER_ID: owner.map(|it| &it.id) });
+    if let Some(old) = tx.raw.find(project.as_ref(), type_name, &key)? {
+        if old.doc == doc {
+            return Ok(shown(&old));
+        }
+        if from <= now {
+            let message =
+                format!("The price from {} on is in effect and cannot change: add a later one.", iso(from));
+            return Err(Error::wire(WireCode::NameConflict, message));
+        }
+        tx.raw.delete(&old.id)?;
+    }
+    let (id, type_name) = (new_id("price"), type_name.to_owned());
+    Ok(shown(&tx.raw.insert(NewObject {
+        id,
+        type_name,
+        project,
+        doc,
+        keys: vec![key],
+        links: vec![link],
+    })?))
+}
+
+fn shown(price: &StoredObject) -> Json {
+    let mut shown = price.doc["properties"].clone();
+    shown["id"] = json!(price.id);
+    shown[PROVIDER_ID] = price.doc[PROVIDER_ID].clone();
+    shown["created_at"] = json!(iso(price.created_at));
+    shown
+}
+
+async fn set_all(runtime: &Runtime, call: &Call, owner: Option<Record>, audit: AuditRecord) -> Result<Reply> {
+    let given: Vec<Given> = call.field("prices")?.unwrap_or_default();
+    if given.len() > MOST {
+        return Err(Error::invalid(format!("`prices` can hold {MOST} prices at most")));
+    }
+    let written = runtime.write(move |tx| {
+        tx.raw.audit(audit)?;
+        let owner = owner.map(|it| tx.get(&it.project, "ai_provider", &it.id)).transpose()?;
+        let now = tx.now()?;
+        given.into_iter().map(|price| set(tx, owner.as_ref(), price, now)).collect::<Result<Vec<_>>>()
+    });
+    Ok(Reply::Json(200, json!({ "prices": written.await? })))
+}
+
+async fn listed(runtime: &Runtime, query: ListQuery) -> Result<Reply> {
+    let mut prices = Vec::new();
+    scan(runtime, query, |price| prices.push(shown(&price))).await?;
+    Ok(Reply::Json(200, json!({ "prices": prices })))
+}
+
+async fn of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let provider = runtime.readable(&call.caller()?, READ_PROVIDER, "ai_provider", call.id(0)).await?;
+    listed(&runtime, query(OF_PROVIDER, vec![provider.project.clone()], Some((PROVIDER_ID, &provider.id))))
+        .await
+}
+
+async fn set_of_provider(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let caller = call.caller()?;
+    let provider = runtime.named(&caller, "ai_provider", call.id(0)).await?;
+    let permit = runtime.authorise(&caller, SET_PROVIDER, &provider).await?;
+    set_all(&runtime, &call, Some(provider), permit.0).await
+}
+
+async fn book(runtime: Arc<Runtime>, _: Call) -> Result<Reply> {
+    listed(&runtime, query(OF_SERVER, Vec::new(), None)).await
+}
+
+async fn set_book(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
+    let principal = call.caller()?.principal;
+    let audit = AuditRecord {
+        at: runtime.now(),
+        actor: principal.actor.to_string(),
+        project: None,
+        action: SET_BOOK.to_owned(),
+        subject: String::new(),
+        allowed: principal.is_admin() && principal.is_unlimited(),
+        detail: json!({ "by": "the admin role" }),
+    };
+    if !audit.allowed {
+        runtime.store.audit(audit).await?;
+        return Err(Error::forbidden());
+    }
+    set_all(&runtime, &call, None, audit).await
+}
+
+pub(super) fn routes() -> Vec<Route> {
+    let (own, global) = ("/ai-providers/{ai_provider_id}/prices", "/usage/prices");
+    let setting = |route: Route, doc| route.body(&[("prices*", "array", doc)]).answers(200).refuses(&[409]);
+    vec![
+        Route::new(Method::GET, own, "getAiProviderPrices", "Show an AI provider's own prices", of_provider)
+            .permission(READ_PROVIDER)
+            .answers(200),
+        setting(
+            Route::new(
+                Method::PUT,
+                own,
+                "updateAiProviderPrices",
+                "Set an AI provider's own prices",
+                set_of_provider,
+            )
+            .permission(SET_PROVIDER),
+            "Objects with `model`, `component`, `unit`, `unit_price` and `effective_from`.",
+        ),
+        Route::new(Method::GET, global, "getPriceBook", "Show the prices for all projects", book)
+            .answers(200),
+        setting(
+            Route::new(Method::PUT, global, "upsertPriceBook", "Set prices for all projects", set_book)
+                .permission(SET_BOOK),
+            "Objects with `provider`, `model`, `component`, `unit`, `unit_price` and `effective_from`.",
+        ),
+    ]
+}
