@@ -32,7 +32,7 @@ mod validation;
 pub mod view;
 
 pub use client::{
-    Answer, ApiError, Client, ClientError, Endpoint, EndpointError, HttpMethod, Locate, Located,
+    Answer, ApiError, Client, ClientError, Endpoint, EndpointError, Events, HttpMethod, Locate, Located,
     OperationStream, ServerUrl, StreamItem, TransportError,
 };
 pub use command::{CancelCommands, CanceledCommands, CommandStatus, CommandStatuses, CommandUpdate};

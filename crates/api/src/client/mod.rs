@@ -14,7 +14,7 @@ pub use call::{Answer, HttpMethod};
 pub use endpoint::{Endpoint, EndpointError, ServerUrl};
 pub use error::{ApiError, ClientError, TransportError};
 pub use located::{Locate, Located};
-pub use stream::{OperationStream, StreamItem};
+pub use stream::{Events, OperationStream, StreamItem};
 
 use bytes::Bytes;
 use formwork_http::{Proxies, Roots};

@@ -65,6 +65,53 @@ impl Client {
     }
 }
 
+/// The server-sent events that answer one request. It is never sent again.
+pub struct Events {
+    connection: Connection,
+    endpoint: String,
+}
+
+impl Client {
+    /// Posts a body to a route that answers with server-sent events.
+    ///
+    /// # Errors
+    /// The server refuses, or cannot be reached.
+    pub async fn post_for_events(
+        &self,
+        path: &str,
+        query: &[(&str, &str)],
+        body: &formwork_model::Json,
+    ) -> Result<Events, ClientError> {
+        let call = self.call(HttpMethod::Post, path).query(query.iter().copied()).body(body);
+        let response = call.header(ACCEPT, "text/event-stream".to_owned()).send().await?;
+        Ok(Events { connection: accepted(self, response).await?, endpoint: self.authority.clone() })
+    }
+}
+
+impl Events {
+    /// The `data` of the next event; `None` once the server has ended the stream.
+    ///
+    /// # Errors
+    /// The connection broke, or was silent for too long.
+    pub async fn next(&mut self) -> Result<Option<String>, TransportError> {
+        let Connection { body, parser } = &mut self.connection;
+        loop {
+            if let Some(data) = std::iter::from_fn(|| parser.next_frame()).find_map(|frame| frame.data) {
+                return Ok(Some(data));
+            }
+            let frame = tokio::time::timeout(SILENCE, body.frame()).await;
+            let Some(frame) = frame.map_err(|_| TransportError::Timeout { after: SILENCE })? else {
+                return Ok(None);
+            };
+            let frame =
+                frame.map_err(|source| TransportError::Broken { endpoint: self.endpoint.clone(), source })?;
+            if let Ok(data) = frame.into_data() {
+                parser.push(&data)?;
+            }
+        }
+    }
+}
+
 impl OperationStream {
     /// The cursor after the last event that was given out.
     pub fn after(&self) -> u64 {
@@ -165,7 +212,11 @@ async fn open(client: &Client, operation: &str, after: u64) -> Result<Connection
         .call(HttpMethod::Get, format!("/operations/{}/events", encode::component(operation)))
         .header(ACCEPT, "text/event-stream".to_owned())
         .header(HeaderName::from_static("last-event-id"), after.to_string());
-    let response = within(Some(SILENCE), call.send()).await?;
+    accepted(client, within(Some(SILENCE), call.send()).await?).await
+}
+
+/// The stream that a response begins, or the error that it holds.
+async fn accepted(client: &Client, response: hyper::Response<AnswerBody>) -> Result<Connection, ClientError> {
     let status = response.status().as_u16();
     if status != 200 {
         let bytes = collect(response.into_body(), MAX_ERROR, &client.authority).await?;

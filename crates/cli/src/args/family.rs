@@ -28,6 +28,7 @@ pub(super) const NOT_SOAT: &[&str] = &[
     "agent",
     "apply",
     "cancel",
+    "chat",
     "command",
     "destroy",
     "diff-formation-revisions",

@@ -1,5 +1,6 @@
 //! What can be typed: clap types only, and the spelling of flags.
 
+mod chat;
 mod command;
 mod drift;
 mod eval_limits;
@@ -24,6 +25,8 @@ mod records;
 #[cfg(test)]
 mod reference;
 mod resource;
+mod routed;
+mod soat_names;
 mod spelling;
 mod state;
 mod subjects;
@@ -35,6 +38,7 @@ mod verbs;
 use family::{Family, NOT_SOAT, family};
 use operator::secret;
 
+pub(crate) use chat::Chat;
 pub(crate) use command::{
     Cancel, CommandList, CommandStatus, Commands, Layout, RecentCommands, Status, Watch,
 };
@@ -76,6 +80,7 @@ pub(crate) use records::{
     UpdateProject,
 };
 pub(crate) use resource::{ResourceAction, ResourceCall};
+pub(crate) use routed::RoutedCall;
 pub(crate) use spelling::kebab;
 pub(crate) use state::{ShowOutput, State, StateApproval, StateScope};
 pub(crate) use user::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role, UserId};
@@ -167,6 +172,7 @@ pub(crate) enum When {
 pub(crate) enum Command {
     Static(Static),
     Resource(ResourceCall),
+    Routed(RoutedCall),
 }
 
 /// The commands that have types of their own.
@@ -297,6 +303,8 @@ pub(crate) enum Static {
     AttachUserPolicies(AttachUserPolicies),
     /// List the audit log, newest first
     ListAuditEntries(ListAuditEntries),
+    /// Talk to a deployed AI agent
+    Chat(Chat),
     /// Maintain the store
     #[command(subcommand)]
     Admin(Admin),
@@ -382,6 +390,7 @@ pub(crate) fn parse(
         return Ok(invocation);
     }
     formae_habits::ask_for_version(&mut line);
+    soat_names::plain_force(&mut line);
     let page = help::take_topic(&mut line);
     let (mut tree, parameters) = properties::prepare(tree_for(family, page), &mut line, parameters_of);
     let matches = tree.try_get_matches_from_mut(&line);
@@ -390,10 +399,12 @@ pub(crate) fn parse(
     let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
     if let Some((name, sub)) = matches.subcommand()
         && !Static::has_subcommand(name)
-        && let Some(call) = resource::call(name, sub)
+        && let Some(command) = routed::call(name, sub)
+            .map(Command::Routed)
+            .or_else(|| resource::call(name, sub).map(Command::Resource))
     {
         let global = Global { command: name.to_owned(), ..Global::from_arg_matches(sub)? };
-        return Ok(Invocation { global, command: Command::Resource(call) });
+        return Ok(Invocation { global, command });
     }
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut tree))?;
     cli.global.eval_limits = eval_limits::parsed(&matches);

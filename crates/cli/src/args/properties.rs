@@ -274,7 +274,7 @@ mod tests {
         };
         match args::parse(words, |_| declared.iter().map(parameter).collect())?.command {
             args::Command::Static(command) => Ok(command),
-            other @ args::Command::Resource(_) => panic!("{other:?}"),
+            other => panic!("{other:?}"),
         }
     }
 

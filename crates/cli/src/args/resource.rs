@@ -1,7 +1,7 @@
 //! Commands of the resource types, made from their routes and schemas: `create-agent`, `list-agents`,
 //! `get-agent`, `update-agent`, `delete-agent`.
 
-use super::kebab;
+use super::{kebab, routed, soat_names};
 use crate::parameters::json_problem;
 use clap::{Arg, ArgAction, ArgMatches, Command};
 use formwork_api::{Client, json::JsonError};
@@ -82,12 +82,16 @@ impl fmt::Debug for ResourceAction {
     }
 }
 
-/// Adds the commands of all types.
+/// Adds the commands of all types, and those of the agent runtime.
 pub(super) fn add_commands(tree: Command) -> Command {
-    rest_routes().iter().fold(tree, |tree, route| {
+    let of_runtime: Vec<Command> =
+        routed::routes().map(|(name, spec)| routed::command(&name, spec)).collect();
+    let is_replaced = |command: &Command| of_runtime.iter().any(|it| it.get_name() == command.get_name());
+    let tree = rest_routes().iter().fold(tree, |tree, route| {
         let Some((_, schema)) = rest_schema(route.type_name) else { return tree };
-        tree.subcommands(commands(route, &schema))
-    })
+        tree.subcommands(commands(route, &schema).into_iter().filter(|command| !is_replaced(command)))
+    });
+    tree.subcommands(of_runtime)
 }
 
 fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
@@ -135,7 +139,8 @@ fn page_flags() -> [Arg; 2] {
 fn command(operation: &str) -> Command {
     let name = kebab_name(operation);
     let about = about(&name);
-    Command::new(name).about(about)
+    let aliases = soat_names::of_command(&name);
+    Command::new(name).about(about).visible_aliases(aliases)
 }
 
 /// What a command does, from its name: `create-ai-provider` is "Create an AI provider".
@@ -247,6 +252,7 @@ fn text(name: &str, help: &str) -> Arg {
 fn id_flags(route: &RestRoute) -> [Arg; 2] {
     let flag = kebab(route.id_param);
     let by_flag = Arg::new("by-flag").long(flag).visible_alias("id").value_name("ID").help("The object's id");
+    let by_flag = by_flag.aliases(soat_names::of_id_flag(route.path, route.id_param));
     let by_place = Arg::new("by-place").value_name("ID").help("The object's id").conflicts_with("by-flag");
     [by_place.required_unless_present("by-flag"), by_flag]
 }
@@ -260,11 +266,7 @@ fn property_flags(schema: &Schema) -> impl Iterator<Item = Arg> {
     schema.properties.iter().map(|(name, property)| {
         let flag = kebab(name);
         let help = property.doc.trim_end_matches('.').to_owned();
-        Arg::new(format!("property.{name}"))
-            .long(flag)
-            .value_name(value_name(property.kind))
-            .help(help)
-            .allow_hyphen_values(true)
+        taking(property.kind, Arg::new(format!("property.{name}")).long(flag).help(help))
     })
 }
 
@@ -278,12 +280,9 @@ fn action_flags(action: &RestAction) -> Vec<Arg> {
         }
         ActionBody::Fields(fields) => {
             let flag = |field: &ActionField| {
-                Arg::new(format!("field.{}", field.name))
-                    .long(kebab(field.name))
-                    .value_name(value_name(field.kind))
-                    .help(field.doc.trim_end_matches('.').to_owned())
-                    .required(field.required)
-                    .allow_hyphen_values(true)
+                let flag = Arg::new(format!("field.{}", field.name)).long(kebab(field.name));
+                let flag = flag.help(field.doc.trim_end_matches('.').to_owned()).required(field.required);
+                taking(field.kind, flag)
             };
             fields.iter().map(flag).collect()
         }
@@ -313,6 +312,16 @@ fn action_body(action: &RestAction, matches: &ArgMatches) -> Result<Option<Map<S
         }
     }
     Ok(Some(members))
+}
+
+/// A flag that takes a value of this kind. A boolean one without a value means `true`.
+pub(super) fn taking(kind: Kind, flag: Arg) -> Arg {
+    let flag = flag.value_name(value_name(kind));
+    if kind == Kind::Boolean {
+        flag.num_args(0..=1).default_missing_value("true")
+    } else {
+        flag.allow_hyphen_values(true)
+    }
 }
 
 fn value_name(kind: Kind) -> &'static str {
@@ -359,7 +368,7 @@ fn json(text: &str) -> Result<Value, JsonError> {
 }
 
 /// A flag's text as JSON of a kind, or what it must be and why it is not.
-fn parsed(kind: Kind, text: &str) -> Result<Value, String> {
+pub(super) fn parsed(kind: Kind, text: &str) -> Result<Value, String> {
     let parsed = |fits: fn(&Value) -> bool, expected: &str| match json(text) {
         Ok(value) if fits(&value) => Ok(value),
         Ok(_) => Err(expected.to_owned()),

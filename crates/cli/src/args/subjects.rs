@@ -25,6 +25,25 @@ pub(super) struct Subject {
     types: &'static [&'static str],
 }
 
+const AGENTS: &str = "AI agents and models";
+
+/// The group of a command of the agent runtime, by the first segment of its route's path.
+fn heading_of(tag: &str) -> &'static str {
+    let type_name = match tag {
+        "usage" => "quota",
+        "knowledge" | "embeddings" => "memory",
+        "chat" => "chat",
+        _ => rest_routes()
+            .iter()
+            .find(|route| route.path.get(1..) == Some(tag))
+            .map_or("", |route| route.type_name),
+    };
+    SUBJECTS
+        .iter()
+        .find(|subject| subject.types.contains(&type_name))
+        .map_or(AGENTS, |subject| subject.heading)
+}
+
 const SUBJECTS: &[Subject] = &[
     Subject {
         page: Page::Main,
@@ -121,8 +140,8 @@ const SUBJECTS: &[Subject] = &[
     },
     Subject {
         page: Page::Platform,
-        heading: "AI agents and models",
-        commands: &[],
+        heading: AGENTS,
+        commands: &["chat"],
         types: &["agent", "agent_version", "ai_provider", "model_route", "generation", "trace"],
     },
     Subject {
@@ -181,7 +200,15 @@ impl Subject {
         let routes =
             self.types.iter().filter_map(|name| rest_routes().iter().find(|it| it.type_name == *name));
         let of_types = routes.flat_map(|route| route.operations().map(kebab));
-        self.commands.iter().map(ToString::to_string).chain(of_types)
+        let of_runtime = super::routed::routes().filter(|(_, spec)| heading_of(spec.tag) == self.heading);
+        let mut seen = std::collections::BTreeSet::new();
+        let all = self
+            .commands
+            .iter()
+            .map(ToString::to_string)
+            .chain(of_types)
+            .chain(of_runtime.map(|(name, _)| name));
+        all.filter(move |name| seen.insert(name.clone()))
     }
 
     /// The group's commands that a tree has and does not hide.

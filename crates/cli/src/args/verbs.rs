@@ -147,7 +147,7 @@ mod tests {
     fn parsed(words: &[&str]) -> Static {
         match parse(["f"].iter().chain(words).map(Into::into), |_| Vec::new()).expect("it parses").command {
             Command::Static(command) => command,
-            other @ Command::Resource(_) => panic!("{other:?}"),
+            other => panic!("{other:?}"),
         }
     }
 

@@ -3,6 +3,7 @@
 mod admin;
 mod agent;
 mod basics;
+mod chat;
 mod command;
 mod completions;
 mod configure;
@@ -32,6 +33,7 @@ mod provider;
 mod request;
 mod resource;
 mod revisions;
+mod routed;
 mod users;
 mod var_files;
 
@@ -189,6 +191,7 @@ fn need(command: &Command) -> Need {
         {
             Need::Read
         }
+        Command::Routed(call) if call.method == formwork_api::HttpMethod::Get => Need::Read,
         _ => Need::Write,
     }
 }
@@ -196,6 +199,7 @@ fn need(command: &Command) -> Need {
 async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandError> {
     let mut command = match command {
         Command::Resource(call) => return resource::run(session, call).await,
+        Command::Routed(call) => return routed::run(session, call).await,
         Command::Static(command) => command,
     };
     formation_name::resolve(session, &mut command).await?;
@@ -252,6 +256,7 @@ async fn dispatch(session: &Session, command: Command) -> Result<Exit, CommandEr
         Static::DeleteUser(user) => basics::delete(session, "/users", user.get()).await,
         Static::AttachUserPolicies(arguments) => users::attach(session, &arguments).await,
         Static::ListAuditEntries(arguments) => users::audit(session, &arguments).await,
+        Static::Chat(arguments) => chat::run(session, &arguments).await,
         Static::Graph(arguments) => graph::run(session, &arguments).await,
         Static::Agent(_)
         | Static::Status(Status::Agent(_))

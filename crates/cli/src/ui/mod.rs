@@ -2,6 +2,7 @@
 //! answers with.
 
 pub(crate) mod absorb;
+pub(crate) mod chat;
 pub(crate) mod command;
 pub(crate) mod diff;
 pub(crate) mod drift;

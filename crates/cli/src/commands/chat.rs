@@ -1,0 +1,150 @@
+//! `chat`: a conversation with a deployed AI agent. Answers go to stdout; prompts and tool calls go to stderr.
+
+use super::CommandError;
+use super::routed::next_frame;
+use crate::args::Chat;
+use crate::exit::Exit;
+use crate::session::Session;
+use crate::ui::{self, chat::Transcript};
+use formwork_api::{Client, HttpMethod};
+use serde_json::{Value, json};
+use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
+
+/// The longest line that is read, in bytes.
+const LONGEST_LINE: u64 = 1 << 20;
+
+pub(crate) async fn run(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
+    let id = agent_id(session.client(), arguments).await?;
+    let mut talk = Talk {
+        client: session.client().clone().with_timeout(None),
+        path: format!("/agents/{}/generate", Client::segment(&id)),
+        messages: Vec::new(),
+        is_interactive: io::stdin().is_terminal(),
+    };
+    if let Some(message) = &arguments.message {
+        return talk.turn(message).await.map(|()| Exit::Done);
+    }
+    if talk.is_interactive {
+        ui::say(format_args!("Type a message and press Enter. Ctrl-D ends the chat."));
+    }
+    while let Some(line) = talk.read("> ").await? {
+        if line.is_empty() {
+            continue;
+        }
+        match talk.turn(&line).await {
+            // A person can try again, and keeps the conversation so far.
+            Err(error) if talk.is_interactive => ui::error::print(&error),
+            other => other?,
+        }
+    }
+    Ok(Exit::Done)
+}
+
+/// The id of the agent that the arguments name.
+async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandError> {
+    let name = arguments.agent.as_str();
+    let is_id = |rest: &str| rest.len() >= 16 && rest.chars().all(|letter| letter.is_ascii_alphanumeric());
+    if name.strip_prefix("agent_").is_some_and(is_id) {
+        return Ok(name.to_owned());
+    }
+    let (mut found, mut seen) = (Vec::new(), 0_usize);
+    loop {
+        let offset = seen.to_string();
+        let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
+        query.extend(arguments.project_id.as_deref().map(|id| ("project_id", id)));
+        let page = client.request(HttpMethod::Get, "/agents", &query, None).await?.body.unwrap_or_default();
+        let agents = page["data"].as_array().map_or(&[][..], Vec::as_slice);
+        let named = agents.iter().filter(|agent| agent["name"] == name || agent["id"] == name);
+        found.extend(named.filter_map(|agent| agent["id"].as_str().map(str::to_owned)));
+        seen += agents.len();
+        if agents.len() < 100 {
+            break;
+        }
+    }
+    match found.as_slice() {
+        [one] => Ok(one.clone()),
+        [] => Err(CommandError::Nothing(format!("no agent is named `{name}`; run `formwork list-agents`"))),
+        _ => Err(CommandError::Argument(format!(
+            "several agents are named `{name}`; use one of {}",
+            found.join(", ")
+        ))),
+    }
+}
+
+/// The conversation so far. Only this process keeps it.
+struct Talk {
+    client: Client,
+    path: String,
+    messages: Vec<Value>,
+    is_interactive: bool,
+}
+
+impl Talk {
+    /// The next line of standard input, trimmed; `None` at its end.
+    async fn read(&self, prompt: &str) -> Result<Option<String>, CommandError> {
+        if self.is_interactive {
+            ui::write(format_args!("{prompt}"));
+        }
+        let reading = tokio::task::spawn_blocking(|| {
+            let mut line = Vec::new();
+            io::stdin().lock().take(LONGEST_LINE).read_until(b'\n', &mut line).map(|_| line)
+        });
+        let line = reading.await.map_err(io::Error::other).and_then(|read| read);
+        let line = line.map_err(|source| CommandError::Read { path: "<stdin>".into(), source })?;
+        if line.len() as u64 >= LONGEST_LINE {
+            return Err(CommandError::TooLarge { path: "<stdin>".into(), limit: LONGEST_LINE });
+        }
+        Ok((!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim().to_owned()))
+    }
+
+    /// Sends a message and shows the answer. A turn that fails is not kept.
+    async fn turn(&mut self, message: &str) -> Result<(), CommandError> {
+        let mut messages = self.messages.clone();
+        messages.push(json!({ "role": "user", "content": message }));
+        let mut transcript = Transcript::default();
+        let answered = self.answer(&messages, &mut transcript).await;
+        let answer = transcript.finish()?;
+        answered?;
+        messages.extend((!answer.is_empty()).then(|| json!({ "role": "assistant", "content": answer })));
+        self.messages = messages;
+        Ok(())
+    }
+
+    async fn answer(&self, messages: &[Value], transcript: &mut Transcript) -> Result<(), CommandError> {
+        let (mut path, mut body) = (self.path.clone(), json!({ "messages": messages, "stream": true }));
+        loop {
+            let mut events = self.client.post_for_events(&path, &[], &body).await?;
+            let mut generation = Value::Null;
+            while let Some(mut frame) = next_frame(&mut events).await? {
+                transcript.show(&frame)?;
+                if let Some(last) = frame.get_mut("generation") {
+                    generation = last.take();
+                }
+            }
+            let Some(calls) = generation["required_action"]["tool_calls"].as_array() else { return Ok(()) };
+            let id = generation["id"].as_str().unwrap_or_default();
+            path = format!("{}/{}/tool-outputs", self.path, Client::segment(id));
+            body = json!({ "tool_outputs": self.outputs(calls, transcript).await?, "stream": true });
+        }
+    }
+
+    /// Asks the user for the results of client tools, a line for each.
+    async fn outputs(
+        &self,
+        calls: &[Value],
+        transcript: &mut Transcript,
+    ) -> Result<Vec<Value>, CommandError> {
+        transcript.end_line()?;
+        let mut outputs = Vec::new();
+        for call in calls {
+            let name = formwork_diagnostics::clean(call["tool_name"].as_str().unwrap_or_default());
+            let output = self.read(&format!("Result of {name}> ")).await?.ok_or_else(|| {
+                CommandError::Argument(format!(
+                    "the agent waits for the result of its client tool `{name}`, but standard input has ended"
+                ))
+            })?;
+            outputs.push(json!({ "tool_call_id": call["id"], "output": output }));
+        }
+        Ok(outputs)
+    }
+}
