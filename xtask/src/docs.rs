@@ -36,7 +36,10 @@ fn generated() -> Result<Vec<(String, String)>, TaskError> {
     let catalog = Platform::catalog();
     let mut files = vec![
         ("docs/reference/environment.md".to_owned(), formwork_config::reference_page()),
-        ("crates/server/openapi.json".to_owned(), format!("{:#}\n", formwork_server::openapi_document())),
+        (
+            "crates/server/openapi.json".to_owned(),
+            format!("{:#}\n", formwork_agent_runtime::route::openapi_document()),
+        ),
     ];
     let mut index = String::from(
         "# Resource types\n\nThe built-in types of the AI agent platform. Generated from the code (`cargo xtask docs`).\n\n| Type | Description |\n|---|---|\n",

@@ -13,6 +13,9 @@
 //! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
 //!   of the ledger, and the cost of large values;
 //! - `cargo xtask bench providers [--bin DIRECTORY] [--files N] [--write]` measures providers, beside OpenTofu;
+//! - `cargo xtask bench agents [--bin DIRECTORY] [--write]` times 200 generations at once, and a deploy beside them;
+//! - `cargo xtask smoke-model --model FILE [--embedding-model FILE] [--chat-template FILE] [--llama-server PATH]
+//!   [--bin DIRECTORY]` runs `examples/support-bot` against a real model;
 //! - `cargo xtask webapp [--migrate] [--bin DIRECTORY]` runs the life cycle of `examples/aws-webapp` against the emulator,
 //!   or its migration from OpenTofu;
 //! - `cargo xtask corpus bless | check [--oracle <path>] [<part of a name>…]` writes the expectations of the
@@ -33,6 +36,7 @@
 //! - `cargo xtask semver` checks that the Rust API of the stable crates has only grown since the release;
 //! - `cargo xtask mutants [--programs N]` proves that the generator of Pkl programs finds bugs of the evaluator.
 
+mod agent_host;
 mod bench;
 mod blackbox;
 mod bridge_sweep;
@@ -51,6 +55,7 @@ mod protocol;
 mod quick;
 mod rig;
 mod semver;
+mod smoke_model;
 mod webapp;
 mod wire;
 mod workspace;
@@ -83,7 +88,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes] [--write] | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -105,6 +110,8 @@ fn main() -> ExitCode {
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["bench", "growth", rest @ ..] => bench::growth::run(rest),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),
+        ["bench", "agents", rest @ ..] => bench::agents::run(rest),
+        ["smoke-model", rest @ ..] => smoke_model::run(rest),
         ["webapp", rest @ ..] => webapp::run(rest),
         ["bench", "kubernetes", rest @ ..] => bench::kubernetes::run(rest),
         ["k8s-sweep", rest @ ..] => k8s_sweep::run(rest),

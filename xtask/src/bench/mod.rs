@@ -1,6 +1,7 @@
 //! The figures of `docs/performance.md`: whole processes and the crates' own bench programs, in
 //! release builds, the median of several runs. Measured, never asserted.
 
+pub(crate) mod agents;
 mod every_type;
 pub(crate) mod files;
 mod forma;

@@ -1,0 +1,155 @@
+//! A Formwork agent on loopback with a project of its own, for the tasks that run deployed AI agents.
+
+use crate::k8s_project::file_error;
+use crate::{TaskError, output, root};
+use serde_json::{Value, json};
+use std::io::{Read as _, Write as _};
+use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::path::{Path, PathBuf};
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+const PASSWORD: &str = "only-on-loopback-1";
+/// How long a server may take to start, and a request to be answered.
+const PATIENCE: Duration = Duration::from_secs(600);
+
+/// A process that ends when this is dropped.
+pub(crate) struct Process(pub(crate) Child);
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Process {
+    /// Starts a server, and waits until `GET /health` succeeds at its address.
+    pub(crate) fn serving(command: &mut Command, address: SocketAddr) -> Result<Self, TaskError> {
+        let name = command.get_program().to_string_lossy().into_owned();
+        let started = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
+        let mut process = Self(started.map_err(|source| TaskError::Run { command: name.clone(), source })?);
+        let began = Instant::now();
+        while request(address, "GET /health", "", &Value::Null).is_err() {
+            if began.elapsed() > PATIENCE || !matches!(process.0.try_wait(), Ok(None)) {
+                return Err(failed(&name, "it did not start"));
+            }
+            std::thread::sleep(Duration::from_millis(100));
+        }
+        Ok(process)
+    }
+}
+
+/// A running agent, and an admin's token for it.
+pub(crate) struct AgentHost {
+    pub(crate) process: Process,
+    pub(crate) address: SocketAddr,
+    pub(crate) token: String,
+    pub(crate) project: String,
+    pub(crate) home: tempfile::TempDir,
+}
+
+impl AgentHost {
+    /// Starts an agent whose tools and providers may reach loopback.
+    pub(crate) fn start(binary: &Path, variables: &[(&str, String)]) -> Result<Self, TaskError> {
+        let home = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
+        let address = listener()?.1;
+        let mut command = Command::new(binary);
+        command.args(["agent", "start", "--listen", &address.to_string()]).env_clear();
+        command.env("HOME", home.path()).env("TOOL_EGRESS_ALLOWED_HOSTS", "127.0.0.1");
+        command.env("SOAT_ADMIN_USERNAME", "admin").env("SOAT_ADMIN_PASSWORD", PASSWORD);
+        let process = Process::serving(command.envs(variables.iter().cloned()), address)?;
+        let mut host = Self { process, address, token: String::new(), project: String::new(), home };
+        let login = json!({ "username": "admin", "password": PASSWORD });
+        host.token = text(&host.post("/users/login", &login)?["token"]);
+        host.project = text(&host.post("/projects", &json!({ "name": "task" }))?["id"]);
+        Ok(host)
+    }
+
+    /// Sends a request that must succeed.
+    pub(crate) fn post(&self, path: &str, body: &Value) -> Result<Value, TaskError> {
+        request(self.address, &format!("POST /api/v1{path}"), &self.token, body)
+    }
+
+    /// Deploys a formation that must become active, and returns it.
+    pub(crate) fn deploy(
+        &self,
+        name: &str,
+        template: &Value,
+        parameters: &Value,
+    ) -> Result<Value, TaskError> {
+        let body = json!({ "project_id": self.project, "name": name, "template": template, "parameters": parameters });
+        let formation = self.post("/formations", &body)?;
+        if formation["status"] == "active" { Ok(formation) } else { Err(failed(name, &formation["error"])) }
+    }
+}
+
+/// The `formwork` in a directory, or one that is built with this profile.
+pub(crate) fn binary(directory: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
+    let Some(directory) = directory else {
+        output("cargo", &["build", "--quiet", "--locked", "--profile", profile, "-p", "formwork"])?;
+        return Ok(root().join("target").join(profile).join("formwork"));
+    };
+    let path = Path::new(directory).join("formwork");
+    path.canonicalize().map_err(|source| file_error(&path, source))
+}
+
+/// A listener on a free port of loopback.
+pub(crate) fn listener() -> Result<(TcpListener, SocketAddr), TaskError> {
+    let bound = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr().map(|address| (it, address)));
+    bound.map_err(|error| failed("listen on loopback", &error))
+}
+
+/// Answers each request with the JSON that `answer` makes of its head, in a thread of its own.
+pub(crate) fn serve(listener: TcpListener, answer: impl Fn(&str) -> Value + Clone + Send + 'static) {
+    std::thread::spawn(move || {
+        for stream in listener.incoming().flatten() {
+            let answer = answer.clone();
+            // A client that has gone needs no answer.
+            std::thread::spawn(move || drop(respond(&stream, answer)));
+        }
+    });
+}
+
+fn respond(mut stream: &TcpStream, answer: impl Fn(&str) -> Value) -> std::io::Result<()> {
+    use std::io::BufRead as _;
+    let (mut reader, mut head) = (std::io::BufReader::new(stream), String::new());
+    while reader.read_line(&mut head)? > "\r\n".len() {}
+    let lower = head.to_ascii_lowercase();
+    let length = lower.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
+    std::io::copy(&mut reader.take(length.unwrap_or(0)), &mut std::io::sink())?;
+    let body = answer(&head).to_string();
+    let head = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\nconnection: close";
+    stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes())
+}
+
+/// One exchange in HTTP/1.0, whose answers end with the connection.
+fn request(address: SocketAddr, line: &str, token: &str, body: &Value) -> Result<Value, TaskError> {
+    let body = if body.is_null() { String::new() } else { body.to_string() };
+    let bearer = if token.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
+    let sent = format!(
+        "{line} HTTP/1.0\r\nhost: {address}\r\n{bearer}content-type: application/json\r\nconnection: close\r\n\
+         content-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let exchange = || {
+        let (mut stream, mut answer) = (TcpStream::connect(address)?, String::new());
+        stream.set_read_timeout(Some(PATIENCE))?;
+        stream.write_all(sent.as_bytes())?;
+        stream.read_to_string(&mut answer).map(|_| answer)
+    };
+    let answer = exchange().map_err(|error| failed(line, &error))?;
+    let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
+    if !head.split(' ').nth(1).is_some_and(|status| status.starts_with('2')) {
+        return Err(failed(line, &format!("{} {body}", head.lines().next().unwrap_or_default())));
+    }
+    serde_json::from_str(body).map_err(|error| failed(line, &error))
+}
+
+pub(crate) fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+pub(crate) fn failed(what: &str, why: &(impl ToString + ?Sized)) -> TaskError {
+    TaskError::Failed { command: what.to_owned(), stderr: why.to_string() }
+}
