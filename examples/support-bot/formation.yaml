@@ -5,7 +5,15 @@ parameters:
     type: string
     no_echo: true
     use_previous_value: true # leave it out on updates: the stored secret is kept
-    description: Key of the model provider
+    description: Key of the model server; any text if it needs none
+  ModelUrl:
+    type: string
+    default: http://127.0.0.1:11434/v1
+    description: Base URL of an OpenAI-compatible server; the default is a local Ollama
+  Model:
+    type: string
+    default: qwen2.5:3b
+    description: A model of that server that can call tools
   TicketsToken:
     type: string
     no_echo: true
@@ -14,7 +22,7 @@ parameters:
     description: Bearer token of the ticket system
   TicketsUrl:
     type: string
-    default: https://tickets.example.com
+    default: http://127.0.0.1:8042
     description: Base URL of the ticket system
   Release:
     type: string
@@ -38,8 +46,9 @@ resources:
     type: ai_provider
     properties:
       name: Main provider
-      provider: openai
-      default_model: gpt-4o
+      provider: custom
+      base_url: { param: ModelUrl }
+      default_model: { param: Model }
       secret_id: { ref: ProviderKey }
 
   Handbook:
@@ -112,7 +121,6 @@ resources:
         You answer customers of a small shop. Look things up before you answer, keep to the
         handbook, and say so when you do not know.
       ai_provider_id: { ref: Provider }
-      model: gpt-4o
       max_steps: 8
       tool_bindings:
         - tool_id: { ref: FindTicket }
@@ -121,6 +129,7 @@ resources:
         memory_ids: [{ ref: Handbook }]
         document_ids: [{ ref: Faq }]
         limit: 5
+        min_score: 0.3
 
 outputs:
   agent_id: { ref: Agent }
