@@ -151,10 +151,16 @@ pub(crate) static WORKFLOW: Versions = Versions {
     route: &WORKFLOW_ROUTE,
 };
 
-/// SOAT's names of `properties` and `version_label`.
-static EXTRAS: [Extra; 2] = [
+/// SOAT's names of `properties` and `version_label`, and the eval run that let an agent's version be promoted.
+static EXTRAS: [Extra; 3] = [
     Extra { name: "config", kind: "object", nullable: false, value: |_| Json::Null },
     Extra { name: "label", kind: "string", nullable: true, value: |_| Json::Null },
+    Extra {
+        name: "eval_run_id",
+        kind: "string",
+        nullable: true,
+        value: |system| system.get("eval_run_id").cloned().unwrap_or_default(),
+    },
 ];
 
 impl PlatformType for Versions {
@@ -190,7 +196,7 @@ impl PlatformType for Versions {
     }
 
     fn extras(&self) -> &'static [Extra] {
-        &EXTRAS
+        if self.name == AGENT.name { &EXTRAS } else { &EXTRAS[..2] }
     }
 
     fn derive(&self, properties: &Json, members: &mut Map<String, Json>) {

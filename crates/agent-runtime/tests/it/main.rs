@@ -1,8 +1,12 @@
 //! The runtime through its routes, against the scripted provider.
 
+mod actions;
+mod conversations;
 mod generations;
 mod guardrails;
 mod jobs;
+mod knowledge;
 mod providers;
 mod tools;
+mod usage;
 mod world;

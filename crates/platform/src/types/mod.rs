@@ -38,9 +38,9 @@ mod webhook_delivery;
 mod workflow;
 
 pub use api_key::ApiKeyRecord;
-pub use trigger_firing::NewFiring;
 pub use memory::glob_matches;
 pub use message::{append_message, demand_open_session};
+pub use trigger_firing::NewFiring;
 
 use crate::{Findings, Node, PlatformType, node::GAP, versions};
 use formwork_model::{DiagnosticCode, Json, Path, WireCode};

@@ -2,6 +2,7 @@
 
 mod agent;
 mod backup;
+mod chat;
 mod configure;
 mod contention;
 mod crud;
