@@ -1,6 +1,6 @@
 //! A pattern as a tree. Its depth is bounded by the parser, so walking and dropping it is safe.
 
-use regex_syntax::hir::ClassUnicode;
+use crate::set::CharSet;
 
 /// A part of a pattern.
 #[derive(Clone, Debug)]
@@ -12,7 +12,7 @@ pub(crate) enum Node {
     /// One character.
     Char(char),
     /// One character of a set.
-    Set(Box<ClassUnicode>),
+    Set(CharSet),
     /// A place.
     Assert(Assertion),
     /// What a group took.

@@ -1,8 +1,6 @@
 //! Tree to program. The program is no longer than the pattern times a constant: repetitions count
 //! at run time instead of being unrolled.
 
-use regex_syntax::hir::ClassUnicode;
-
 use crate::ast::{Assertion, Greed, Length, Node};
 use crate::parse::Parsed;
 use crate::set::{self, CharSet};
@@ -139,7 +137,7 @@ pub(crate) fn compile(parsed: &Parsed) -> Program {
         sets: compiler.sets,
         registers: compiler.registers,
         groups,
-        first: first(&parsed.node).map(|class| CharSet::new(&class)),
+        first: first(&parsed.node),
         is_anchored: is_anchored(&parsed.node),
     }
 }
@@ -169,7 +167,7 @@ impl Compiler {
         match node {
             Node::Char(character) => Some(One::Char(*character)),
             Node::Set(class) => {
-                self.sets.push(CharSet::new(class));
+                self.sets.push(class.clone());
                 Some(One::Set(self.sets.len() - 1))
             }
             _ => None,
@@ -342,16 +340,19 @@ impl Compiler {
 }
 
 /// The characters that what a node takes can begin with; `None` if it may take nothing or isn't known.
-fn first(node: &Node) -> Option<ClassUnicode> {
+fn first(node: &Node) -> Option<CharSet> {
     match node {
-        Node::Char(character) => Some(set::of_char(*character)),
-        Node::Set(class) => Some((**class).clone()),
+        Node::Char(character) => Some(CharSet::new(&set::of_char(*character))),
+        Node::Set(class) => Some(class.clone()),
         Node::Capture(_, node) | Node::Atomic(node) => first(node),
         Node::Concat(nodes) => nodes
             .iter()
             .find(|node| !matches!(node, Node::Empty | Node::Assert(_) | Node::Look { .. }))
             .and_then(first),
-        Node::Alternate(nodes) => nodes.iter().map(first).reduce(|a, b| Some(set::union(a?, &b?))).flatten(),
+        Node::Alternate(nodes) => {
+            let classes = nodes.iter().map(|node| Some(first(node)?.class()));
+            classes.reduce(|a, b| Some(set::union(a?, &b?))).flatten().map(|class| CharSet::new(&class))
+        }
         Node::Repeat { node, min, .. } if *min > 0 => first(node),
         _ => None,
     }

@@ -44,13 +44,16 @@ pub(crate) fn has_case(character: char) -> bool {
     lower(upper) != upper
 }
 
-/// All characters that upper or lower case changes.
-pub(crate) fn cased() -> &'static [char] {
-    static CASED: OnceLock<Vec<char>> = OnceLock::new();
+/// All characters that upper or lower case changes, each after what it becomes, in the order of that.
+pub(crate) fn cased() -> &'static [(char, char)] {
+    static CASED: OnceLock<Vec<(char, char)>> = OnceLock::new();
     CASED.get_or_init(|| {
-        ('\0'..=char::MAX)
-            .filter(|&character| upper(character) != character || fold(character) != character)
-            .collect()
+        // No later plane has letters with case.
+        let mapped = ('\0'..='\u{1ffff}')
+            .flat_map(|character| [(upper(character), character), (fold(character), character)]);
+        let mut pairs: Vec<_> = mapped.filter(|(mapped, character)| mapped != character).collect();
+        pairs.sort_unstable();
+        pairs
     })
 }
 

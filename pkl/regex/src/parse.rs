@@ -4,11 +4,13 @@ use crate::ast::{Assertion, Greed, Length, LineEnds, Node};
 use crate::error::SyntaxError;
 use crate::fold;
 use crate::set;
+use crate::set::CharSet;
 use crate::unicode;
 
 mod class;
 mod escape;
 mod group;
+mod recent;
 
 /// How deep groups and classes may nest.
 const MAX_DEPTH: usize = 200;
@@ -40,7 +42,7 @@ pub(crate) fn parse(pattern: &str) -> Result<Parsed, SyntaxError> {
 
 /// What is switched on at a place of the pattern.
 #[expect(clippy::struct_excessive_bools, reason = "flags of the syntax, each of its own")]
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 struct Flags {
     ignore_case: bool,
     multi_line: bool,
@@ -182,12 +184,11 @@ impl<'p> Parser<'p> {
         }
         let node = match token.character {
             '(' => return self.group(token, depth),
-            '[' => {
-                self.at += 1;
-                let class = self.class(depth)?;
-                Node::Set(Box::new(class))
-            }
-            '\\' => self.escape(token)?,
+            '[' => self.remembered(|parser| {
+                parser.at += 1;
+                Ok(Node::Set(CharSet::new(&parser.class(depth)?)))
+            })?,
+            '\\' => self.remembered(|parser| parser.escape(token))?,
             '*' | '+' | '?' => {
                 let description = format!("Dangling meta character '{}'", token.character);
                 return Err(self.error_at(description, token.index));
@@ -227,7 +228,7 @@ impl<'p> Parser<'p> {
     }
 
     fn dot(&self) -> Node {
-        Node::Set(Box::new(match (self.flags.dot_all, self.flags.unix_lines) {
+        Node::Set(CharSet::new(&match (self.flags.dot_all, self.flags.unix_lines) {
             (true, _) => set::all(),
             (false, true) => unicode::not_newline(),
             (false, false) => unicode::not_line_end(),
@@ -236,7 +237,7 @@ impl<'p> Parser<'p> {
 
     fn literal(&self, character: char) -> Node {
         if self.flags.ignore_case && fold::has_case(character) {
-            Node::Set(Box::new(set::regardless_of_case(&set::of_char(fold::fold(character)))))
+            Node::Set(CharSet::new(&set::regardless_of_case(&set::of_char(fold::fold(character)))))
         } else {
             Node::Char(character)
         }

@@ -55,6 +55,11 @@ impl Regex {
         Ok(Self { pattern: pattern.into(), program: Arc::new(program), names: parsed.names.into() })
     }
 
+    /// About how many bytes its sets of characters take, beyond what other patterns have taken already.
+    pub fn table_bytes(&self) -> usize {
+        self.program.sets.iter().chain(&self.program.first).map(crate::set::CharSet::bytes).sum()
+    }
+
     /// The pattern as it was written.
     pub fn pattern(&self) -> &str {
         &self.pattern

@@ -3,24 +3,40 @@
 use regex_syntax::hir::{ClassUnicode, ClassUnicodeRange};
 
 use crate::fold;
+use std::sync::Arc;
 
 /// A set of characters, quick to ask.
 #[derive(Clone, Debug)]
 pub(crate) struct CharSet {
     ascii: u128,
-    ranges: Box<[(char, char)]>,
+    ranges: Arc<[(char, char)]>,
 }
 
 impl CharSet {
     pub(crate) fn new(class: &ClassUnicode) -> Self {
-        let ranges: Box<[(char, char)]> = class.iter().map(|range| (range.start(), range.end())).collect();
+        let ranges: Arc<[(char, char)]> = class.iter().map(|range| (range.start(), range.end())).collect();
         let mut ascii = 0;
-        for (first, last) in &ranges {
+        for (first, last) in &*ranges {
             for code in u32::from(*first)..=u32::from(*last).min(127) {
                 ascii |= 1 << code;
             }
         }
         Self { ascii, ranges }
+    }
+
+    /// The same characters, to compute with.
+    pub(crate) fn class(&self) -> ClassUnicode {
+        of_ranges(&self.ranges)
+    }
+
+    /// What its ranges take; nothing if others share them.
+    pub(crate) fn bytes(&self) -> usize {
+        if Arc::strong_count(&self.ranges) > 3 { 0 } else { size_of_val(&*self.ranges) }
+    }
+
+    /// Whether it has so many ranges that making it takes long.
+    pub(crate) fn is_large(&self) -> bool {
+        self.ranges.len() > 32
     }
 
     pub(crate) fn contains(&self, character: char) -> bool {
@@ -61,9 +77,10 @@ pub(crate) fn union(mut class: ClassUnicode, other: &ClassUnicode) -> ClassUnico
 
 /// The set with every character that is in it regardless of case.
 pub(crate) fn regardless_of_case(class: &ClassUnicode) -> ClassUnicode {
-    let members = CharSet::new(class);
-    let added = fold::cased().iter().filter(|&&character| {
-        members.contains(fold::upper(character)) || members.contains(fold::fold(character))
+    let cased = fold::cased();
+    let added = class.iter().flat_map(|range| {
+        let from = &cased[cased.partition_point(|&(mapped, _)| mapped < range.start())..];
+        from.iter().take_while(|&&(mapped, _)| mapped <= range.end()).map(|(_, character)| character)
     });
     union(
         class.clone(),

@@ -5,6 +5,8 @@ use std::sync::OnceLock;
 use regex_syntax::hir::{Class, ClassUnicode, HirKind};
 
 use crate::set;
+use std::collections::HashMap;
+use unicode_charname::CharName;
 
 mod blocks;
 
@@ -87,6 +89,17 @@ pub(crate) fn property(name: &str, ignore_case: bool) -> Option<ClassUnicode> {
     posix(&name.to_ascii_uppercase(), ignore_case)
         .or_else(|| category(name, ignore_case))
         .or_else(|| java(name))
+}
+
+/// The character of a name, in either case.
+pub(crate) fn named(name: &str) -> Option<char> {
+    static NAMES: OnceLock<HashMap<String, char>> = OnceLock::new();
+    let names = NAMES.get_or_init(|| {
+        // What lies between and beyond are ideographs and private characters, which have numbers for names.
+        let characters = ('\0'..='\u{1ffff}').chain('\u{e0000}'..='\u{e01ef}');
+        characters.filter_map(|character| Some((character.property_name()?.to_string(), character))).collect()
+    });
+    names.get(&name.to_ascii_uppercase()).copied()
 }
 
 fn script(name: &str) -> Option<ClassUnicode> {

@@ -5,6 +5,7 @@ use regex_syntax::hir::ClassUnicode;
 use super::{Parser, Result, Token};
 use crate::ast::{Assertion, Node};
 use crate::set;
+use crate::set::CharSet;
 use crate::unicode;
 
 /// An escape that stands for a character or a set, in a class as outside.
@@ -36,7 +37,7 @@ impl Parser<'_> {
             }
             'R' => {
                 self.at += 1;
-                let line_end = Node::Set(Box::new(unicode::vertical_space()));
+                let line_end = Node::Set(CharSet::new(&unicode::vertical_space()));
                 let pair = Node::Concat(vec![Node::Char('\r'), Node::Char('\n')]);
                 return Ok(Node::Alternate(vec![pair, line_end]));
             }
@@ -53,7 +54,7 @@ impl Parser<'_> {
                 return Ok(match self.common_escape(token)? {
                     Escape::Char(character) => self.literal(character),
                     Escape::Surrogate => Node::Never,
-                    Escape::Set(class) => Node::Set(Box::new(class)),
+                    Escape::Set(class) => Node::Set(CharSet::new(&class)),
                 });
             }
         };
@@ -133,10 +134,26 @@ impl Parser<'_> {
             'u' => self.unicode_escape()?,
             '0' => self.octal()?,
             'c' => self.control()?,
-            'N' => return Err(self.error_at("Illegal character name escape sequence", self.raw_index())),
+            'N' => self.named_character()?,
             character if character.is_ascii_alphanumeric() => return Err(self.error_at(ILLEGAL, token.index)),
             character => Escape::Char(character),
         })
+    }
+
+    /// `{NAME}`, after `\N`.
+    fn named_character(&mut self) -> Result<Escape> {
+        if self.raw().is_none_or(|token| token.character != '{') {
+            return Err(self.error_at("Illegal character name escape sequence", self.raw_index()));
+        }
+        let rest = &self.tokens[self.at + 1..];
+        let Some(length) = rest.iter().position(|token| token.character == '}') else {
+            return Err(self.error_at("Unclosed character name escape sequence", self.end - 1));
+        };
+        let name: String = rest[..length].iter().map(|token| token.character).collect();
+        let close = rest[length].index;
+        self.at += length + 2;
+        let found = unicode::named(name.trim()).map(Escape::Char);
+        found.ok_or_else(|| self.error_at(format!("Unknown character name [{name}]"), close))
     }
 
     fn control(&mut self) -> Result<Escape> {
