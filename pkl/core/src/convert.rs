@@ -12,6 +12,10 @@ use crate::value::{ClassId, ObjectId, Value};
 use crate::vm::amend::ObjectKind;
 use crate::vm::{Known, MemberKey, Vm};
 
+mod properties;
+
+pub(crate) use properties::Conversions;
+
 /// One step of the way from the rendered value to a value in it.
 pub(crate) type Step = MemberKey;
 
@@ -96,6 +100,11 @@ impl Converters {
                 return vm.apply(*function, &[value]);
             }
         }
+        self.convert_key(vm, value)
+    }
+
+    /// The same for a value that has no path.
+    pub(crate) fn convert_key(&self, vm: &mut Vm<'_>, value: Value) -> Result<Value> {
         if self.by_class.is_empty() {
             return Ok(value);
         }

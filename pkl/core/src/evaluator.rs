@@ -69,6 +69,7 @@ pub struct EvaluatorBuilder {
     limits: Limits,
     trace: Option<TraceSink>,
     trace_mode: TraceMode,
+    frees_always: bool,
     kept: Option<Vec<u8>>,
 }
 
@@ -175,6 +176,13 @@ impl EvaluatorBuilder {
         self
     }
 
+    /// Frees short-lived values from the start, not only once the heap is large. Results are the same.
+    #[must_use]
+    pub fn free_always(mut self) -> Self {
+        self.frees_always = true;
+        self
+    }
+
     /// The evaluator.
     pub fn build(mut self) -> Evaluator {
         // Modules ask for the property that names their format.
@@ -194,6 +202,7 @@ impl EvaluatorBuilder {
             limits: self.limits,
             trace: self.trace,
             trace_mode: self.trace_mode,
+            frees_always: self.frees_always,
         }
     }
 }
@@ -214,6 +223,7 @@ pub struct Evaluator {
     limits: Limits,
     trace: Option<TraceSink>,
     trace_mode: TraceMode,
+    frees_always: bool,
 }
 
 impl Evaluator {
@@ -229,6 +239,7 @@ impl Evaluator {
             limits: Limits::default(),
             trace: None,
             trace_mode: TraceMode::default(),
+            frees_always: false,
             kept: None,
         }
     }
@@ -363,6 +374,9 @@ impl Evaluator {
         let mut vm = Vm::new(&self.store, &self.readers, ahead, limits, stack_size, trace);
         crate::host::DEADLINE.set(vm.deadline());
         vm.trace_mode = self.trace_mode;
+        if self.frees_always {
+            vm.frees_from = 0;
+        }
         let loaded = match module {
             ModuleSource::Uri(uri) => vm.load_module(uri),
             ModuleSource::Text { uri, text } => self

@@ -33,6 +33,8 @@ pub(crate) enum Export {
 pub(crate) struct Exporter<'r> {
     mode: Export,
     converters: Option<Converters>,
+    /// The renderer, for the annotations that convert properties.
+    pub(crate) renderer: Option<Value>,
     refusal: Option<Refusal<'r>>,
     /// Whether the format has no lists, whatever is in them.
     refuses_lists: bool,
@@ -47,6 +49,7 @@ impl Exporter<'_> {
         Self {
             mode,
             converters,
+            renderer: None,
             refusal: None,
             refuses_lists: false,
             refused: None,
@@ -228,8 +231,8 @@ impl Exporter<'_> {
             }
             Value::Pair(id) => {
                 let (first, second) = *vm.heap.pair(id);
-                let first = self.member(vm, None, Step::Element(0), Ok(first))?;
-                let second = self.member(vm, None, Step::Element(1), Ok(second))?;
+                // Its parts are not converted, only what is in them.
+                let (first, second) = (self.export_converted(vm, first)?, self.export_converted(vm, second)?);
                 Tree::Pair(Box::new((first, second)))
             }
             Value::List(id) => Tree::List(self.items(vm, |heap| heap.list(id))?),
@@ -288,10 +291,10 @@ impl Exporter<'_> {
         }
         // A key is converted by its class only.
         let converted_key = match &self.converters {
-            Some(converters) => converters.convert(vm, key, &[])?,
+            Some(converters) => converters.convert_key(vm, key)?,
             None => key,
         };
-        self.path.push(Step::Entry(key));
+        self.path.push(Step::Entry(converted_key));
         let converted = value.and_then(|value| self.converted(vm, value));
         let exported = match converted {
             Err(_) if self.mode == Export::Strict => Ok(Tree::Null),
@@ -342,10 +345,27 @@ impl Exporter<'_> {
         Ok(())
     }
 
+    /// For a format without lists, a `Dynamic` with elements is a listing of them, which a converter may yet replace.
+    fn as_listing(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
+        let elements = vm.elements(object)?;
+        let listing = vm.make_listing(&elements)?;
+        let converted = self.converted(vm, listing)?;
+        self.export_converted(vm, converted)
+    }
+
     fn object(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<Tree> {
         let class = vm.heap.object(object).class;
+        if vm.is_reference(object) {
+            let format = self.refusal.as_ref().and_then(|refusal| refusal.mixed);
+            return Err(vm.unrendered_reference(object, format)?);
+        }
         let kind = vm.object_kind(class)?;
         let listed = vm.members_of(object);
+        let conversions = if kind == ObjectKind::Typed && self.renderer.is_some() {
+            vm.conversions_of(class)?
+        } else {
+            None
+        };
         let room = |wanted| if kind == wanted { listed.len() } else { 0 };
         let mut properties = Vec::with_capacity(room(ObjectKind::Typed));
         let mut entries = Vec::with_capacity(room(ObjectKind::Mapping));
@@ -354,22 +374,28 @@ impl Exporter<'_> {
         if self.mode == Export::Strict {
             self.force_members(vm, object, &listed)?;
         }
+        self.check_inline(vm, object)?;
         if kind == ObjectKind::Listing && self.refuses_lists {
             self.check_value(vm, Value::Object(object))?;
         }
         if kind == ObjectKind::Dynamic && vm.element_count(object) > 0 {
             let keys: Vec<_> = listed.iter().map(|&(key, _)| key).collect();
             self.check_mixed(vm, object, &keys)?;
-            // One that has nothing but elements is rendered like a listing.
-            let is_listing = keys.iter().all(|key| matches!(key, MemberKey::Element(_))) && !keys.is_empty();
-            if self.refuses_lists && is_listing {
-                self.check_value_as(vm, Value::Object(object), Tree::Listing(Vec::new()))?;
+            if self.refuses_lists && !self.path.is_empty() {
+                return self.as_listing(vm, object);
             }
         }
         for (key, place) in listed {
-            let value = vm.force(object, place);
+            let mut value = vm.force(object, place);
             match key {
-                MemberKey::Property(symbol) => {
+                MemberKey::Property(mut symbol) => {
+                    if let (Some(renderer), Some(annotations), Ok(before)) =
+                        (self.renderer, conversions.as_ref().and_then(|all| all.get(&symbol)), &value)
+                    {
+                        let after;
+                        (symbol, after) = vm.convert_property(renderer, annotations, symbol, *before)?;
+                        value = Ok(after);
+                    }
                     let name = vm.name_string(symbol);
                     let name = vm.heap.shared_text(name);
                     let tree = self.member_of_object(vm, object, key, value)?;

@@ -10,9 +10,10 @@
 #![allow(clippy::single_match_else, reason = "both cases of a value stand side by side")]
 
 /// The version of the language that is implemented.
-pub const LANGUAGE_VERSION: &str = "0.30.2";
+pub const LANGUAGE_VERSION: &str = "0.32.1";
 
 mod ahead;
+pub mod command;
 mod convert;
 mod de;
 pub mod error;

@@ -126,16 +126,7 @@ impl Readers {
 
     /// The absolute form of a module's URI as written in the module `base`.
     pub(crate) fn resolve_module(&self, base: &str, uri: &str) -> Result<String> {
-        if let Some(path) = uri.strip_prefix("file:")
-            && !path.starts_with('/')
-        {
-            let message = format!("Module URI `{uri}` has invalid syntax.");
-            let hint = "File URIs must have a path that starts with `/` (e.g. file:/path/to/my_module.pkl).\nTo resolve relative paths, remove the scheme prefix (remove \"file:\").";
-            return Err(Raised::new(ErrorCode::InvalidUri, message).with_hint(hint));
-        }
-        if let Some(rest) = uri.strip_prefix("package:") {
-            check_package(uri, rest)?;
-        }
+        check_import(uri, false)?;
         if has_scheme(uri) {
             return Ok(uri.to_owned());
         }
@@ -143,7 +134,9 @@ impl Readers {
             return self.resolve_dependency(base, notation);
         }
         if let Some(rest) = uri.strip_prefix("...") {
-            return self.resolve_triple_dot(base, rest);
+            let exists = |uri: &str| self.module_reader(uri).is_some_and(|reader| reader.read(uri).is_ok());
+            let missing = || Raised::new(ErrorCode::NotFound, format!("Cannot find module `{uri}`."));
+            return resolve_triple_dot(base, rest, exists).ok_or_else(missing);
         }
         resolve(base, uri).ok_or_else(|| no_relative(base, "import"))
     }
@@ -156,29 +149,6 @@ impl Readers {
         let (name, path) = notation.split_once('/').unwrap_or((notation, ""));
         let package = dependencies.locate(base, name).map_err(|error| refused("module", base, &error))?;
         Ok(format!("{package}{}", uri::normalise(&format!("/{path}"))))
-    }
-
-    /// `.../path`: the first that exists among `../path`, `../../path` and so on.
-    fn resolve_triple_dot(&self, base: &str, rest: &str) -> Result<String> {
-        let rest = match rest.strip_prefix('/') {
-            Some(rest) => rest,
-            None => base.rsplit('/').next().unwrap_or_default(),
-        };
-        let mut prefix = String::from("../");
-        while let Some(candidate) = resolve(base, &format!("{prefix}{rest}")) {
-            // There is nothing above the root.
-            if candidate.contains("/../") {
-                break;
-            }
-            if candidate != base
-                && self.module_reader(&candidate).is_some_and(|reader| reader.read(&candidate).is_ok())
-            {
-                return Ok(candidate);
-            }
-            prefix.push_str("../");
-        }
-        let message = format!("Cannot find module `.../{rest}`.");
-        Err(Raised::new(ErrorCode::NotFound, message))
     }
 
     /// Whether a module may be loaded, wherever its text is from.
@@ -212,16 +182,20 @@ impl Readers {
         self.module_reader(uri)?.other_uri(uri)
     }
 
-    /// The absolute form of a resource's URI as written in the module `base`.
-    pub(crate) fn resolve_resource(&self, base: &str, uri: &str) -> Result<String> {
+    /// The absolute form of a resource's URI as written in the module `base`; `None` if `...` finds nothing.
+    pub(crate) fn resolve_resource(&self, base: &str, uri: &str) -> Result<Option<String>> {
+        check_form("Resource", uri)?;
         if has_scheme(uri) {
             check_syntax(uri)?;
-            return Ok(uri.to_owned());
+            return Ok(Some(uri.to_owned()));
         }
         if let Some(notation) = uri.strip_prefix('@') {
-            return self.resolve_dependency(base, notation);
+            return self.resolve_dependency(base, notation).map(Some);
         }
-        resolve(base, uri).ok_or_else(|| no_relative(base, "resource"))
+        if let Some(rest) = uri.strip_prefix("...") {
+            return Ok(resolve_triple_dot(base, rest, |uri| matches!(self.read_resource(uri), Ok(Some(_)))));
+        }
+        resolve(base, uri).ok_or_else(|| no_relative(base, "resource")).map(Some)
     }
 
     /// A resource, or `None` if there is none.
@@ -254,7 +228,7 @@ impl Readers {
         pattern: &str,
         deadline: Option<Instant>,
     ) -> Result<Vec<(String, String)>> {
-        check_pattern("Module", pattern)?;
+        check_import(pattern, true)?;
         let absolute = self.resolve_pattern(base, pattern, || no_relative(base, "import"))?;
         let Some(reader) = self.module_reader(&absolute) else {
             return Err(glob::refused(&absolute, &ReadError::NotGlobbable));
@@ -272,6 +246,9 @@ impl Readers {
         pattern: &str,
         deadline: Option<Instant>,
     ) -> Result<Vec<(String, String)>> {
+        if is_opaque_file(pattern) {
+            return Err(glob::invalid(pattern, "The path after `file:` must begin with `/`."));
+        }
         check_pattern("Resource", pattern)?;
         // A pattern that stays relative has no scheme, and is told so.
         let absolute = self.resolve_pattern(base, pattern, || {
@@ -305,6 +282,48 @@ impl Readers {
     }
 }
 
+/// `.../path`: the first that exists among `../path`, `../../path` and so on. `...` alone has the name of `base`.
+fn resolve_triple_dot(base: &str, rest: &str, exists: impl Fn(&str) -> bool) -> Option<String> {
+    let rest = rest.strip_prefix('/').unwrap_or_else(|| base.rsplit('/').next().unwrap_or_default());
+    let candidates = (1..).map_while(|levels| resolve(base, &format!("{}{rest}", "../".repeat(levels))));
+    // There is nothing above the root.
+    candidates.take_while(|uri| !uri.contains("/../")).find(|uri| uri != base && exists(uri))
+}
+
+/// Whether a pattern is one.
+pub(crate) fn is_glob(pattern: &str) -> bool {
+    glob::Glob::parse(pattern, pattern).is_ok()
+}
+
+/// Whether the URI or pattern of an import is well formed, which is looked at whether it is used or not.
+pub(crate) fn check_import(uri: &str, is_pattern: bool) -> Result<()> {
+    if is_pattern {
+        check_pattern("Module", uri)?;
+    } else if let Some(rest) = uri.strip_prefix("package:") {
+        check_package(uri, rest)?;
+    } else if uri.starts_with("file:/") {
+        check_uri("Module", uri)?;
+    }
+    check_form("Module", uri)
+}
+
+fn is_opaque_file(uri: &str) -> bool {
+    uri.strip_prefix("file:").is_some_and(|path| !path.starts_with('/'))
+}
+
+fn check_form(what: &str, uri: &str) -> Result<()> {
+    let hint = match uri.strip_prefix("...") {
+        Some(rest) if !rest.is_empty() && rest.strip_prefix('/').is_none_or(str::is_empty) => {
+            "Write `...` alone, or `.../` and a path."
+        }
+        _ if is_opaque_file(uri) => {
+            "File URIs must have a path that starts with `/` (e.g. file:/path/to/my_module.pkl).\nTo resolve relative paths, remove the scheme prefix (remove \"file:\")."
+        }
+        _ => return Ok(()),
+    };
+    Err(Raised::new(ErrorCode::InvalidUri, format!("{what} URI `{uri}` has invalid syntax.")).with_hint(hint))
+}
+
 /// A module whose URI is no path refers to something beside it.
 fn no_relative(base: &str, what: &str) -> Failure {
     Raised::new(ErrorCode::NotFound, format!("Module `{base}` cannot have a relative {what} URI."))
@@ -326,6 +345,12 @@ fn check_package(uri: &str, rest: &str) -> Result<()> {
 
 /// Whether a pattern that names a place by itself is a URI: one that is relative is a path.
 fn check_pattern(what: &str, pattern: &str) -> Result<()> {
+    if pattern.starts_with("...") {
+        return Err(Raised::new(
+            ErrorCode::InvalidUri,
+            "Cannot combine glob imports with triple-dot module URIs.",
+        ));
+    }
     let Some(scheme) = scheme(pattern) else { return Ok(()) };
     let is_hierarchical = pattern[scheme.len() + 1..].starts_with('/');
     let path = pattern.split('#').next().unwrap_or(pattern);
@@ -341,7 +366,7 @@ fn check_syntax(uri: &str) -> Result<()> {
     check_uri("Resource", uri)
 }
 
-fn check_uri(what: &str, uri: &str) -> Result<()> {
+pub(crate) fn check_uri(what: &str, uri: &str) -> Result<()> {
     let invalid = |why: &str| {
         let message = format!("{what} URI `{uri}` has invalid syntax.");
         Err(Raised::new(ErrorCode::InvalidUri, message).with_hint(why))

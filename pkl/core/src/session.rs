@@ -175,7 +175,7 @@ impl<'s, 'ir> Session<'s, 'ir> {
     pub fn output_text(&mut self) -> Result<String, Error> {
         let module = self.object;
         self.attempt(|vm| {
-            let output = vm.read_property(Value::Object(module), vm.words.output)?;
+            let output = vm.output_of(module)?;
             let text = vm.read_property(output, vm.words.text)?;
             vm.host_text(text)
         })
@@ -186,9 +186,12 @@ impl<'s, 'ir> Session<'s, 'ir> {
     /// # Errors
     /// Why it can't be evaluated.
     pub fn output_bytes(&mut self) -> Result<Vec<u8>, Error> {
-        let module = self.object;
+        self.bytes_of(self.object)
+    }
+
+    pub(crate) fn bytes_of(&mut self, module: ObjectId) -> Result<Vec<u8>, Error> {
         self.attempt(|vm| {
-            let output = vm.read_property(Value::Object(module), vm.words.output)?;
+            let output = vm.output_of(module)?;
             vm.output_bytes(output)
         })
     }
@@ -198,9 +201,12 @@ impl<'s, 'ir> Session<'s, 'ir> {
     /// # Errors
     /// Why one of them can't be evaluated.
     pub fn output_files(&mut self) -> Result<Vec<(String, Vec<u8>)>, Error> {
-        let module = self.object;
+        self.files_of(self.object)
+    }
+
+    pub(crate) fn files_of(&mut self, module: ObjectId) -> Result<Vec<(String, Vec<u8>)>, Error> {
         self.attempt(|vm| {
-            let output = vm.read_property(Value::Object(module), vm.words.output)?;
+            let output = vm.output_of(module)?;
             let files = vm.read_property(output, vm.words.files)?;
             let Value::Object(files) = files else { return Ok(Vec::new()) };
             let mut rendered = Vec::new();
@@ -215,6 +221,22 @@ impl<'s, 'ir> Session<'s, 'ir> {
 }
 
 impl Vm<'_> {
+    /// `output` of a module, which may have declared another type for it.
+    fn output_of(&mut self, module: ObjectId) -> Result<Value, Failure> {
+        let output = self.read_property(Value::Object(module), self.words.output)?;
+        let class = self.class_of(output)?;
+        if self.is_kind(class, crate::vm::Known::ModuleOutput)? {
+            return Ok(output);
+        }
+        let declaring = || self.class(self.heap.object(module).class).module;
+        let uri = &self.module(self.module_with_object(module).unwrap_or_else(declaring)).ir.uri;
+        let message = format!(
+            "Expected `output` of module `{uri}` to be of type `ModuleOutput`, but got type `{}`.",
+            self.class_name(class)
+        );
+        Err(Raised::new(ErrorCode::TypeMismatch, message))
+    }
+
     fn output_bytes(&mut self, output: Value) -> Result<Vec<u8>, Failure> {
         let bytes = self.read_property(output, self.words.bytes)?;
         let bytes = match bytes {

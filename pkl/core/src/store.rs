@@ -109,8 +109,8 @@ impl Store {
             // It is lowered all the same: the error's place is in it.
             let Unsound { source, first } = *unsound;
             let module = self.lower(source);
-            let error = Raised::new(ErrorCode::Syntax, first.to_string()).locate(module.id, first.span);
-            error.leave(|| module.name.to_string())
+            let syntax = || Raised::new(ErrorCode::Syntax, first.to_string()).locate(module.id, first.span);
+            too_new(module).unwrap_or_else(syntax).leave(|| module.name.to_string())
         })
     }
 
@@ -332,4 +332,19 @@ pub(crate) fn line_of(module: &ModuleIr, offset: u32) -> (u32, u32, &str) {
     let until = module.source.get(start..offset as usize).unwrap_or_default();
     let column = u32::try_from(until.chars().count() + 1).unwrap_or(u32::MAX);
     (u32::try_from(line + 1).unwrap_or(u32::MAX), column, text)
+}
+
+/// The error of a module that asks for a later version of the language.
+pub(crate) fn too_new(module: &ModuleIr) -> Option<Failure> {
+    let (wanted, span) = module.min_version.as_ref()?;
+    let numbers = |version: &str| -> Vec<u32> {
+        version.split(['.', '-', '+']).take(3).map(|part| part.parse().unwrap_or(0)).collect()
+    };
+    let (name, ours) = (&module.name, crate::LANGUAGE_VERSION);
+    (numbers(wanted) > numbers(ours)).then(|| {
+        let message = format!(
+            "Module `{name}` requires Pkl version {wanted} or higher, but your Pkl version is {ours}."
+        );
+        Raised::new(ErrorCode::InvalidDeclaration, message).locate(module.id, *span)
+    })
 }

@@ -42,6 +42,8 @@ pub struct Options {
     pub packages: Option<PathBuf>,
     /// Why the expectation is deliberately not what the official binary says.
     pub ours: Option<String>,
+    /// The version of Pkl since which it holds, if that is later than the official binary's.
+    pub since: Option<String>,
 }
 
 /// One way of rendering a case: one evaluation.
@@ -167,6 +169,8 @@ impl Options {
             "module-path" => self.module_path.extend(words().map(PathBuf::from)),
             "project" => self.project = true,
             "packages" => self.packages = Some(PathBuf::from(value)),
+            "since" if value.is_empty() => return Err("say which version"),
+            "since" => self.since = Some(value.to_owned()),
             "ours" if value.is_empty() => return Err("say why"),
             "ours" => self.ours = Some(value.to_owned()),
             _ => return Err("unknown key"),

@@ -132,7 +132,7 @@ fn run_all(cases: &[&Case], task: Task, oracle: &Oracle) -> usize {
 }
 
 fn do_one(case: &Case, task: Task, oracle: &dyn Engine) -> Result<(), String> {
-    if task == Task::Bless && case.options.ours.is_some() {
+    if case.options.since.is_some() || task == Task::Bless && case.options.ours.is_some() {
         return Ok(());
     }
     let actual = evaluate(oracle, case).map(|expectation| expectation.to_string());

@@ -39,7 +39,7 @@ pub use project::{Declared, PROJECT_FILE, Package as PackageInfo, Project};
 pub use publish::{Artifacts, Publication, PublishError, publish};
 pub use readers::{PackageReader, ProjectPackageReader, WebReader};
 pub use resolve::{Known, ResolveError, Source, resolve};
-pub use settings::{ExternalReader, Http, Proxy, Settings, Time};
+pub use settings::{ExternalReader, HeaderValues, Http, Proxy, Settings, Time};
 pub use uri::{AssetUri, CanonicalId, PackageId, PackageUri, Sha256, UriError};
 pub use version::Version;
 

@@ -58,7 +58,8 @@ pub(crate) fn drawn(cycle: &[String]) -> String {
 /// It can't be evaluated, or isn't a project's definition.
 pub fn load(evaluator: &Evaluator, module: &ModuleSource) -> Result<Project, LoadError> {
     let loaded = evaluator.session(module, |session| {
-        let project = session.module();
+        let output = session.property(session.module(), "output")?;
+        let project = session.property(output, "value")?;
         Ok(Walk::new(session).and_then(|mut walk| walk.project(session, project)))
     });
     loaded?

@@ -33,6 +33,24 @@ pub struct Http {
     pub proxy: Option<Proxy>,
     /// What the starts of URLs are replaced by.
     pub rewrites: Option<IndexMap<String, String>>,
+    /// The headers that are sent, by a glob pattern of URLs and by name.
+    pub headers: Option<IndexMap<String, IndexMap<String, HeaderValues>>>,
+}
+
+/// The values of a header, which are often credentials: they are not shown.
+#[derive(Clone, PartialEq, Eq, Deserialize)]
+#[serde(untagged)]
+pub enum HeaderValues {
+    /// One value.
+    One(String),
+    /// Any number of values.
+    Many(Vec<String>),
+}
+
+impl std::fmt::Debug for HeaderValues {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("HeaderValues(..)")
+    }
 }
 
 /// The proxy that requests go through.
@@ -47,12 +65,16 @@ pub struct Proxy {
 
 /// A process that reads modules or resources.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub struct ExternalReader {
     /// The program.
     pub executable: String,
     /// Its arguments.
     #[serde(default)]
     pub arguments: Option<Vec<String>>,
+    /// The directory that it runs in.
+    #[serde(default)]
+    pub working_dir: Option<String>,
 }
 
 /// A duration as Pkl has it.

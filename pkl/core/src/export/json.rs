@@ -95,6 +95,9 @@ impl Exporter<'_> {
     ) -> Result<Option<Container>> {
         let class = vm.heap.object(object).class;
         let kind = vm.object_kind(class)?;
+        if kind == ObjectKind::Typed && (vm.is_reference(object) || vm.conversions_of(class)?.is_some()) {
+            return Ok(None);
+        }
         let is_element = |(key, _): &(MemberKey, _)| matches!(key, MemberKey::Element(_));
         let is_named = |(key, _): &(MemberKey, _)| match *key {
             MemberKey::Property(_) => true,
@@ -103,6 +106,7 @@ impl Exporter<'_> {
         };
         Ok(match kind {
             ObjectKind::Typed if vm.heap.class(class).full_name.is_render_directive() => None,
+
             ObjectKind::Typed => Some(Container::Object),
             ObjectKind::Listing => Some(Container::Array),
             _ if listed.iter().all(is_named) => Some(Container::Object),

@@ -6,6 +6,7 @@ use pkl_data::tree::{Member, Tree, Typed};
 use super::{Export, Exporter};
 use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::heap::PropertyKey;
 use crate::value::{ObjectId, Value};
 use crate::vm::amend::ObjectKind;
 use crate::vm::{MemberKey, Vm};
@@ -45,7 +46,12 @@ impl<'r> Exporter<'r> {
     pub(super) fn check_document(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
         let Some(error) = (refusal.render)(&without_members(vm, value)?) else { return Ok(()) };
-        if error.code != RenderErrorCode::UnsupportedDocument {
+        // A format without lists has no text for an object by itself either, whatever is in that.
+        let class = vm.class_of(value)?;
+        let is_plain_object = matches!(value, Value::Object(_))
+            && !vm.class(class).full_name.is_render_directive()
+            && vm.object_kind(class)? != ObjectKind::Listing;
+        if error.code != RenderErrorCode::UnsupportedDocument && !(self.refuses_lists && is_plain_object) {
             return Ok(());
         }
         let sentence = error.message.lines().next().unwrap_or_default();
@@ -59,17 +65,9 @@ impl<'r> Exporter<'r> {
 
     /// Whether the format has nothing for a value.
     pub(super) fn check_value(&mut self, vm: &mut Vm<'_>, value: Value) -> Result<()> {
-        if self.refusal.is_none() {
-            return Ok(());
-        }
-        let tree = without_members(vm, value)?;
-        self.check_value_as(vm, value, tree)
-    }
-
-    /// The same for a value that is rendered like another kind of value.
-    pub(super) fn check_value_as(&mut self, vm: &mut Vm<'_>, value: Value, tree: Tree) -> Result<()> {
         let Some(refusal) = &self.refusal else { return Ok(()) };
-        let is_listing = matches!(tree, Tree::Listing(_));
+        let tree = without_members(vm, value)?;
+
         let refused = match (refusal.render)(&tree) {
             // It is no document, which it may not be either.
             Some(error) if error.code == RenderErrorCode::UnsupportedDocument && !self.path.is_empty() => {
@@ -82,10 +80,7 @@ impl<'r> Exporter<'r> {
             return Ok(());
         }
         if let (true, Some((sentence, _))) = (has_members(value), error.message.split_once('\n')) {
-            let mut shown = vm.show_shallow(value)?;
-            if let (true, Some(body)) = (is_listing, shown.strip_prefix("new Dynamic")) {
-                shown = format!("new Listing{body}");
-            }
+            let shown = vm.show_shallow(value)?;
             error.message = format!("{sentence}\nValue: {shown}");
             error.path.clear();
         }
@@ -115,6 +110,31 @@ impl<'r> Exporter<'r> {
         error.path.clear();
         error.message = with_owner(&error.message, &vm.show_shallow(owner)?);
         Err(self.refuse(vm, error)?)
+    }
+
+    /// XML has no place for an `Inline` or an element that is the value of an `Inline`.
+    pub(super) fn check_inline(&mut self, vm: &mut Vm<'_>, object: ObjectId) -> Result<()> {
+        let is_inline =
+            |vm: &Vm<'_>, object| vm.class(vm.heap.object(object).class).full_name.is("pkl.xml", "Inline");
+        if self.refusal.as_ref().is_none_or(|refusal| refusal.mixed != Some("XML")) || !is_inline(vm, object)
+        {
+            return Ok(());
+        }
+        let Value::Object(inner) = vm.read_property(Value::Object(object), vm.words.value)? else {
+            return Ok(());
+        };
+        let kind = if is_inline(vm, inner) {
+            vm.read_property(Value::Object(inner), vm.words.value)?;
+            "Inline"
+        } else if vm.heap.find_property(inner, PropertyKey::Named(vm.words.xml_marker)).is_some() {
+            "Element"
+        } else {
+            return Ok(());
+        };
+        let message =
+            format!("`xml.{kind}` is not supported here.\nValue: {}", vm.show_shallow(Value::Object(inner))?);
+        let code = RenderErrorCode::UnsupportedValue;
+        Err(self.refuse(vm, RenderError { code, message, hint: None, path: Vec::new() })?)
     }
 
     /// Whether a `Dynamic` with these members is refused.

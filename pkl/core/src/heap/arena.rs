@@ -36,6 +36,18 @@ impl<T> Arena<T> {
         self.len += 1;
     }
 
+    /// Drops all items from a position on.
+    #[inline]
+    pub(super) fn truncate(&mut self, len: usize) {
+        if len < self.len {
+            self.pieces.truncate((len + Self::MASK) >> Self::SHIFT);
+            if let Some(piece) = self.pieces.get_mut(len >> Self::SHIFT) {
+                piece.truncate(len & Self::MASK);
+            }
+            self.len = len;
+        }
+    }
+
     #[cold]
     fn grow(&mut self) {
         self.pieces.push(Vec::with_capacity(1 << Self::SHIFT));
@@ -106,6 +118,12 @@ impl<T: Copy> Runs<T> {
         piece.extend_from_slice(items);
         let narrow = |number: usize| u32::try_from(number).expect("the memory limit is reached first");
         Run { piece: narrow(last), start: narrow(start), len: narrow(items.len()) }
+    }
+
+    /// Drops a run and all later ones.
+    pub(super) fn truncate(&mut self, first: Run) {
+        self.pieces.truncate(first.piece as usize + 1);
+        self.pieces[first.piece as usize].truncate(first.start as usize);
     }
 
     #[inline]

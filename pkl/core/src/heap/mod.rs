@@ -1,13 +1,17 @@
-//! The contents of values: typed arenas, dropped whole when the evaluation ends, their bytes counted.
+//! The contents of values: typed arenas, their bytes counted, freed by regions or when the evaluation ends.
 
 mod arena;
 mod collections;
+mod edits;
+mod maps;
 mod objects;
 mod properties;
+mod regions;
 mod shapes;
 mod strings;
 
-pub(crate) use collections::{Few, MapBuffer};
+pub(crate) use collections::Few;
+pub(crate) use maps::MapBuffer;
 pub(crate) use objects::{
     Cache, Class, ClassKind, ClassMethod, Function, FunctionKind, Items, Object, Order, Role, Sharing, Slot,
     TypeAlias,
@@ -97,7 +101,10 @@ const REGEX_BYTES: usize = 256;
 #[derive(Default)]
 pub(crate) struct Heap<'ir> {
     bytes: usize,
+    /// The oldest object that was written to in the innermost region.
+    written: usize,
     strings: strings::Strings,
+    maps: maps::Maps,
     collections: collections::Collections,
     byte_strings: Arena<Arc<[u8]>>,
     durations: Arena<Duration>,
@@ -153,6 +160,7 @@ arena! {
 impl<'ir> Heap<'ir> {
     pub(crate) fn add_class(&mut self, class: Class<'ir>) -> ClassId {
         self.bytes += size_of::<Class<'_>>();
+        self.pin();
         self.classes.push(class);
         ClassId::at(self.classes.len() - 1)
     }
@@ -175,7 +183,8 @@ impl<'ir> Heap<'ir> {
     /// A new expression.
     pub(crate) fn make_regex(&mut self, compiled: pkl_regex::Regex) -> RegexId {
         let pattern: Arc<str> = compiled.pattern().into();
-        self.bytes += pattern.len() * REGEX_BYTES;
+        self.bytes += pattern.len() * REGEX_BYTES + compiled.table_bytes();
+        self.pin();
         let id = self.add_regex(Regex { compiled });
         self.regex_of.insert(pattern, id);
         id
@@ -183,7 +192,13 @@ impl<'ir> Heap<'ir> {
 
     /// The bytes taken so far.
     pub(crate) fn bytes(&self) -> usize {
-        self.bytes
+        self.bytes + self.maps.ordered_bytes.get()
+    }
+
+    /// Whether at least so many bytes are taken.
+    #[inline(always)]
+    pub(crate) fn has_taken(&self, bytes: usize) -> bool {
+        self.bytes >= bytes
     }
 
     /// Variables kept beyond their frame, inside of others.
@@ -225,6 +240,7 @@ impl<'ir> Heap<'ir> {
     }
 
     pub(crate) fn object_mut(&mut self, id: ObjectId) -> &mut Object<'ir> {
+        self.note_write(id);
         self.objects.get_mut(id.index())
     }
 

@@ -164,6 +164,10 @@ pub(crate) struct Items<'ir> {
     pub(crate) entry_checks: Vec<Option<CheckId>>,
     /// For a `Dynamic`: all members in the order in which they are shown.
     pub(crate) order: Vec<Order>,
+    /// The keys as a set, once they were asked for.
+    pub(crate) key_set: Option<Value>,
+    /// The members as a list or map, once they were asked for.
+    pub(crate) collection: Option<Value>,
 }
 
 impl<'ir> Items<'ir> {
@@ -237,7 +241,7 @@ impl<'ir> Items<'ir> {
     /// A copy without values, for an object that amends the owner of these, whose members are checked to a
     /// type or not.
     pub(crate) fn inherit(&self, check: Option<CheckId>) -> Self {
-        let mut copy = self.clone();
+        let mut copy = Self { key_set: None, collection: None, ..self.clone() };
         if check.is_some() {
             copy.element_checks = vec![check; copy.elements.len()];
             copy.entry_checks = vec![check; copy.entries.len()];
@@ -251,7 +255,9 @@ impl<'ir> Items<'ir> {
     }
 
     pub(crate) fn size(&self) -> usize {
-        self.elements.len() * size_of::<Slot<'_>>() + self.entries.len() * (size_of::<Slot<'_>>() + 32)
+        (self.elements.capacity() + self.entries.capacity()) * size_of::<Slot<'_>>()
+            + self.keys.capacity() * (size_of::<Value>() + 16)
+            + self.order.capacity() * size_of::<Order>()
     }
 }
 
@@ -276,6 +282,8 @@ pub(crate) enum FunctionKind<'ir> {
         env: Option<EnvId>,
         /// The variables of the frame in which the body is written.
         locals: Option<EnvId>,
+        /// The values of the body's parameters, if this is a function that the amended one returned.
+        arguments: Option<EnvId>,
     },
     /// Returns its argument, checked to the type if there is one: what a mixin amends.
     Identity(Option<CheckId>),

@@ -28,11 +28,43 @@ pub(super) struct Strings {
     pages: Vec<String>,
 }
 
+/// How far strings had come.
+#[derive(Clone, Copy)]
+pub(super) struct Mark {
+    pub(super) texts: usize,
+    whole: usize,
+    buffers: usize,
+    pages: usize,
+    filled: usize,
+}
+
 /// Longer strings are kept as they were made.
 const SHORT: usize = 128;
 const PAGE: usize = 8 << 10;
 
 impl Strings {
+    #[inline]
+    pub(super) fn mark(&self) -> Mark {
+        Mark {
+            texts: self.texts.len(),
+            whole: self.whole.len(),
+            buffers: self.buffers.len(),
+            pages: self.pages.len(),
+            filled: self.pages.last().map_or(0, String::len),
+        }
+    }
+
+    /// What was appended to an older buffer stays there, beyond the end of every string.
+    pub(super) fn release(&mut self, mark: Mark) {
+        self.texts.truncate(mark.texts);
+        self.whole.truncate(mark.whole);
+        self.buffers.truncate(mark.buffers);
+        self.pages.truncate(mark.pages);
+        if let Some(page) = self.pages.last_mut() {
+            page.truncate(mark.filled);
+        }
+    }
+
     #[inline(always)]
     fn add_short(&mut self, text: &str) -> Text {
         match self.pages.last() {

@@ -76,7 +76,7 @@ pub(crate) enum Expr {
     ThisAt(u32),
     /// A property of a lexically enclosing object.
     Lexical(Lexical),
-    /// A property that the enclosing object has or not, depending on a generator.
+    /// A local that the enclosing object has or not, depending on a generator.
     Sometimes {
         lexical: Lexical,
         otherwise: ExprIx,
@@ -211,6 +211,23 @@ pub(crate) enum Expr {
 }
 
 impl Expr {
+    /// Whether its value often needs less than what is made on the way to it.
+    pub(crate) fn may_leave_garbage(&self) -> bool {
+        matches!(
+            self,
+            Self::Property { .. }
+                | Self::Subscript { .. }
+                | Self::Binary { .. }
+                | Self::Let { .. }
+                | Self::Interpolated(_)
+                | Self::Is { .. }
+                | Self::CallLexical { .. }
+                | Self::CallLocal { .. }
+                | Self::CallImplicit { .. }
+                | Self::CallMethod { .. }
+        )
+    }
+
     /// Whether it may use variables from outside of its frame, its operands aside.
     pub(crate) fn may_use_captured(&self) -> bool {
         match self {

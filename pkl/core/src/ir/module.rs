@@ -31,6 +31,8 @@ pub(crate) struct ModuleIr {
     pub(crate) link: Option<ModuleLink>,
     /// A `new` of which nothing tells what it amends: the module can't be loaded.
     pub(crate) orphan: Option<Span>,
+    /// The oldest version of the language that it is written for, and where it says so.
+    pub(crate) min_version: Option<(String, Span)>,
     pub(crate) names: Arc<Names>,
     pub(crate) scope: Arc<Scope>,
     /// The module's own properties and methods.

@@ -14,9 +14,8 @@ pub(crate) struct Name {
     pub(crate) constant: bool,
     /// Whether only a generator declares it, so that an object of the body may lack it.
     pub(crate) sometimes: bool,
-    /// What is meant where an object lacks it: the property of the same name that a local hides, and whether
-    /// an object may lack that too.
-    pub(crate) hides: Option<(PropertyKey, bool)>,
+    /// What is meant where an object lacks it: the property of the same name that a local hides.
+    pub(crate) hides: Option<PropertyKey>,
 }
 
 impl Name {
@@ -38,7 +37,7 @@ pub(crate) struct MethodRef {
 pub(crate) struct Names {
     pub(crate) properties: FxHashMap<Symbol, Name>,
     pub(crate) methods: FxHashMap<Symbol, MethodRef>,
-    /// Whether it is an object body: its const members may use all that it declares.
+    /// Whether it is an object body.
     pub(crate) of_body: bool,
 }
 
@@ -114,6 +113,12 @@ pub(crate) enum Found {
         level: u32,
         key: PropertyKey,
     },
+    /// A local that a generator may leave out, or else the property that it hides.
+    Either {
+        level: u32,
+        local: PropertyKey,
+        key: PropertyKey,
+    },
     /// It would be a property, but must be const.
     NotConst,
     Nowhere,
@@ -151,11 +156,11 @@ impl Scope {
         self.chain().map(move |scope| {
             match &scope.kind {
                 ScopeKind::Header => header = true,
-                ScopeKind::Barrier(Barrier::Const(_)) if header => {}
+                ScopeKind::Barrier(Barrier::Const(_)) if header || scope.is_nested_const() => {}
                 ScopeKind::Barrier(Barrier::Const(_) | Barrier::Alias(_)) => next = true,
                 ScopeKind::Barrier(_) => outside = true,
-                ScopeKind::Object(names) => {
-                    let guarded = outside || (next && !names.of_body);
+                ScopeKind::Object(_) => {
+                    let guarded = outside || next;
                     outside |= std::mem::take(&mut next);
                     return (scope, guarded);
                 }
@@ -165,9 +170,8 @@ impl Scope {
         })
     }
 
-    /// Where `name` is, as a property or variable. `sometimes` is called with the level and key of each
-    /// property that comes first, but that its object may lack.
-    pub(crate) fn find(&self, name: Symbol, mut sometimes: impl FnMut(u32, PropertyKey)) -> Found {
+    /// Where `name` is, as a property or variable. That a generator may leave a property out does not matter.
+    pub(crate) fn find(&self, name: Symbol) -> Found {
         let (mut level, mut depth, mut base) = (0, 0, 0);
         for (scope, guarded) in self.guarded_chain() {
             match &scope.kind {
@@ -179,15 +183,10 @@ impl Scope {
                         if guarded && !found.constant {
                             return Found::NotConst;
                         }
-                        if !found.sometimes {
-                            return Found::Property { level, key: found.key };
-                        }
-                        sometimes(level, found.key);
-                        match found.hides {
-                            Some((key, false)) => return Found::Property { level, key },
-                            Some((key, true)) => sometimes(level, key),
-                            None => {}
-                        }
+                        return match found.hides {
+                            Some(key) if found.sometimes => Found::Either { level, local: found.key, key },
+                            _ => Found::Property { level, key: found.key },
+                        };
                     }
                     level += 1;
                 }
@@ -218,19 +217,26 @@ impl Scope {
         FoundMethod::Nowhere
     }
 
-    /// Whether this is the code of a const member of a class or module itself: not of a function, `let` or body in
+    /// Whether this is the code of a const member itself: not of a function, `let` or body in
     /// it. There `this` may not be used.
     pub(crate) fn is_const(&self) -> bool {
         let mut constant = false;
         for scope in self.chain() {
             match &scope.kind {
-                ScopeKind::Barrier(Barrier::Const(_) | Barrier::Alias(_)) => constant = true,
-                ScopeKind::Object(names) => return constant && !names.of_body,
+                ScopeKind::Barrier(Barrier::Const(_) | Barrier::Alias(_)) => {
+                    constant = !scope.is_nested_const();
+                }
+                ScopeKind::Object(_) => return constant,
                 ScopeKind::Function | ScopeKind::This { .. } | ScopeKind::Header => return false,
                 _ => {}
             }
         }
         false
+    }
+
+    /// Whether this is the barrier of a const member inside of another. All that is in the outer one may be used.
+    fn is_nested_const(&self) -> bool {
+        self.parent.as_ref().is_some_and(|parent| parent.is_in_const())
     }
 
     /// Whether this is somewhere in a const member.

@@ -139,11 +139,10 @@ impl Name {
     fn meet(&mut self, other: Self) {
         match (self.key, other.key) {
             (PropertyKey::Local(_), PropertyKey::Named(_)) => {
-                self.hides =
-                    Some((other.key, other.sometimes && self.hides.is_none_or(|(_, sometimes)| sometimes)));
+                self.hides = Some(other.key);
             }
             (PropertyKey::Named(_), PropertyKey::Local(_)) => {
-                *self = Self { hides: Some((self.key, self.sometimes)), ..other };
+                *self = Self { hides: Some(self.key), ..other };
             }
             _ => self.sometimes &= other.sometimes,
         }

@@ -199,9 +199,11 @@ impl Lowerer<'_> {
     }
 
     fn name(&mut self, name: Symbol, span: Span) -> Expr {
-        let mut sometimes = Vec::new();
-        let found = self.scope.find(name, |level, key| sometimes.push(Lexical { level, key, name }));
-        let mut expr = match found {
+        match self.scope.find(name) {
+            Found::Either { level, local, key } => {
+                let otherwise = self.push(Expr::Lexical(Lexical { level, key, name }), span);
+                Expr::Sometimes { lexical: Lexical { level, key: local, name }, otherwise }
+            }
             Found::Local(slot) => Expr::Local(slot),
             Found::Captured { depth, index } => Expr::Captured { depth, index },
             Found::Property { level, key } => Expr::Lexical(Lexical { level, key, name }),
@@ -213,12 +215,7 @@ impl Lowerer<'_> {
                 let implicit = Expr::Implicit { name, this: self.this_variable(span) };
                 self.member_of_this(NotConst::Property(name), implicit, span)
             }
-        };
-        for lexical in sometimes.into_iter().rev() {
-            let otherwise = self.push(expr, span);
-            expr = Expr::Sometimes { lexical, otherwise };
         }
-        expr
     }
 
     /// `this`, `outer` or `module` where it may only be used for its const members.

@@ -44,6 +44,7 @@ pub(crate) fn lower_module(id: IrId, source: Source, interner: &Interner, number
         name,
         link: outline.link,
         orphan: outline.orphan,
+        min_version: outline.min_version,
         names,
         scope,
         class,

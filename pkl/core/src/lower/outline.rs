@@ -17,6 +17,8 @@ pub(crate) struct Outline {
     pub(super) link: Option<ModuleLink>,
     /// A `new` of which nothing tells what it amends.
     pub(super) orphan: Option<Span>,
+    /// What `@ModuleInfo` says of the language, and where.
+    pub(super) min_version: Option<(String, Span)>,
     pub(super) imports: Vec<ImportIr>,
     pub(super) declarations: Vec<Declaration>,
 }
@@ -70,10 +72,29 @@ impl Outline {
             span: root.decl.map_or(root.span, |decl| decl.span),
             link: root.decl.and_then(|decl| decl.base).map(link),
             orphan: super::parents::orphan(ast, root),
+            min_version: root
+                .decl
+                .and_then(|decl| ast[decl.annotations].iter().find_map(|it| min_version(ast, it, interner))),
             imports: ast[root.imports].iter().map(|node| import(ast, node, interner)).collect(),
             declarations: ast[root.members].iter().map(|member| Declaration::of(ast, *member)).collect(),
         }
     }
+}
+
+/// It is read from the syntax alone, so that it can be told of a module that this version cannot make sense of.
+fn min_version(ast: &Ast, annotation: &ast::Annotation, interner: &Interner) -> Option<(String, Span)> {
+    let ast::TypeKind::Declared { name, .. } = ast[annotation.ty].kind else { return None };
+    if &*interner.text(ast[name].last()?.symbol) != "ModuleInfo" {
+        return None;
+    }
+    ast[ast[annotation.body?].members].iter().find_map(|member| {
+        let ast::ObjectMemberKind::Property(id) = member.kind else { return None };
+        let ast::PropertyValue::Expr(value) = ast[id].value else { return None };
+        let ast::ExprKind::String(text) = ast[value].kind else { return None };
+        let version =
+            ast.constant(text).filter(|_| &*interner.text(ast[id].name.symbol) == "minPklVersion")?;
+        Some((version.to_owned(), ast[value].span))
+    })
 }
 
 fn import(ast: &Ast, node: &ast::Import, interner: &Interner) -> ImportIr {

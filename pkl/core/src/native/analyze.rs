@@ -14,7 +14,11 @@ pub(super) static METHODS: Table = &[("pkl.analyze#importGraph", import_graph)];
 pub(super) static PROPERTIES: Table = &[];
 
 /// The absolute URIs of the modules that a module amends, extends or imports, in clauses and expressions.
-fn imports_of(vm: &Vm<'_>, module: &ModuleIr) -> Result<BTreeSet<String>> {
+fn imports_of(
+    vm: &Vm<'_>,
+    module: &ModuleIr,
+    known: &BTreeMap<String, BTreeSet<String>>,
+) -> Result<BTreeSet<String>> {
     let mut plain: Vec<&str> = module.link.iter().map(|link| &*link.uri).collect();
     let mut patterns = Vec::new();
     for import in &module.imports {
@@ -29,7 +33,15 @@ fn imports_of(vm: &Vm<'_>, module: &ModuleIr) -> Result<BTreeSet<String>> {
     }
     let mut found = BTreeSet::new();
     for uri in plain {
-        found.insert(vm.resolve_uri(module, uri)?);
+        let absolute = vm.resolve_uri(module, uri)?;
+        if !known.contains_key(&absolute) {
+            // The error names it as it is written.
+            vm.readers.read_module(&absolute).map_err(|mut error| {
+                error.message = error.message.replace(&absolute, uri);
+                error
+            })?;
+        }
+        found.insert(absolute);
     }
     for pattern in patterns {
         let matches = vm.readers.glob_modules(&module.uri, pattern, vm.deadline())?;
@@ -49,7 +61,7 @@ fn graph(vm: &mut Vm<'_>, roots: Vec<String>) -> Result<BTreeMap<String, BTreeSe
         }
         let source = vm.readers.read_module(&uri)?;
         let module = vm.store.add(&uri, source.into())?;
-        let imports = imports_of(vm, module)?;
+        let imports = imports_of(vm, module, &graph)?;
         waiting.extend(imports.iter().cloned());
         graph.insert(uri, imports);
     }
@@ -60,6 +72,7 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
     let mut roots = Vec::new();
     for uri in vm.heap.set(args::set(args[0])).to_vec() {
         let uri = vm.str(uri).to_owned();
+        crate::reader::check_uri("Module", &uri)?;
         if crate::reader::scheme(&uri).is_none() {
             let message = format!("Cannot analyze relative module URI `{uri}`.");
             return Err(Raised::new(ErrorCode::InvalidUri, message));
@@ -76,9 +89,11 @@ fn import_graph(vm: &mut Vm<'_>, _: Value, args: &[Value]) -> Result<Value> {
             let target = vm.heap.string(target);
             mirrors.push(vm.make_typed(import, &[(uri_name, target)]));
         }
+        // A local dependency is a file.
+        let file = vm.readers.other_uri(&uri).filter(|other| other.starts_with("file:"));
         let key = vm.heap.string(uri);
         imports.push((key, vm.make_set(&mirrors)?));
-        resolved.push((key, key));
+        resolved.push((key, file.map_or(key, |file| vm.heap.string(file))));
     }
     let fields = [
         (vm.store.symbol("imports"), vm.make_map(&imports)?),

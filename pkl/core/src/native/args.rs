@@ -59,6 +59,11 @@ pub(crate) fn from_number(number: Number) -> Value {
     }
 }
 
+/// The opposite of a `Boolean`.
+pub(crate) fn negated(value: Value) -> Value {
+    Value::boolean(!value.is_true())
+}
+
 /// A count as an `Int`.
 pub(crate) fn count(count: usize) -> Value {
     Value::Int(i64::try_from(count).unwrap_or(i64::MAX))

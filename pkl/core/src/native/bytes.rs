@@ -40,7 +40,13 @@ fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
 
 fn size(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let length = i64::try_from(of(vm, this).len()).unwrap_or(i64::MAX);
-    Ok(Value::DataSize(vm.heap.add_data_size(DataSize::new(length, DataSizeUnit::Bytes))))
+    let unit = match length {
+        ..1_000 => DataSizeUnit::Bytes,
+        1_000..1_000_000 => DataSizeUnit::Kilobytes,
+        1_000_000..1_000_000_000 => DataSizeUnit::Megabytes,
+        _ => DataSizeUnit::Gigabytes,
+    };
+    Ok(Value::DataSize(vm.heap.add_data_size(DataSize::new(length, DataSizeUnit::Bytes).to_unit(unit))))
 }
 
 macro_rules! texts {

@@ -22,6 +22,7 @@ pub(super) static METHODS: Table = &[
 pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Listing.length", length),
     ("pkl.base#Listing.isEmpty", is_empty),
+    ("pkl.base#Listing.isNotEmpty", |vm, this, args| is_empty(vm, this, args).map(args::negated)),
     ("pkl.base#Listing.lastIndex", last_index),
     ("pkl.base#Listing.isDistinct", is_distinct),
     ("pkl.base#Listing.distinct", distinct),
@@ -181,8 +182,14 @@ fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn to_list(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let elements = vm.elements(args::object(this))?;
-    Ok(Value::List(vm.heap.add_list(elements)))
+    vm.derived(
+        args::object(this),
+        |items| &mut items.collection,
+        |vm| {
+            let elements = vm.elements(args::object(this))?;
+            Ok(Value::List(vm.heap.add_list(elements)))
+        },
+    )
 }
 
 fn to_set(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

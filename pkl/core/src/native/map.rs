@@ -3,6 +3,7 @@
 use super::collection::transform::expect_pair;
 use super::{Table, args, typed};
 use crate::error::Result;
+use crate::heap::Heap;
 use crate::value::Value;
 use crate::vm::{Known, Vm};
 
@@ -29,6 +30,7 @@ pub(super) static METHODS: Table = &[
 pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Map.length", length),
     ("pkl.base#Map.isEmpty", is_empty),
+    ("pkl.base#Map.isNotEmpty", |vm, this, args| is_empty(vm, this, args).map(args::negated)),
     ("pkl.base#Map.keys", keys),
     ("pkl.base#Map.values", values),
     ("pkl.base#Map.entries", entries),
@@ -41,16 +43,15 @@ fn pairs(vm: &Vm<'_>, map: Value) -> Vec<(Value, Value)> {
 }
 
 fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(vm.heap.map_keys(args::map(this)).len()))
+    Ok(args::count(vm.heap.map_len(args::map(this))))
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::boolean(vm.heap.map_keys(args::map(this)).is_empty()))
+    Ok(Value::boolean(vm.heap.map_len(args::map(this)) == 0))
 }
 
-fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let keys = vm.heap.map_keys(args::map(this)).to_vec();
-    vm.make_set(&keys)
+fn keys(_: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+    Ok(Value::Set(Heap::key_set(args::map(this))))
 }
 
 fn values(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
@@ -87,17 +88,13 @@ fn put(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn remove(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    if vm.map_get(args::map(this), args[0])?.is_none() {
-        return Ok(this);
-    }
-    let mut kept = Vec::new();
-    for (key, value) in pairs(vm, this) {
-        vm.tick()?;
-        if !vm.same(key, args[0])? {
-            kept.push((key, value));
+    let (map, hash) = (args::map(this), vm.hash(args[0])?);
+    for candidate in vm.heap.map_candidates(map, hash) {
+        if vm.same(candidate.1, args[0])? {
+            return Ok(Value::Map(vm.heap.change_map(map, hash, candidate, None)));
         }
     }
-    vm.make_map(&kept)
+    Ok(this)
 }
 
 fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -17,6 +17,7 @@ pub(super) static METHODS: Table = &[
 
 pub(super) static PROPERTIES: Table = &[
     ("pkl.base#Mapping.isEmpty", is_empty),
+    ("pkl.base#Mapping.isNotEmpty", |vm, this, args| is_empty(vm, this, args).map(args::negated)),
     ("pkl.base#Mapping.length", length),
     ("pkl.base#Mapping.keys", keys),
 ];
@@ -28,17 +29,27 @@ fn places(vm: &Vm<'_>, this: Value) -> Vec<(Value, MemberRef)> {
     keys.zip(0..).map(|(key, position)| (key, MemberRef::Entry(items, position))).collect()
 }
 
+fn len(vm: &Vm<'_>, this: Value) -> usize {
+    vm.heap.object(args::object(this)).items.map_or(0, |items| vm.heap.items(items).keys.len())
+}
+
 fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(places(vm, this).len()))
+    Ok(args::count(len(vm, this)))
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::boolean(places(vm, this).is_empty()))
+    Ok(Value::boolean(len(vm, this) == 0))
 }
 
 fn keys(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let keys: Vec<Value> = places(vm, this).into_iter().map(|(key, _)| key).collect();
-    vm.make_set(&keys)
+    vm.derived(
+        args::object(this),
+        |items| &mut items.key_set,
+        |vm| {
+            let keys: Vec<Value> = places(vm, this).into_iter().map(|(key, _)| key).collect();
+            vm.make_set(&keys)
+        },
+    )
 }
 
 fn contains_key(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
@@ -92,6 +103,12 @@ fn any(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn to_map(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    let entries = vm.entries(args::object(this))?;
-    vm.make_map(&entries)
+    vm.derived(
+        args::object(this),
+        |items| &mut items.collection,
+        |vm| {
+            let entries = vm.entries(args::object(this))?;
+            vm.make_map(&entries)
+        },
+    )
 }

@@ -29,7 +29,8 @@
 //! `vm.equal` (`==`) or `vm.same` (keys, members), reads with `vm.read_property`, `vm.elements(object)`,
 //! `vm.entries(object)`, `vm.members_of(object)` and `vm.force(object, place)`.
 //!
-//! Values are `Copy` and stay valid for the whole evaluation. A slice borrowed from the heap (`vm.heap.list`)
+//! Values are `Copy` and stay valid until the native returns; one that it keeps for longer needs `vm.heap.pin()`.
+//! A slice borrowed from the heap (`vm.heap.list`)
 //! ends before the next call on `vm` that changes it: copy it (`.to_vec()`) or index again.
 //!
 //! A failure is `Raised::new(ErrorCode::…, message)` with the message of the official evaluator; the place
@@ -56,6 +57,7 @@ mod math;
 mod module;
 mod number;
 mod parse;
+mod paths;
 mod platform;
 mod protobuf;
 pub(crate) mod reflect;
@@ -63,6 +65,7 @@ mod regex;
 pub(crate) mod render;
 mod render_more;
 mod set;
+mod sine;
 mod string;
 mod string_search;
 mod test;
@@ -114,6 +117,8 @@ static TABLES: &[(Table, Table)] = &[
     (number::METHODS, number::PROPERTIES),
     (parse::METHODS, &[]),
     (protobuf::METHODS, &[]),
+    (paths::METHODS, &[]),
+    (crate::vm::references::METHODS, &[]),
     (regex::METHODS, regex::PROPERTIES),
     (render::METHODS, render::PROPERTIES),
     (render_more::METHODS, &[]),

@@ -30,6 +30,12 @@ fn directory(uri: &str) -> &str {
 
 /// The directories between a module's and another one's, which must lie below it.
 fn relative_path_to(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
+    for (value, role) in [(this, "the receiver"), (args[0], "argument")] {
+        if !vm.heap.object(args::object(value)).is_module() {
+            let message = format!("Expected a module as {role}, but got an object that amends a module.");
+            return Err(Raised::new(ErrorCode::InvalidArgument, message));
+        }
+    }
     let (from, to) = (uri_of(vm, args::object(this)), uri_of(vm, args::object(args[0])));
     let (start, end) = (directory(&from), directory(&to));
     let Some(below) = (!start.is_empty()).then(|| end.strip_prefix(start)).flatten() else {

@@ -9,6 +9,7 @@ use crate::convert::{Converters, Step};
 use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::value::Value;
 use crate::vm::Vm;
+use rustc_hash::FxHashMap;
 
 pub(super) static METHODS: Table = &[
     ("pkl.json#Parser.parse", parse_json),
@@ -30,8 +31,7 @@ fn parse_json(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let tree = json::parse(&source, use_mapping).map_err(|error| {
         Raised::new(ErrorCode::Parse, "Error parsing JSON document.").with_hint(error.to_string())
     })?;
-    let converters = Converters::of_renderer(vm, this)?;
-    value(vm, tree, converters.as_ref(), &mut Vec::new())
+    Maker::new(vm, this, None)?.value(vm, tree)
 }
 
 fn yaml_options(vm: &mut Vm<'_>, this: Value) -> Result<yaml::Options> {
@@ -56,98 +56,131 @@ fn yaml_failure(error: &yaml::YamlError) -> Failure {
 fn parse_yaml(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let source = source(vm, args[0])?;
     let options = yaml_options(vm, this)?;
-    let tree = yaml::parse(&source, &options).map_err(|error| yaml_failure(&error))?;
-    let converters = Converters::of_renderer(vm, this)?;
-    value(vm, tree, converters.as_ref(), &mut Vec::new())
+    let (documents, aliases) =
+        yaml::parse_with_aliases(&source, &options).map_err(|error| yaml_failure(&error))?;
+    let tree = yaml::only(documents).map_err(|error| yaml_failure(&error))?;
+    Maker::new(vm, this, Some(aliases))?.value(vm, tree)
 }
 
 fn parse_all_yaml(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
     let source = source(vm, args[0])?;
     let options = yaml_options(vm, this)?;
-    let documents = yaml::parse_all(&source, &options).map_err(|error| yaml_failure(&error))?;
-    let converters = Converters::of_renderer(vm, this)?;
-    let mut items = Vec::with_capacity(documents.len());
-    for document in documents {
-        items.push(value(vm, document, converters.as_ref(), &mut Vec::new())?);
-    }
+    let (documents, aliases) =
+        yaml::parse_with_aliases(&source, &options).map_err(|error| yaml_failure(&error))?;
+    let mut maker = Maker::new(vm, this, Some(aliases))?;
+    let items = documents.into_iter().map(|document| maker.value(vm, document)).collect::<Result<_>>()?;
     Ok(Value::List(vm.heap.add_list(items)))
 }
 
-/// A tree as a value, converted from the leaves up.
-fn value(
-    vm: &mut Vm<'_>,
-    tree: Tree,
-    converters: Option<&Converters>,
-    path: &mut Vec<Step>,
-) -> Result<Value> {
-    vm.tick()?;
-    vm.check_stack()?;
-    let made = match tree {
-        Tree::Bool(value) => Value::boolean(value),
-        Tree::Int(value) => Value::Int(value),
-        Tree::Float(value) => Value::Float(value),
-        Tree::String(text) => vm.heap.string(text),
-        Tree::Bytes(bytes) => Value::Bytes(vm.heap.add_bytes(bytes)),
-        Tree::Listing(elements) => {
-            let mut items = Vec::with_capacity(elements.len());
-            for (index, element) in elements.into_iter().enumerate() {
-                let index = u32::try_from(index).unwrap_or(u32::MAX);
-                items.push(at(vm, Step::Element(index), element, converters, path)?);
-            }
-            vm.make_listing(&items)?
-        }
-        Tree::Mapping(entries) => {
-            let mut made = Vec::with_capacity(entries.len());
-            for (key, element) in entries {
-                let key = value(vm, key, None, path)?;
-                made.push((key, at(vm, Step::Entry(key), element, converters, path)?));
-            }
-            vm.make_mapping(&made)?
-        }
-        Tree::Dynamic(members) => dynamic(vm, members, converters, path)?,
-        _ => Value::NULL,
-    };
-    match converters {
-        Some(converters) => converters.convert(vm, made, path),
-        None => Ok(made),
-    }
+/// Makes values of the trees of one text, converted from the leaves up.
+struct Maker {
+    converters: Option<Converters>,
+    /// Whether keys are converted too, as those of YAML are.
+    converts_keys: bool,
+    path: Vec<Step>,
+    /// For each alias of a collection the node that it repeats, both by their numbers in the text.
+    aliases: FxHashMap<usize, usize>,
+    /// The collections so far, if there are aliases. What is in one is converted where it is first written.
+    made: FxHashMap<usize, Value>,
+    next: usize,
 }
 
-fn dynamic(
-    vm: &mut Vm<'_>,
-    members: Vec<Member>,
-    converters: Option<&Converters>,
-    path: &mut Vec<Step>,
-) -> Result<Value> {
-    let mut properties = Vec::new();
-    let mut entries = Vec::new();
-    let mut elements = Vec::new();
-    for member in members {
-        match member {
-            Member::Property(name, tree) => {
-                let name = vm.store.symbol(&name);
-                properties.push((name, at(vm, Step::Property(name), tree, converters, path)?));
-            }
-            Member::Entry(key, tree) => {
-                let key = value(vm, key, None, path)?;
-                entries.push((key, at(vm, Step::Entry(key), tree, converters, path)?));
-            }
-            Member::Element(tree) => elements.push(value(vm, tree, converters, path)?),
-        }
+impl Maker {
+    fn new(vm: &mut Vm<'_>, parser: Value, yaml_aliases: Option<yaml::Aliases>) -> Result<Self> {
+        Ok(Self {
+            converters: Converters::of_renderer(vm, parser)?,
+            converts_keys: yaml_aliases.is_some(),
+            path: Vec::new(),
+            aliases: yaml_aliases.into_iter().flatten().collect(),
+            made: FxHashMap::default(),
+            next: 0,
+        })
     }
-    vm.make_dynamic(&properties, &entries, &elements)
-}
 
-/// The value of a member.
-fn at(
-    vm: &mut Vm<'_>,
-    step: Step,
-    tree: Tree,
-    converters: Option<&Converters>,
-    path: &mut Vec<Step>,
-) -> Result<Value> {
-    path.push(step);
-    let made = value(vm, tree, converters, path)?;
-    path.pop();
-    Ok(made)
+    fn value(&mut self, vm: &mut Vm<'_>, tree: Tree) -> Result<Value> {
+        let made = self.unconverted(vm, tree)?;
+        self.converters.as_ref().map_or(Ok(made), |converters| converters.convert(vm, made, &self.path))
+    }
+
+    fn unconverted(&mut self, vm: &mut Vm<'_>, tree: Tree) -> Result<Value> {
+        vm.tick()?;
+        vm.check_stack()?;
+        let number = self.next;
+        self.next += 1;
+        if let Some(&repeated) = self.aliases.get(&number).and_then(|first| self.made.get(first)) {
+            return Ok(repeated);
+        }
+        let made = match tree {
+            Tree::Bool(value) => return Ok(Value::boolean(value)),
+            Tree::Int(value) => return Ok(Value::Int(value)),
+            Tree::Float(value) => return Ok(Value::Float(value)),
+            Tree::String(text) => return Ok(vm.heap.string(text)),
+            Tree::Bytes(bytes) => return Ok(Value::Bytes(vm.heap.add_bytes(bytes))),
+            Tree::Listing(elements) => {
+                let items = (0..).zip(elements).map(|(index, tree)| self.at(vm, Step::Element(index), tree));
+                let items = items.collect::<Result<Vec<_>>>()?;
+                vm.make_listing(&items)?
+            }
+            Tree::Mapping(entries) => {
+                let entries = entries.into_iter().map(|(key, tree)| self.entry(vm, key, tree));
+                let entries = entries.collect::<Result<Vec<_>>>()?;
+                if self.converters.is_some() {
+                    // Converted keys may be equal.
+                    let map = vm.make_map(&entries)?;
+                    vm.call_method(map, vm.store.symbol("toMapping"), &[])?
+                } else {
+                    vm.make_mapping(&entries)?
+                }
+            }
+            Tree::Dynamic(members) => self.dynamic(vm, members)?,
+            _ => return Ok(Value::NULL),
+        };
+        if !self.aliases.is_empty() {
+            self.made.insert(number, made);
+        }
+        Ok(made)
+    }
+
+    fn dynamic(&mut self, vm: &mut Vm<'_>, members: Vec<Member>) -> Result<Value> {
+        let (mut properties, mut entries, mut elements) = (Vec::new(), Vec::new(), Vec::new());
+        for member in members {
+            let (key, tree) = match member {
+                Member::Property(name, tree) if !self.converts_keys || self.converters.is_none() => {
+                    let name = vm.store.symbol(&name);
+                    self.next += 1;
+                    properties.push((name, self.at(vm, Step::Property(name), tree)?));
+                    continue;
+                }
+                Member::Property(name, tree) => (Tree::String(name), tree),
+                Member::Entry(key, tree) => (key, tree),
+                Member::Element(tree) => {
+                    elements.push(self.value(vm, tree)?);
+                    continue;
+                }
+            };
+            match self.entry(vm, key, tree)? {
+                (Value::String(name), value) => properties.push((vm.store.symbol(vm.heap.text(name)), value)),
+                entry => entries.push(entry),
+            }
+        }
+        vm.make_dynamic(&properties, &entries, &elements)
+    }
+
+    /// In a path a key is a property, whatever kind of object it goes into.
+    fn entry(&mut self, vm: &mut Vm<'_>, key: Tree, tree: Tree) -> Result<(Value, Value)> {
+        let path = std::mem::take(&mut self.path);
+        let key = self.unconverted(vm, key)?;
+        self.path = path;
+        let Some(converters) = &self.converters else { return Ok((key, self.value(vm, tree)?)) };
+        let converted = if self.converts_keys { converters.convert_key(vm, key)? } else { key };
+        let name = vm.store.symbol(if let Value::String(id) = key { vm.heap.text(id) } else { "*" });
+        Ok((converted, self.at(vm, Step::Property(name), tree)?))
+    }
+
+    fn at(&mut self, vm: &mut Vm<'_>, step: Step, tree: Tree) -> Result<Value> {
+        self.path.push(step);
+        let made = self.value(vm, tree)?;
+        self.path.pop();
+        Ok(made)
+    }
 }

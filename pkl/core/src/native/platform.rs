@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use super::Table;
+use crate::LANGUAGE_VERSION;
 use crate::error::Result;
 use crate::value::Value;
 use crate::vm::Vm;
@@ -12,16 +13,11 @@ pub(super) static METHODS: Table = &[];
 pub(super) static PROPERTIES: Table =
     &[("pkl.platform#current", current_platform), ("pkl.release#current", current_release)];
 
-/// The level of the language that is implemented.
-const LANGUAGE: (i64, i64, i64) = (0, 30, 2);
+/// The commit of the language's release, in the repository that `sourceCode` names.
+const LANGUAGE_COMMIT: &str = "9ed0245";
 
 /// The name and version of this implementation.
 const IMPLEMENTATION: (&str, &str) = (env!("CARGO_PKG_NAME"), env!("CARGO_PKG_VERSION"));
-
-fn language_version() -> String {
-    let (major, minor, patch) = LANGUAGE;
-    format!("{major}.{minor}.{patch}")
-}
 
 /// The operating system as the language names it.
 fn operating_system() -> &'static str {
@@ -62,7 +58,7 @@ fn make(vm: &mut Vm<'_>, module: &str, class: &str, fields: &[(&str, Value)]) ->
 
 fn current_platform(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     const MODULE: &str = "pkl:platform";
-    let version = vm.heap.string(language_version());
+    let version = vm.heap.string(LANGUAGE_VERSION);
     let language = make(vm, MODULE, "Language", &[("version", version)])?;
     let (name, version) = (vm.heap.string(IMPLEMENTATION.0), vm.heap.string(IMPLEMENTATION.1));
     let runtime = make(vm, MODULE, "Runtime", &[("name", name), ("version", version)])?;
@@ -83,16 +79,16 @@ fn current_platform(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
 
 fn current_release(vm: &mut Vm<'_>, _: Value, _: &[Value]) -> Result<Value> {
     const MODULE: &str = "pkl:release";
-    let (major, minor, patch) = LANGUAGE;
-    let numbers = [("major", Value::Int(major)), ("minor", Value::Int(minor)), ("patch", Value::Int(patch))];
+    let parts = LANGUAGE_VERSION.split('.').map(|part| Value::Int(part.parse().unwrap_or_default()));
+    let numbers: Vec<_> = ["major", "minor", "patch"].into_iter().zip(parts).collect();
     let version = make(vm, "pkl:semver", "Version", &numbers)?;
     let (name, own_version) = IMPLEMENTATION;
-    let info = format!("Pkl {} ({}, {name} {own_version})", language_version(), operating_system());
+    let info = format!("Pkl {LANGUAGE_VERSION} ({}, {name} {own_version})", operating_system());
     let info = vm.heap.string(info);
-    let commit = vm.heap.string(option_env!("PKL_CORE_COMMIT").unwrap_or_default());
+    let commit = vm.heap.string(option_env!("PKL_CORE_COMMIT").unwrap_or(LANGUAGE_COMMIT));
     let homepage = vm.heap.string("https://github.com/apple/pkl/");
     let source_code = make(vm, MODULE, "SourceCode", &[("homepage", homepage)])?;
-    let homepage = vm.heap.string(format!("https://pkl-lang.org/main/{}/", language_version()));
+    let homepage = vm.heap.string(format!("https://pkl-lang.org/main/{LANGUAGE_VERSION}/"));
     let documentation = make(vm, MODULE, "Documentation", &[("homepage", homepage)])?;
     let mut names: Vec<&str> = crate::stdlib::names().collect();
     names.sort_by_key(|name| name.to_lowercase());

@@ -133,13 +133,23 @@ impl<'ir> Vm<'ir> {
         let Some(ty) = code.ty else { return Ok(FieldType::default()) };
         let ty = bare(code, ty);
         // Only the first argument of a collection is the type of elements; maps are never wrapped.
-        let has_union_elements = match &code.types[ty as usize] {
-            Ty::Named { args, .. } if args.len() == 1 => is_union(code, bare(code, args[0])),
-            _ => false,
-        };
+        let (of_value, mut of_elements) = (self.alternatives(code, ty)?, Vec::new());
+        if let Ty::Named { args, .. } = &code.types[ty as usize]
+            && let [element] = args[..]
+        {
+            of_elements = self.alternatives(code, element)?;
+        }
+        let (is_union, has_union_elements) = (of_value.len() > 1, of_elements.len() > 1);
         Ok(FieldType {
-            is_union: self.resolves_to_union(code, ty)?,
+            is_union,
             has_union_elements,
+            wrappers: self.wrappers(if is_union {
+                &of_value
+            } else if has_union_elements {
+                &of_elements
+            } else {
+                &[]
+            }),
             has_refused_keys: self.has_refused_keys(code, code.ty.unwrap_or(ty))?,
             exact_class: self.exact_class(code, code.ty.unwrap_or(ty))?,
         })
@@ -246,18 +256,47 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    /// Whether a type is a union, or the alias of one.
-    fn resolves_to_union(&mut self, mut code: &'ir Code, mut ty: TyIx) -> Result<bool> {
-        loop {
-            ty = bare(code, ty);
-            if !matches!(code.types[ty as usize], Ty::Named { .. }) {
-                return Ok(is_union(code, ty));
+    /// The classes that a type is a union of, aliases followed and strings counted once; `None` for what is no class.
+    fn alternatives(&mut self, code: &'ir Code, ty: TyIx) -> Result<Vec<Option<ClassId>>> {
+        self.check_stack()?;
+        let ty = bare(code, ty);
+        Ok(match &code.types[ty as usize] {
+            Ty::StringLiteral(_) => vec![Some(self.known(Known::String)?)],
+            Ty::Union { members, .. } => {
+                let mut all = Vec::new();
+                for &member in members {
+                    for class in self.alternatives(code, member)? {
+                        if !all.contains(&class)
+                            || !class.is_some_and(|class| self.is_known(class, Known::String))
+                        {
+                            all.push(class);
+                        }
+                    }
+                }
+                all
             }
-            let Some(Resolved::Alias(alias)) = self.resolve_type(code, ty)? else { return Ok(false) };
-            code = self.store.alias_type(self.heap.alias(alias).ir);
-            let Some(target) = code.ty else { return Ok(false) };
-            ty = target;
+            _ => match self.resolve_type(code, ty)? {
+                Some(Resolved::Alias(alias)) => match self.alias_target(alias) {
+                    Some((code, ty)) => self.alternatives(code, ty)?,
+                    None => vec![None],
+                },
+                Some(Resolved::Class(class)) => vec![Some(class)],
+                None => vec![None],
+            },
+        })
+    }
+
+    /// For each class below one of a union's, the simple name of the nearest of those.
+    fn wrappers(&self, union: &[Option<ClassId>]) -> Vec<(Arc<str>, Arc<str>)> {
+        if union.is_empty() {
+            return Vec::new();
         }
+        let wrapper = |class: ClassId| {
+            let nearest =
+                *self.class(class).display.iter().rev().find(|above| union.contains(&Some(**above)))?;
+            (nearest != class).then(|| (self.class_name(class), self.text_of(self.class(nearest).name)))
+        };
+        self.heap.class_ids().filter_map(wrapper).collect()
     }
 }
 
@@ -267,14 +306,4 @@ fn bare(code: &Code, mut ty: TyIx) -> TyIx {
         ty = *inner;
     }
     ty
-}
-
-/// Whether a type is a union of more than string literals.
-fn is_union(code: &Code, ty: TyIx) -> bool {
-    match &code.types[ty as usize] {
-        Ty::Union { members, .. } => members
-            .iter()
-            .any(|&member| !matches!(code.types[bare(code, member) as usize], Ty::StringLiteral(_))),
-        _ => false,
-    }
 }

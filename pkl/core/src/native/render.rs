@@ -56,6 +56,7 @@ fn walk<T>(
     let converters = Converters::of_renderer(vm, renderer)?;
     let render = |tree: &Tree| rendering(tree).err();
     let mut exporter = Exporter::refusing(converters, Refusal { mixed, render: &render });
+    exporter.renderer = Some(renderer);
     work(&mut exporter, vm).map_err(|failure| match exporter.refused.take() {
         Some(error) => render_failure(vm, value, &error),
         None => failure,
@@ -91,7 +92,9 @@ fn written_json<'o>(
 /// A value as a tree, converted as `renderer` says.
 pub(crate) fn converted(vm: &mut Vm<'_>, renderer: Value, value: Value) -> Result<Tree> {
     let converters = Converters::of_renderer(vm, renderer)?;
-    Exporter::new(Export::Strict, converters).export(vm, value)
+    let mut exporter = Exporter::new(Export::Strict, converters);
+    exporter.renderer = Some(renderer);
+    exporter.export(vm, value)
 }
 
 /// The text that rendering gave, or its error at the place of the value that can't be rendered.

@@ -52,7 +52,7 @@ pub(super) struct Glob {
     alternatives: Vec<Plain>,
 }
 
-fn invalid(pattern: &str, why: impl Into<String>) -> Failure {
+pub(super) fn invalid(pattern: &str, why: impl Into<String>) -> Failure {
     Raised::new(ErrorCode::InvalidUri, format!("Invalid glob pattern `{pattern}`.")).with_hint(why)
 }
 
@@ -209,6 +209,9 @@ pub(super) fn expand(request: &Request<'_>, list: List<'_>) -> Result<Vec<(Strin
         return expand_names(request, list);
     }
     let (prefix, rest) = request.pattern.split_at(plain_directory(request.pattern));
+    if rest.split('/').any(|part| part == "..") {
+        return Err(invalid(request.pattern, "`..` can stand only before the first wildcard."));
+    }
     let names_uris = uri::has_scheme(request.pattern);
     let glob = if names_uris {
         Glob::parse(request.pattern, &percent_decode(rest))?
@@ -295,8 +298,8 @@ fn expand_names(request: &Request<'_>, list: List<'_>) -> Result<Vec<(String, St
     let matching = listed.into_iter().map(|listed| listed.name).filter(|name| glob.matches(name));
     Ok(matching
         .map(|name| {
-            let uri = format!("{scheme}:{}", name.replace('%', "%25"));
-            (format!("{scheme}:{name}"), uri)
+            let uri = format!("{scheme}:{}", uri::encode_path(&name));
+            (uri.clone(), uri)
         })
         .collect())
 }

@@ -101,6 +101,7 @@ impl<'ir> Vm<'ir> {
                     owner: frame.owner,
                     env: frame.env,
                     locals,
+                    arguments: None,
                 };
                 Ok(Value::Function(self.heap.add_function(Function { arity, kind })))
             }
@@ -426,6 +427,7 @@ impl<'ir> Vm<'ir> {
             self.regrow(object, grown);
             self.heap.find_property(object, key).expect("the object was grown by this key")
         });
+        self.heap.note_write(object);
         *self.heap.slot_mut(position) = slot;
     }
 }

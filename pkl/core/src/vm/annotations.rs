@@ -47,6 +47,7 @@ impl<'ir> Vm<'ir> {
             return Ok(known);
         }
         let object = self.annotation_object(module, scope, annotation)?;
+        self.heap.pin();
         if is_constant(&ir.ast, annotation) {
             self.modules[module.index()].annotations.insert(annotation.span.text(&ir.source), object);
         } else {

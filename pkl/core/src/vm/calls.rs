@@ -5,7 +5,7 @@ use smallvec::SmallVec;
 
 use super::{Frame, Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::heap::{ClassMethod, FunctionKind};
+use crate::heap::{ClassMethod, Function, FunctionKind};
 use crate::ir::{Code, ExprIx, Lambda, LambdaCode, Method, MethodKind, Parameter, Site};
 use crate::mutants::mutant;
 use crate::value::{EnvId, FunctionId, ObjectId, Value};
@@ -343,13 +343,15 @@ impl<'ir> Vm<'ir> {
             FunctionKind::Lambda { lambda, this, owner, env } => {
                 self.run_lambda(lambda, this, owner, env, args)
             }
-            FunctionKind::Amended { base: inner, body, this, owner, env, locals } => {
+            FunctionKind::Amended { base: inner, body, this, owner, env, locals, arguments } => {
                 let mut parent = self.check_and_apply(inner, args)?;
                 if mutant!(AmendedFunctionForgets)
                     && let FunctionKind::Amended { base, .. } = self.heap.function(inner).kind
                 {
                     parent = self.check_and_apply(base, args)?;
                 }
+                let earlier = arguments.map(|id| Arguments::from_slice(self.heap.env_values(id)));
+                let args = earlier.as_deref().unwrap_or(args);
                 let base = self.stack.len();
                 if let Some(locals) = locals {
                     self.stack.extend_from_slice(self.heap.env_values(locals));
@@ -377,6 +379,13 @@ impl<'ir> Vm<'ir> {
                     Value::Object(object) => self
                         .amend_object(object, body, &frame, if has_params { args } else { &[] })
                         .map(Value::Object),
+                    Value::Function(next) if has_params => {
+                        let arguments = Some(self.heap.add_env(None, args));
+                        let kind =
+                            FunctionKind::Amended { base: next, body, this, owner, env, locals, arguments };
+                        let arity = self.heap.function(next).arity;
+                        Ok(Value::Function(self.heap.add_function(Function { arity, kind })))
+                    }
                     other => self.amend(other, body, &frame),
                 };
                 self.stack.truncate(base);

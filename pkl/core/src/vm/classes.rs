@@ -10,7 +10,7 @@ use std::sync::Arc;
 use super::amend::slot;
 use super::{Known, Memo, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
-use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, Role};
+use crate::heap::{Class, ClassKind, ClassMethod, ClassProperty, Object, PropertyKey, Role};
 use crate::ir::{ClassIr, ClassMembers, Code, ImportIr, IrId, MemberSource, ModuleIr, Site, Ty, TyIx};
 use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
 
@@ -85,7 +85,10 @@ impl<'ir> Vm<'ir> {
             TypeKind::Declared { name, .. } => {
                 let path: Vec<Symbol> = ast[name].iter().map(|part| part.symbol).collect();
                 let resolved = self.resolve_path(module, &path)?;
-                self.class_behind(resolved)
+                self.class_behind(resolved)?.ok_or_else(|| {
+                    let written = ast[ty].span.text(&self.module(module).ir.source);
+                    Raised::new(ErrorCode::InvalidClass, format!("`{written}` is not a valid supertype."))
+                })
             }
             _ => Err(Raised::new(ErrorCode::InvalidClass, "Not a valid superclass.")),
         }
@@ -136,7 +139,7 @@ impl<'ir> Vm<'ir> {
             self.check_overrides(ir, members, superclass)?;
         }
         for method in &members.methods {
-            if kind == ClassKind::Declared && method.modifiers.contains(ModifierKind::Local) {
+            if method.modifiers.contains(ModifierKind::Local) {
                 continue;
             }
             Rc::make_mut(&mut methods).insert(method.name, ClassMethod { method, class: id });
@@ -275,24 +278,24 @@ impl<'ir> Vm<'ir> {
     }
 
     /// The class that a name stands for, aliases followed.
-    fn class_behind(&mut self, resolved: Resolved) -> Result<ClassId> {
+    fn class_behind(&mut self, resolved: Resolved) -> Result<Option<ClassId>> {
         let mut resolved = resolved;
         for _ in 0..MAX_ALIASES {
             let alias = match resolved {
-                Resolved::Class(class) => return Ok(class),
+                Resolved::Class(class) => return Ok(Some(class)),
                 Resolved::Alias(alias) => alias,
             };
             let code = self.store.alias_type(self.heap.alias(alias).ir);
             let ty = code.ty.expect("the code of a type has a type");
             if let Ty::Module(_) = code.types[ty as usize] {
-                return self.class_of_module(self.heap.alias(alias).module);
+                return self.class_of_module(self.heap.alias(alias).module).map(Some);
             }
             match self.resolve_type(code, ty)? {
                 Some(next) => resolved = next,
                 None => break,
             }
         }
-        Err(Raised::new(ErrorCode::InvalidClass, "Not a valid supertype."))
+        Ok(None)
     }
 
     /// What a dotted name of a type stands for in a module.
@@ -304,7 +307,7 @@ impl<'ir> Vm<'ir> {
             },
             [import, name] => {
                 let Some(target) = self.find_import(module, import)? else {
-                    return Err(self.unknown_type(module, import));
+                    return Err(self.unknown_import(module, import));
                 };
                 match self.find_own_type(target, name)? {
                     Some(found) => Ok(found),
@@ -315,8 +318,25 @@ impl<'ir> Vm<'ir> {
                     }
                 }
             }
-            _ => Err(Raised::new(ErrorCode::UnknownType, "A type's name has at most two parts.")),
+            _ => {
+                let parts: Vec<_> = path.iter().map(|part| self.text_of(*part)).collect();
+                Err(Raised::new(ErrorCode::UnknownType, format!("Invalid type name `{}`.", parts.join("."))))
+            }
         }
+    }
+
+    fn unknown_import(&self, module: ModuleId, name: Symbol) -> Failure {
+        let text = self.text_of(name);
+        if self.module(module).ir.imports.iter().any(|import| import.name == name) {
+            return self.unknown_type(module, name);
+        }
+        let declared = self.module(module).ir.names.properties.get(&name);
+        let message = if declared.is_some_and(|found| matches!(found.key, PropertyKey::Local(_))) {
+            format!("Expected `{text}` to be a module import, but it is not.")
+        } else {
+            format!("Cannot find module import `{text}`.")
+        };
+        Raised::new(ErrorCode::UnknownType, message)
     }
 
     fn unknown_type(&self, module: ModuleId, name: Symbol) -> Failure {
@@ -410,6 +430,9 @@ impl<'ir> Vm<'ir> {
         }
         let module = self.module_of(code);
         let resolved = self.resolve_path(module, path)?;
+        if let Resolved::Alias(alias) = resolved {
+            self.check_acyclic(alias, &mut Vec::new())?;
+        }
         self.remember(
             site,
             match resolved {

@@ -108,6 +108,11 @@ impl<'ir> Vm<'ir> {
     pub(crate) fn unknown_property(&mut self, receiver: Value, name: Symbol) -> Result<Failure> {
         let class = self.class_of(receiver)?;
         let object = match receiver {
+            Value::Object(object) if self.is_reference(object) => {
+                let (name, ty) = (self.text_of(name), self.type_name(receiver)?);
+                let message = format!("Cannot find property `{name}` in object of type `{ty}`.");
+                return Ok(Raised::new(ErrorCode::UnknownProperty, message));
+            }
             Value::Object(object) => Some(object),
             _ => None,
         };

@@ -16,7 +16,23 @@ impl<'ir> Vm<'ir> {
     /// Evaluates an expression; an error learns where it happened.
     #[inline(never)]
     pub(crate) fn eval(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
+        if self.heap.has_taken(self.frees_from) && code.exprs[ix as usize].may_leave_garbage() {
+            return self.eval_in_region(code, ix, frame);
+        }
         self.eval_inner(code, ix, frame).map_err(|error| error.locate(code.module, code.spans[ix as usize]))
+    }
+
+    /// Evaluates an expression, and frees what was made on the way if its value needs none of it. Whatever the
+    /// callers hold is older, so they need not tell what that is.
+    #[inline(never)]
+    fn eval_in_region(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
+        let (region, types) = (self.heap.begin_region(), self.checks.mark());
+        let result = self.eval_inner(code, ix, frame);
+        if let Some(value) = self.heap.end_region(&region, result.as_ref().ok().copied()) {
+            self.checks.release(types);
+            return Ok(value);
+        }
+        result.map_err(|error| error.locate(code.module, code.spans[ix as usize]))
     }
 
     /// As [`Vm::eval`], without a call for the leaves that most operands are.
@@ -29,6 +45,7 @@ impl<'ir> Vm<'ir> {
         }
     }
 
+    #[inline(always)]
     fn eval_inner(&mut self, code: &'ir Code, ix: ExprIx, frame: &Frame<'ir>) -> Result<Value> {
         match &code.exprs[ix as usize] {
             Expr::Null => Ok(Value::NULL),

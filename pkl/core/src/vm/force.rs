@@ -172,7 +172,7 @@ impl Vm<'_> {
                 let value = self.evaluate_slot(object, place);
                 self.leave();
                 if let Ok(value) = value {
-                    self.set_cache(place, Cache::Ready(value));
+                    self.keep(object, place, value);
                 }
                 value
             }

@@ -7,7 +7,7 @@ use crate::error::{ErrorCode, Failure, Raised, Result};
 use crate::heap::{Order, PropertyKey, Slot};
 use crate::ir::{Member, Op};
 use crate::mutants::mutant;
-use crate::value::{ClassId, EnvId, Value};
+use crate::value::{ClassId, EnvId, ObjectId, Value};
 
 const NO_ELEMENT: &str = "Only objects of type `Listing` and `Dynamic` can have elements. If you did not mean to add an element, you probably got the syntax wrong. For example, `obj { name }` adds an element, whereas `obj { name = \"Pigeon\" }` sets a property.";
 const NO_ENTRY: &str = "Only objects of type `Mapping` and `Dynamic` can have entries. If you did not mean to add an entry, you probably got the syntax wrong. For example, `obj { [\"name\"] = \"Pigeon\" }` adds an entry, whereas `obj { name = \"Pigeon\" }` sets a property.";
@@ -49,6 +49,15 @@ impl<'ir> Vm<'ir> {
             }
             Op::Predicate { slot, condition, member } => {
                 let member = &body.members[*member as usize];
+                if building.kind == ObjectKind::Typed {
+                    let message = format!(
+                        "Object of type `{}` cannot have a predicate member.",
+                        self.class_name(building.class)
+                    );
+                    return Err(
+                        Raised::new(ErrorCode::InvalidMember, message).locate(member.module, member.span)
+                    );
+                }
                 self.run_predicate(building, *slot, *condition, member, env)
             }
             Op::Spread { value, nullable, member } => {
@@ -252,7 +261,7 @@ impl<'ir> Vm<'ir> {
             if let MemberRef::Property(_) = place {
                 continue;
             }
-            let value = self.force_unchecked(building.parent, place)?;
+            let value = self.seen_by_predicate(building.parent, place)?;
             self.stack[frame.base + variable as usize] = value;
             if !self.eval_condition(&building.body.code, condition, &frame)? {
                 continue;
@@ -272,6 +281,33 @@ impl<'ir> Vm<'ir> {
             }
         }
         Ok(())
+    }
+
+    /// What a predicate over `parent` takes an element or entry for. Pkl asks the object that defines the member
+    /// first: a value that is known there counts, even if the member has another one in `parent`. And what a
+    /// predicate has computed counts as known there for later predicates.
+    fn seen_by_predicate(&mut self, parent: ObjectId, place: MemberRef) -> Result<Value> {
+        let definer = self.slot_at(place).definer;
+        if definer == parent {
+            return self.force_unchecked(parent, place);
+        }
+        let there = match place {
+            MemberRef::Element(_, position) => self.find_item(definer, Value::Int(i64::from(position)))?,
+            MemberRef::Entry(items, position) => {
+                self.find_item(definer, self.heap.items(items).keys[position as usize])?
+            }
+            MemberRef::Property(_) => None,
+        };
+        let Some(there) = there else { return self.force_unchecked(parent, place) };
+        if let Some(value) =
+            self.slot_at(there).read_value().or_else(|| self.predicate_values.get(&there).copied())
+        {
+            return Ok(value);
+        }
+        let value = self.force_unchecked(parent, place)?;
+        self.heap.pin();
+        self.predicate_values.insert(there, value);
+        Ok(value)
     }
 }
 

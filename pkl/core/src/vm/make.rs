@@ -158,7 +158,7 @@ impl<'ir> Vm<'ir> {
         Value::Object(object)
     }
 
-    fn give_properties(&mut self, object: ObjectId, properties: &[(pkl_parser::Symbol, Value)]) {
+    pub(crate) fn give_properties(&mut self, object: ObjectId, properties: &[(pkl_parser::Symbol, Value)]) {
         let shape = self.heap.object(object).shape;
         let keys = properties.iter().map(|(name, _)| PropertyKey::Named(*name));
         let grown = self.heap.shapes.grow_once(shape, keys);
@@ -198,6 +198,23 @@ impl<'ir> Vm<'ir> {
     pub(crate) fn new_instance(&mut self, class: ClassId) -> ObjectId {
         let prototype = self.heap.class(class).prototype;
         self.instantiate_prototype(class, prototype, false)
+    }
+
+    /// A value that follows from the elements or entries of an object, made once.
+    pub(crate) fn derived(
+        &mut self,
+        object: ObjectId,
+        place: impl for<'i> Fn(&'i mut Items<'ir>) -> &'i mut Option<Value>,
+        make: impl FnOnce(&mut Self) -> Result<Value>,
+    ) -> Result<Value> {
+        let Some(items) = self.heap.object(object).items else { return make(self) };
+        if let Some(known) = *place(self.heap.items_mut(items)) {
+            return Ok(known);
+        }
+        let value = make(self)?;
+        self.heap.note_write(object);
+        *place(self.heap.items_mut(items)) = Some(value);
+        Ok(value)
     }
 
     /// Whether a class can be instantiated.

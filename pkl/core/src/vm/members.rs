@@ -12,7 +12,7 @@ use crate::mutants::mutant;
 use crate::value::{CheckId, ClassId, EnvId, ItemsId, ObjectId, Value};
 
 /// Where a member's slot is.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum MemberRef {
     Property(u32),
     Element(ItemsId, u32),
@@ -40,7 +40,14 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    pub(super) fn set_cache(&mut self, place: MemberRef, cache: Cache) {
+    /// Keeps the value of an object's member.
+    #[inline(always)]
+    pub(super) fn keep(&mut self, object: ObjectId, place: MemberRef, value: Value) {
+        self.heap.note_write(object);
+        self.set_cache(place, Cache::Ready(value));
+    }
+
+    fn set_cache(&mut self, place: MemberRef, cache: Cache) {
         self.slot_at_mut(place).cache = cache;
     }
 
@@ -81,7 +88,7 @@ impl<'ir> Vm<'ir> {
         self.leave();
         match result {
             Ok(value) => {
-                self.set_cache(place, Cache::Ready(value));
+                self.keep(object, place, value);
                 if let MemberRef::Property(index) = place
                     && self.is_same_for_all(object, index)
                 {
@@ -175,7 +182,7 @@ impl<'ir> Vm<'ir> {
         self.leave();
         match checked {
             Some(Ok(checked)) => {
-                self.set_cache(place, Cache::Ready(checked));
+                self.keep(object, place, checked);
                 Ok(checked)
             }
             _ => {
@@ -403,7 +410,12 @@ impl<'ir> Vm<'ir> {
     #[inline(never)]
     fn find_computed(&mut self, receiver: Value, name: Symbol) -> Result<Option<Value>> {
         let class = self.class_of(receiver)?;
-        let Some(property) = self.heap.properties_of(class).get(&name).copied() else { return Ok(None) };
+        let Some(property) = self.heap.properties_of(class).get(&name).copied() else {
+            return match receiver {
+                Value::Object(object) if self.is_reference(object) => self.reference_property(object, name),
+                _ => Ok(None),
+            };
+        };
         let definer = self.class_definer(property.class);
         self.enter()?;
         let result = self.run_member(property.member, definer, None, receiver, Value::NULL);

@@ -21,6 +21,8 @@ mod modules;
 mod native_calls;
 pub(crate) mod operators;
 mod reads;
+pub(crate) mod references;
+pub(crate) mod referent;
 mod share;
 mod show;
 mod spread;
@@ -99,6 +101,8 @@ pub(crate) struct Vm<'ir> {
     /// Modules that will most likely be asked for.
     pub(crate) ahead: Ahead<'ir>,
     memos: Vec<Memo>,
+    /// What predicates have computed for inherited members, by their place in the object that defines them.
+    predicate_values: FxHashMap<MemberRef, Value>,
     /// The strings that names have been, by symbol.
     names: Vec<Option<StringId>>,
     /// The implementations of external properties, by declaration.
@@ -111,14 +115,23 @@ pub(crate) struct Vm<'ir> {
     pub(crate) readers: &'ir Readers,
     pub(crate) checks: types::Checks<'ir>,
     pub(crate) mirrors: crate::native::reflect::Mirrors,
+    pub(crate) references: references::References,
+    pub(crate) conversions: crate::convert::Conversions,
     limits: Limits,
     deadline: Option<Instant>,
     depth: usize,
     ticks: u32,
+    /// Whether a constraint is being evaluated: then checks leave nothing for later.
+    in_constraint: bool,
     stack_floor: usize,
+    /// From so many bytes on, expressions free what they leave behind.
+    pub(crate) frees_from: usize,
     pub(crate) trace: Box<dyn FnMut(&str) + 'ir>,
     pub(crate) trace_mode: TraceMode,
 }
+
+/// A smaller heap is not worth the time that freeing takes.
+const FREES_FROM: usize = 48 << 20;
 
 /// The most that an evaluation can be allowed.
 const MAX_MEMORY: usize = u32::MAX as usize;
@@ -154,6 +167,7 @@ impl<'ir> Vm<'ir> {
             globs: FxHashMap::default(),
             ahead,
             memos: Vec::new(),
+            predicate_values: FxHashMap::default(),
             names: Vec::new(),
             natives: FxHashMap::default(),
             native_calls: native_calls::NativeCalls::default(),
@@ -163,10 +177,14 @@ impl<'ir> Vm<'ir> {
             readers,
             checks: types::Checks::default(),
             mirrors: crate::native::reflect::Mirrors::default(),
+            references: references::References::default(),
+            conversions: FxHashMap::default(),
+            frees_from: (limits.memory / 8).min(FREES_FROM),
             deadline: limits.time.map(|time| Instant::now() + time),
             limits,
             depth: 0,
             ticks: 0,
+            in_constraint: false,
             stack_floor: top.saturating_sub(stack_size.saturating_sub(STACK_RESERVE)),
             trace,
             trace_mode: TraceMode::default(),
@@ -179,6 +197,9 @@ impl<'ir> Vm<'ir> {
     }
 
     pub(crate) fn remember(&mut self, site: Site, memo: Memo) {
+        if let Memo::Value(_) = memo {
+            self.heap.pin();
+        }
         let index = site.0 as usize;
         if index >= self.memos.len() {
             self.memos.resize((index + 1).next_power_of_two(), Memo::Nothing);
@@ -264,7 +285,10 @@ impl<'ir> Vm<'ir> {
         if name.index() >= self.names.len() {
             self.names.resize(name.index() + 1, None);
         }
-        let make = || self.heap.add_shared_string(self.store.interner.text(name));
+        let make = || {
+            self.heap.pin();
+            self.heap.add_shared_string(self.store.interner.text(name))
+        };
         *self.names[name.index()].get_or_insert_with(make)
     }
 

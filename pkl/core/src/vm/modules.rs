@@ -1,6 +1,6 @@
 //! Modules of one evaluation: loaded once by URI, their classes and aliases made when first used.
 
-use pkl_parser::ast::{ModifierKind, ModuleMember};
+use pkl_parser::ast::{ModifierKind, ModuleMember, PropertyValue};
 use pkl_parser::{Span, Symbol};
 use rustc_hash::FxHashMap;
 use std::rc::Rc;
@@ -130,7 +130,9 @@ impl<'ir> Vm<'ir> {
         });
         self.module_of_ir.insert(ir.id, id);
         self.module_of_uri.insert(Arc::clone(&ir.uri), id);
-        if let Err(error) = self.make_module(id, ir) {
+        let made = self.make_module(id, ir);
+        self.heap.pin();
+        if let Err(error) = made {
             self.module_of_ir.remove(&ir.id);
             self.module_of_uri.remove(&ir.uri);
             return Err(error);
@@ -139,6 +141,13 @@ impl<'ir> Vm<'ir> {
     }
 
     fn make_module(&mut self, id: ModuleId, ir: &'ir ModuleIr) -> Result<()> {
+        if let Some(error) = crate::store::too_new(ir) {
+            return Err(error.leave(|| ir.name.to_string()));
+        }
+        for import in &ir.imports {
+            crate::reader::check_import(&import.uri, import.glob)
+                .map_err(|error| error.locate(ir.id, import.span).leave(|| ir.name.to_string()))?;
+        }
         if let Some(orphan) = ir.orphan {
             return Err(super::eval::unknown_parent().locate(ir.id, orphan).leave(|| ir.name.to_string()));
         }
@@ -333,6 +342,7 @@ impl<'ir> Vm<'ir> {
         let alias = &ir.aliases[position];
         let name = self.text_of(alias.name);
         let display_name = if &*ir.name == "pkl.base" { name } else { format!("{}#{name}", ir.name).into() };
+        self.heap.pin();
         let id = self.heap.add_alias(TypeAlias { name: alias.name, module, ir: alias, display_name });
         self.modules[module.index()].aliases[position] = Some(id);
         id
@@ -389,8 +399,15 @@ fn check_amending(ir: &ModuleIr) -> Result<()> {
                 ("typealias", ir.ast[id].name.span)
             }
             ModuleMember::Method(id) if !local(ir.ast[id].modifiers) => ("method", ir.ast[id].name.span),
-            ModuleMember::Property(id) if !local(ir.ast[id].modifiers) && ir.ast[id].ty.is_some() => {
-                let message = "A non-local object property cannot have a type annotation.";
+            ModuleMember::Property(id) => {
+                let property = &ir.ast[id];
+                let message = match (local(property.modifiers), property.value) {
+                    (false, _) if property.ty.is_some() => {
+                        "A non-local object property cannot have a type annotation."
+                    }
+                    (true, PropertyValue::Bodies(_)) => "A local property definition cannot be amended.",
+                    _ => continue,
+                };
                 return Err(Raised::new(ErrorCode::InvalidDeclaration, message)
                     .locate(ir.id, ir.ast[id].name.span)
                     .leave(|| ir.name.to_string()));

@@ -259,9 +259,7 @@ impl Vm<'_> {
         let hash = self.hash(key)?;
         for (position, candidate) in self.heap.map_candidates(id, hash) {
             if self.same(candidate, key)? {
-                let mut copy = self.heap.copy_map(id);
-                copy.values[position] = value;
-                return Ok(Value::Map(self.heap.add_map_buffer(copy)));
+                return Ok(Value::Map(self.heap.change_map(id, hash, (position, candidate), Some(value))));
             }
         }
         Ok(Value::Map(self.heap.grow_map(id, hash, key, value)))
@@ -272,7 +270,7 @@ impl Vm<'_> {
         let hash = self.hash(key)?;
         for (position, candidate) in self.heap.map_candidates(map, hash) {
             if self.same(candidate, key)? {
-                return Ok(Some(self.heap.map_values(map)[position]));
+                return Ok(Some(self.heap.map_value(map, hash, position)));
             }
         }
         Ok(None)
@@ -324,8 +322,7 @@ impl Vm<'_> {
     }
 
     pub(crate) fn invalid_operands(&mut self, op: &str, left: Value, right: Value) -> Result<Failure> {
-        let (left_class, right_class) = (self.class_of(left)?, self.class_of(right)?);
-        let (left_name, right_name) = (self.class_name(left_class), self.class_name(right_class));
+        let (left_name, right_name) = (self.type_name(left)?, self.type_name(right)?);
         let (left, right) = (self.show_shallow(left)?, self.show_shallow(right)?);
         let message = format!(
             "Operator `{op}` is not defined for operand types `{left_name}` and `{right_name}`.\nLeft operand : {left}\nRight operand: {right}"

@@ -34,6 +34,7 @@ impl<'ir> Vm<'ir> {
         self.ahead.found(&found);
         let member = self.store.module_at();
         let value = self.lazy_mapping(found, member)?;
+        self.heap.pin();
         self.globs.insert(key, value);
         Ok(value)
     }
@@ -77,9 +78,10 @@ impl<'ir> Vm<'ir> {
             return self.read_glob(module, &text);
         }
         let absolute = self.readers.resolve_resource(&module.uri, &text)?;
-        match self.read_absolute(&absolute)? {
+        match absolute.as_deref().map(|uri| self.read_absolute(uri)).transpose()?.flatten() {
             Some(value) => Ok(value),
-            None if kind == ReadKind::Nullable => Ok(Value::NULL),
+            // A `...` that leads nowhere is an error also for `read?`.
+            None if kind == ReadKind::Nullable && absolute.is_some() => Ok(Value::NULL),
             None => {
                 let message = format!("Cannot find resource `{text}`.");
                 Err(Raised::new(ErrorCode::NotFound, message))
@@ -98,6 +100,7 @@ impl<'ir> Vm<'ir> {
             Some(Resource::Found { uri, bytes }) => Some(self.resource(&uri, bytes)?),
         };
         if self.readers.is_memoised(uri) {
+            self.heap.pin();
             self.resources.insert(uri.to_owned(), value.unwrap_or(Value::NULL));
         }
         Ok(value)
@@ -122,6 +125,7 @@ impl<'ir> Vm<'ir> {
         let found = self.readers.glob_resources(&module.uri, pattern, self.deadline())?;
         let member = self.store.resource_at();
         let value = self.lazy_mapping(found, member)?;
+        self.heap.pin();
         self.globs.insert(key, value);
         Ok(value)
     }

@@ -60,6 +60,7 @@ impl Vm<'_> {
                 Cache::Busy => return,
             };
             slot.cache = Cache::Ready(value);
+            self.heap.note_write(id);
             current = if id == first.definer { None } else { parent };
         }
     }

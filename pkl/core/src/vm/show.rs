@@ -43,6 +43,7 @@ impl Vm<'_> {
             Value::False => Ok("false".to_owned()),
             Value::True => Ok("true".to_owned()),
             Value::List(_) | Value::Set(_) => self.write(value, Layout::Lines),
+            Value::Object(object) if self.is_reference(object) => self.display_text(value),
             Value::Object(_) | Value::Pair(_) => self.show(value),
             other => self.write(other, Layout::OneLine),
         }
@@ -137,6 +138,10 @@ impl Writer {
                     keys.into_iter().zip(values).flat_map(|(key, value)| [key, value]).collect();
                 self.call(vm, "Map", &items)?;
             }
+            Value::Object(object) if vm.is_reference(object) => {
+                vm.check_stack()?;
+                self.out.push_str(&vm.reference_text(object, |vm, part| vm.write(part, Layout::OneLine))?);
+            }
             Value::Object(object) => {
                 let class = vm.heap.object(object).class;
                 let name = match vm.heap.class(class).kind {
@@ -206,7 +211,7 @@ impl Writer {
 
     fn assigned(&mut self, vm: &mut Vm<'_>, value: Option<Value>) -> Result<()> {
         match value {
-            Some(Value::Object(object)) => {
+            Some(Value::Object(object)) if !vm.is_reference(object) => {
                 self.out.push(' ');
                 self.body(vm, object)
             }

@@ -34,7 +34,12 @@ impl<'ir> Vm<'ir> {
         let entries = has(|member| matches!(member, Spread::Entry(..)));
         let properties = has(|member| matches!(member, Spread::Property(..)));
         if !allowed(elements, entries, properties) {
-            return Err(self.cannot_spread(building.class, value, properties)?);
+            let refused = [
+                (!allowed(false, false, properties), "properties"),
+                (!allowed(false, entries, false), "entries"),
+            ];
+            let kind = refused.into_iter().find_map(|(is_refused, kind)| is_refused.then_some(kind));
+            return Err(self.cannot_spread(building.class, value, kind.unwrap_or("elements"))?);
         }
         let mut members = members;
         if mutant!(SpreadReversed) {
@@ -70,10 +75,10 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    fn cannot_spread(&mut self, class: ClassId, value: Value, properties: bool) -> Result<Failure> {
-        if properties && let Value::Object(_) = value {
+    fn cannot_spread(&mut self, class: ClassId, value: Value, kind: &str) -> Result<Failure> {
+        if let Value::Object(_) = value {
             let into = self.class_name(class);
-            let message = format!("Cannot spread object containing properties into object of type `{into}`.");
+            let message = format!("Cannot spread object containing {kind} into object of type `{into}`.");
             return Ok(Raised::new(ErrorCode::InvalidMember, message));
         }
         let from = self.class_of(value)?;

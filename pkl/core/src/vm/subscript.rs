@@ -73,6 +73,11 @@ impl Vm<'_> {
                 }
             },
             (ObjectKind::Typed | ObjectKind::Listing, _) => {
+                if self.is_reference(object)
+                    && let Some(item) = self.reference_item(object, key)?
+                {
+                    return Ok(item);
+                }
                 Err(self.invalid_operands("[]", Value::Object(object), key)?)
             }
             _ => match self.item(object, key)? {

@@ -21,6 +21,11 @@ impl<'ir> Vm<'ir> {
         self.check_stack()?;
         Ok(match &code.types[ty as usize] {
             Ty::Unknown | Ty::Variable(_) => Some(Value::Object(self.empty_dynamic()?)),
+
+            Ty::Module(level) if self.is_extensible(code)? => {
+                let class = self.module_class(frame, *level)?;
+                self.default_of_class(class, code, &[], frame)?
+            }
             Ty::Nothing | Ty::Function { .. } | Ty::Module(_) => None,
             Ty::StringLiteral(text) => Some(self.heap.string(std::sync::Arc::clone(text))),
             Ty::Nullable(inner) => {
@@ -41,10 +46,9 @@ impl<'ir> Vm<'ir> {
                 None => None,
             },
             Ty::Constrained { base, .. } => self.default_of_type(code, *base, frame)?,
-            Ty::AliasParameter(_) => match self.alias_argument(frame, code, ty) {
-                Some((code, ty, frame)) => self.default_of_type(code, ty, &frame)?,
-                None => None,
-            },
+            Ty::AliasParameter(position) => {
+                self.with_argument(frame, *position, Self::default_of_type)?.flatten()
+            }
             Ty::Named { args, .. } => match self.resolve_type(code, ty)? {
                 Some(Resolved::Class(class)) => self.default_of_class(class, code, args, frame)?,
                 Some(Resolved::Alias(alias)) if self.heap.alias(alias).name == self.words.mixin => {
@@ -64,14 +68,16 @@ impl<'ir> Vm<'ir> {
         })
     }
 
-    fn alias_argument(
-        &self,
-        frame: &Frame<'ir>,
-        code: &'ir Code,
-        ty: TyIx,
-    ) -> Option<(&'ir Code, TyIx, Frame<'ir>)> {
-        let Ty::AliasParameter(position) = code.types[ty as usize] else { return None };
-        self.argument(frame, position)
+    /// Whether the module of some code is open or abstract: only there does the type `module` have a default.
+    fn is_extensible(&self, code: &Code) -> Result<bool> {
+        let object = self.module_object(self.module_of(code.module))?;
+        let modifiers = self.class(self.heap.object(object).class).modifiers;
+        Ok(modifiers.contains(ModifierKind::Open) || modifiers.contains(ModifierKind::Abstract))
+    }
+
+    /// The class that the type `module` stands for.
+    pub(super) fn module_class(&mut self, frame: &Frame<'ir>, level: u32) -> Result<ClassId> {
+        self.class_of(self.at_level(frame, level).0)
     }
 
     fn default_of_class(
@@ -149,15 +155,17 @@ impl<'ir> Vm<'ir> {
             return known;
         }
         let instance = self.new_instance(class);
+        self.heap.pin();
         self.checks.instances.insert(class, instance);
         instance
     }
 
     /// What `new T { … }` amends.
     pub(crate) fn instance_parent(&mut self, code: &'ir Code, ty: TyIx, frame: &Frame<'ir>) -> Result<Value> {
-        if let Ty::Module(_) = &code.types[ty as usize] {
-            return Err(Raised::new(ErrorCode::InvalidClass, "Cannot instantiate type `module`.")
-                .locate(code.module, code.type_spans[ty as usize]));
+        if let Ty::Module(level) = code.types[ty as usize] {
+            let class = self.module_class(frame, level)?;
+            self.check_instantiable(class)
+                .map_err(|error| error.locate(code.module, code.type_spans[ty as usize]))?;
         }
         if let Ty::Named { args, .. } = &code.types[ty as usize]
             && let Some(Resolved::Class(class)) = self.resolve_type(code, ty)?
@@ -312,6 +320,7 @@ impl<'ir> Vm<'ir> {
             self.run_member(slot.member, slot.definer, slot.env, Value::Object(prototype), Value::NULL);
         self.leave();
         let value = value?;
+        self.heap.pin();
         self.checks.parents.insert((prototype, name), value);
         Ok(value)
     }

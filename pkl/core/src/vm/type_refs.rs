@@ -45,6 +45,7 @@ impl<'ir> Vm<'ir> {
             alias: frame.alias,
         });
         if free {
+            self.heap.pin();
             self.checks.interned.insert(key, id);
         }
         id

@@ -6,6 +6,7 @@ use super::amend::ObjectKind;
 use super::force::Undefined;
 use super::{Frame, Known, Resolved, Vm};
 use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::heap::ClassKind;
 use crate::ir::{Code, Ty, TyIx};
 use crate::mutants::mutant;
 use crate::value::{CheckId, ClassId, EnvId, ModuleId, ObjectId, TypeAliasId, Value};
@@ -31,7 +32,9 @@ pub(crate) struct TypeRef<'ir> {
 struct Applied<'ir> {
     code: &'ir Code,
     args: &'ir [TyIx],
+    /// Where the arguments are written. A check may come when that frame is gone, so its variables are kept.
     frame: Frame<'ir>,
+    locals: Option<EnvId>,
 }
 
 /// The types of this evaluation that are checked lazily, and what is known of checks.
@@ -47,12 +50,27 @@ pub(crate) struct Checks<'ir> {
     pub(super) parents: FxHashMap<(ObjectId, pkl_parser::Symbol), Value>,
     /// Calls of deprecated methods that have been told: module, place and method.
     pub(super) warned: FxHashSet<(crate::ir::IrId, u32, usize)>,
+    /// Aliases that are known not to contain themselves.
+    pub(super) acyclic: FxHashSet<TypeAliasId>,
     /// Modules whose declarations have been verified.
     pub(super) verified: FxHashSet<ModuleId>,
     /// The objects of annotations that compute something, by module and place.
     pub(super) annotations: FxHashMap<(ModuleId, u32), Value>,
     /// Bodies whose properties objects of a class can have.
     pub(super) bodies: FxHashSet<(ClassId, usize)>,
+}
+
+impl Checks<'_> {
+    /// How many types are kept.
+    pub(super) fn mark(&self) -> (usize, usize) {
+        (self.refs.len(), self.applied.len())
+    }
+
+    /// Forgets the types that were kept since, for values that are freed.
+    pub(super) fn release(&mut self, (refs, applied): (usize, usize)) {
+        self.refs.truncate(refs);
+        self.applied.truncate(applied);
+    }
 }
 
 /// How thorough a check is.
@@ -76,7 +94,7 @@ impl<'ir> Vm<'ir> {
         ty: TyIx,
         frame: &Frame<'ir>,
     ) -> Result<Value> {
-        self.check_in(value, code, ty, frame, Mode::Lazy { fresh: false })
+        self.check_value(value, code, ty, frame, false)
     }
 
     pub(crate) fn check_value(
@@ -87,7 +105,8 @@ impl<'ir> Vm<'ir> {
         frame: &Frame<'ir>,
         fresh: bool,
     ) -> Result<Value> {
-        self.check_in(value, code, ty, frame, Mode::Lazy { fresh })
+        let mode = if self.in_constraint { Mode::Eager } else { Mode::Lazy { fresh } };
+        self.check_in(value, code, ty, frame, mode)
     }
 
     /// `value is type`
@@ -146,7 +165,10 @@ impl<'ir> Vm<'ir> {
                 self.stack[frame.base + *slot as usize] = value;
                 for &constraint in constraints {
                     self.stack[frame.base + *slot as usize] = value;
-                    self.check_constraint(value, code, constraint, frame)?;
+                    let outer = std::mem::replace(&mut self.in_constraint, true);
+                    let checked = self.check_constraint(value, code, constraint, frame);
+                    self.in_constraint = outer;
+                    checked?;
                 }
                 Ok(value)
             }
@@ -177,10 +199,10 @@ impl<'ir> Vm<'ir> {
                 );
                 Err(Raised::new(ErrorCode::TypeMismatch, message))
             }
-            Ty::AliasParameter(position) => match self.argument(frame, *position) {
-                Some((code, ty, frame)) => self.check_in(value, code, ty, &frame, mode),
-                None => Ok(value),
-            },
+            Ty::AliasParameter(position) => {
+                let check = |vm: &mut Self, code, ty, frame: &_| vm.check_in(value, code, ty, frame, mode);
+                Ok(self.with_argument(frame, *position, check)?.unwrap_or(value))
+            }
             Ty::Function { params, .. } => {
                 let class = self.known(Known::function(params.len()))?;
                 self.check_class(value, class)?;
@@ -189,14 +211,22 @@ impl<'ir> Vm<'ir> {
         }
     }
 
-    pub(super) fn argument(
-        &self,
+    /// Runs `work` with the type that a parameter of the enclosing alias stands for, if it stands for one.
+    pub(super) fn with_argument<T>(
+        &mut self,
         frame: &Frame<'ir>,
         position: u32,
-    ) -> Option<(&'ir Code, TyIx, Frame<'ir>)> {
-        let applied = &self.checks.applied[frame.alias?.0 as usize];
-        let ty = *applied.args.get(position as usize)?;
-        Some((applied.code, ty, applied.frame))
+        work: impl FnOnce(&mut Self, &'ir Code, TyIx, &Frame<'ir>) -> Result<T>,
+    ) -> Result<Option<T>> {
+        let Some(applied) = frame.alias.map(|id| self.checks.applied[id.0 as usize]) else { return Ok(None) };
+        let Some(&ty) = applied.args.get(position as usize) else { return Ok(None) };
+        let base = self.stack.len();
+        if let Some(locals) = applied.locals {
+            self.stack.extend_from_slice(self.heap.env_values(locals));
+        }
+        let result = work(self, applied.code, ty, &Frame { base, ..applied.frame });
+        self.stack.truncate(base);
+        result.map(Some)
     }
 
     pub(crate) fn check_class(&mut self, value: Value, class: ClassId) -> Result<()> {
@@ -283,7 +313,9 @@ impl<'ir> Vm<'ir> {
         } else {
             let id = AppliedId(u32::try_from(self.checks.applied.len()).expect("memory is limited"));
             self.heap.charge(size_of::<Applied<'_>>());
-            self.checks.applied.push(Applied { code, args, frame: *frame });
+            let variables = &self.stack[frame.base..frame.base + code.frame_size as usize];
+            let locals = (!variables.is_empty()).then(|| self.heap.add_env(None, variables));
+            self.checks.applied.push(Applied { code, args, frame: *frame, locals });
             Some(id)
         };
         let base = self.push_frame(target.frame_size);
@@ -313,9 +345,11 @@ impl<'ir> Vm<'ir> {
                     return Ok(value);
                 }
                 let items = self.collection_items(value).unwrap_or_default();
+                // What has a hash is evaluated whole anyway.
+                let mode = if matches!(value, Value::Set(_)) { Mode::Eager } else { mode };
                 match self.check_all(&items, code, args[0], frame, mode)? {
                     None => Ok(value),
-                    Some(checked) if matches!(value, Value::Set(_)) => self.make_set(&checked),
+
                     Some(checked) => Ok(Value::List(self.heap.add_list(checked))),
                 }
             }
@@ -326,7 +360,7 @@ impl<'ir> Vm<'ir> {
                     return Ok(value);
                 }
                 let (keys, values) = (self.heap.map_keys(id).to_vec(), self.heap.map_values(id).to_vec());
-                let checked_keys = self.check_all(&keys, code, args[0], frame, mode)?;
+                let checked_keys = self.check_all(&keys, code, args[0], frame, Mode::Eager)?;
                 let checked_values = self.check_all(&values, code, value_type, frame, mode)?;
                 if checked_keys.is_none() && checked_values.is_none() {
                     return Ok(value);
@@ -346,6 +380,10 @@ impl<'ir> Vm<'ir> {
                 }
                 Ok(Value::Pair(self.heap.add_pair((new_first, new_second))))
             }
+            Value::Object(object) if self.is_reference(object) => {
+                self.check_reference(object, code, args, frame)?;
+                Ok(value)
+            }
             Value::Object(object) => {
                 let kind = self.object_kind(self.heap.object(object).class)?;
                 match kind {
@@ -357,7 +395,7 @@ impl<'ir> Vm<'ir> {
                                 .object(object)
                                 .items
                                 .map(|items| self.heap.items(items).keys.clone());
-                            self.check_all(&keys.unwrap_or_default(), code, args[0], frame, mode)?;
+                            self.check_all(&keys.unwrap_or_default(), code, args[0], frame, Mode::Eager)?;
                         }
                         match args.get(1) {
                             Some(&ty) => self.check_object(object, code, ty, frame, mode),
@@ -447,8 +485,19 @@ impl<'ir> Vm<'ir> {
     /// A value of a class was expected.
     #[cold]
     pub(crate) fn mismatch(&mut self, expected: ClassId, value: Value) -> Result<Failure> {
-        let name = self.class_name(expected);
-        self.mismatch_text(&name, value)
+        let (name, actual) = (self.class_name(expected), self.class_of(value)?);
+        if name != self.class_name(actual) {
+            return self.mismatch_text(&name, value);
+        }
+        let place = |class: ClassId| {
+            let record = self.heap.class(class);
+            let word = if record.kind == ClassKind::Module { "by" } else { "in" };
+            format!("`{name}` defined {word} module `{}`", self.module(record.module).ir.uri)
+        };
+        let (expected, actual) = (place(expected), place(actual));
+        let message =
+            format!("Module version conflict: Expected value of type {expected}, but got type {actual}.");
+        Ok(Raised::new(ErrorCode::TypeMismatch, message))
     }
 
     pub(crate) fn mismatch_text(&mut self, expected: &str, value: Value) -> Result<Failure> {
@@ -456,8 +505,7 @@ impl<'ir> Vm<'ir> {
             let message = format!("Expected value of type `{expected}`, but got `null`.");
             return Ok(Raised::new(ErrorCode::TypeMismatch, message));
         }
-        let class = self.class_of(value)?;
-        let (name, shown) = (self.class_name(class), self.show_shallow(value)?);
+        let (name, shown) = (self.type_name(value)?, self.show_shallow(value)?);
         let message = format!("Expected value of type `{expected}`, but got type `{name}`.\nValue: {shown}");
         Ok(Raised::new(ErrorCode::TypeMismatch, message))
     }

@@ -3,10 +3,10 @@
 use pkl_parser::ast;
 use std::sync::Arc;
 
-use super::{Known, Resolved, Vm};
-use crate::error::{ErrorCode, Raised, Result};
-use crate::ir::{Code, Scope, Ty, TyIx};
-use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId, Value};
+use super::{Resolved, Vm};
+use crate::error::{ErrorCode, Failure, Raised, Result};
+use crate::ir::{AliasIr, Code, Scope, Ty, TyIx};
+use crate::value::{ClassId, ModuleId, ObjectId, TypeAliasId};
 
 impl<'ir> Vm<'ir> {
     /// Verifies the module that an object stands for, and those it builds on.
@@ -27,9 +27,7 @@ impl<'ir> Vm<'ir> {
     fn verify_declarations(&mut self, module: ModuleId, object: ObjectId) -> Result<()> {
         let ir = self.module(module).ir;
         if let Some(decl) = ir.ast.root().decl {
-            for annotation in self.annotation_objects(module, &ir.scope, decl.annotations)? {
-                self.verify_version(ir, annotation)?;
-            }
+            self.verify_annotations(module, &ir.scope, decl.annotations)?;
         }
         for position in 0..ir.aliases.len() {
             let alias = self.alias_at(module, position);
@@ -53,27 +51,37 @@ impl<'ir> Vm<'ir> {
         Ok(())
     }
 
-    /// Whether the language is new enough for a module, if the annotation says what it needs.
-    fn verify_version(&mut self, ir: &'ir crate::ir::ModuleIr, annotation: Value) -> Result<()> {
-        let class = self.class_of(annotation)?;
-        let info = self.known(Known::ModuleInfo)?;
-        if !self.is_subclass(class, info) {
+    /// Fails if an alias contains itself, by way of the aliases of its module. No other module is loaded for this.
+    pub(super) fn check_acyclic(&mut self, alias: TypeAliasId, way: &mut Vec<TypeAliasId>) -> Result<()> {
+        if self.checks.acyclic.contains(&alias) {
             return Ok(());
         }
-        let name = self.store.symbol("minPklVersion");
-        let Value::String(wanted) = self.read_property(annotation, name)? else { return Ok(()) };
-        let wanted = self.heap.shared_text(wanted);
-        let parts =
-            |version: &str| version.split('.').map(|part| part.parse().unwrap_or(0)).collect::<Vec<u32>>();
-        if parts(&wanted) <= parts(crate::LANGUAGE_VERSION) {
-            return Ok(());
+        self.check_stack()?;
+        let (ir, module) = (self.heap.alias(alias).ir, self.heap.alias(alias).module);
+        let code = self.store.alias_type(ir);
+        let mut pending = Vec::from_iter(code.ty);
+        way.push(alias);
+        while let Some(ty) = pending.pop() {
+            match &code.types[ty as usize] {
+                Ty::Named { path, args, .. } => {
+                    pending.extend(args);
+                    let mut aliases = self.module(module).ir.aliases.iter();
+                    let Some(position) = aliases.position(|other| **path == [other.name]) else { continue };
+                    let next = self.alias_at(module, position);
+                    if way.contains(&next) {
+                        return Err(cyclic(ir));
+                    }
+                    self.check_acyclic(next, way)?;
+                }
+                Ty::Nullable(inner) | Ty::Constrained { base: inner, .. } => pending.push(*inner),
+                Ty::Union { members, .. } => pending.extend(members),
+                Ty::Function { params, result } => pending.extend(params.iter().chain([result])),
+                _ => {}
+            }
         }
-        let message = format!(
-            "Module `{}` requires Pkl version {wanted} or higher, but your Pkl version is {}.",
-            ir.name,
-            crate::LANGUAGE_VERSION
-        );
-        Err(Raised::new(ErrorCode::InvalidDeclaration, message))
+        way.pop();
+        self.checks.acyclic.insert(alias);
+        Ok(())
     }
 
     fn verify_class(&mut self, module: ModuleId, class: ClassId) -> Result<()> {
@@ -104,7 +112,10 @@ impl<'ir> Vm<'ir> {
 
     fn verify_types(&mut self, code: &'ir Code) -> Result<()> {
         match code.ty {
-            Some(ty) => self.verify_type(code, ty),
+            Some(ty) => {
+                self.verify_type(code, ty)?;
+                self.verify_referents(code, ty)
+            }
             None => Ok(()),
         }
     }
@@ -143,6 +154,7 @@ impl<'ir> Vm<'ir> {
     }
 
     fn verify_alias(&mut self, alias: TypeAliasId) -> Result<()> {
+        self.check_acyclic(alias, &mut Vec::new())?;
         let code = self.store.alias_type(self.heap.alias(alias).ir);
         self.verify_types(code)?;
         let mut seen = vec![alias];
@@ -152,11 +164,7 @@ impl<'ir> Vm<'ir> {
             let ty = code.ty.expect("the code of a type has a type");
             match self.resolve_type(code, ty)? {
                 Some(Resolved::Alias(next)) if seen.contains(&next) => {
-                    let ir = self.heap.alias(current).ir;
-                    let message = "Type alias definitions must not be cyclic.";
-                    return Err(
-                        Raised::new(ErrorCode::InvalidDeclaration, message).locate(ir.module, ir.span)
-                    );
+                    return Err(cyclic(self.heap.alias(current).ir));
                 }
                 Some(Resolved::Alias(next)) => seen.push(next),
                 _ => return Ok(()),
@@ -175,4 +183,9 @@ impl<'ir> Vm<'ir> {
         }
         self.annotation_objects(module, scope, annotations).map(|_| ())
     }
+}
+
+fn cyclic(alias: &AliasIr) -> Failure {
+    Raised::new(ErrorCode::InvalidDeclaration, "Type alias definitions must not be cyclic.")
+        .locate(alias.module, alias.span)
 }

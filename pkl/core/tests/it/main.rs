@@ -1,10 +1,12 @@
 //! The integration tests of this crate, linked as one program.
 
 mod ahead;
+mod command;
 mod corpus;
 mod depth;
 mod engine;
 mod hostile;
+mod memory;
 mod session;
 mod stdlib_coverage;
 mod stdlib_inventory;

@@ -1,6 +1,7 @@
 //! The standard library's declarations, as reflection shows them, are those of the official evaluator.
 //!
-//! `inventory/inventory.txt` is what the official evaluator prints for `inventory/dump.pkl`.
+//! `inventory/inventory.txt` is what the official evaluator prints for `inventory/dump.pkl`. `inventory/newer.txt` is
+//! what later versions of Pkl have changed in those modules.
 
 use pkl_core::reader::FileReader;
 use pkl_core::{Evaluator, ModuleSource};
@@ -13,8 +14,18 @@ fn declarations_are_those_of_the_inventory() {
     let evaluator = Evaluator::builder().files(FileReader::new()).build();
     let ours = evaluator.output_text(&module).unwrap_or_else(|error| panic!("{error}"));
     let expected = std::fs::read_to_string(directory.join("inventory.txt")).expect("the inventory is text");
-    let differing = diff(&expected, &ours);
-    assert!(differing.is_empty(), "official (-) and ours (+):\n{}", differing.join("\n"));
+    let differing = diff(&declarations(&expected), &declarations(&ours)).join("\n");
+    let newer = std::fs::read_to_string(directory.join("newer.txt")).expect("the changes are text");
+    let unlisted = diff(&newer, &differing);
+    assert!(unlisted.is_empty(), "listed (-) and found (+) changes:\n{}", unlisted.join("\n"));
+}
+
+/// Each declaration on one line with its annotations, and with the version of the library left out.
+fn declarations(inventory: &str) -> String {
+    let ended = |line: &str| format!("{line}{}", if line.trim_start().starts_with('@') { "" } else { "\n" });
+    let text: String = inventory.lines().map(ended).collect();
+    text.replace("minPklVersion = \"0.30.2\"", "")
+        .replace(&format!("minPklVersion = \"{}\"", pkl_core::LANGUAGE_VERSION), "")
 }
 
 /// The lines that differ, in order.

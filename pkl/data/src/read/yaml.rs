@@ -62,7 +62,14 @@ type Result<T, E = YamlError> = std::result::Result<T, E>;
 /// # Errors
 /// If the text isn't YAML, holds several documents, or exceeds a limit.
 pub fn parse(text: &str, options: &Options) -> Result<Tree> {
-    let mut documents = parse_all(text, options)?;
+    only(parse_all(text, options)?)
+}
+
+/// The only one of some documents; `null` if there is none.
+///
+/// # Errors
+/// If there are several.
+pub fn only(mut documents: Vec<Tree>) -> Result<Tree> {
     match documents.len() {
         0 => Ok(Tree::Null),
         1 => Ok(documents.remove(0)),
@@ -75,6 +82,18 @@ pub fn parse(text: &str, options: &Options) -> Result<Tree> {
 /// # Errors
 /// If the text isn't YAML or exceeds a limit.
 pub fn parse_all(text: &str, options: &Options) -> Result<Vec<Tree>> {
+    parse_with_aliases(text, options).map(|(documents, _)| documents)
+}
+
+/// For each alias of a collection its number and that of the collection. Nodes are numbered as they begin in the
+/// text, keys too; an alias is one node, and the values of a set are none.
+pub type Aliases = Vec<(usize, usize)>;
+
+/// Reads all documents, and tells which of their nodes repeat others.
+///
+/// # Errors
+/// If the text isn't YAML or exceeds a limit.
+pub fn parse_with_aliases(text: &str, options: &Options) -> Result<(Vec<Tree>, Aliases)> {
     check_printable(text)?;
     let mut composer = Composer {
         text,
@@ -83,11 +102,14 @@ pub fn parse_all(text: &str, options: &Options) -> Result<Vec<Tree>> {
         values: 0,
         anchors: HashMap::new(),
         collection_aliases: 0,
+        nodes: 0,
+        anchored: HashMap::new(),
+        aliases: Vec::new(),
     };
     let mut documents = Vec::new();
     loop {
         match composer.next()? {
-            (Event::StreamEnd, _) => return Ok(documents),
+            (Event::StreamEnd, _) => return Ok((documents, composer.aliases)),
             (Event::DocumentStart(_), _) => {
                 composer.anchors.clear();
                 composer.collection_aliases = 0;
@@ -116,6 +138,11 @@ struct Composer<'t> {
     /// Values by anchor, with how many values each holds.
     anchors: HashMap<usize, (Tree, usize)>,
     collection_aliases: usize,
+    /// How many nodes have begun.
+    nodes: usize,
+    /// The numbers of collections, by anchor.
+    anchored: HashMap<usize, usize>,
+    aliases: Aliases,
 }
 
 type Item<'t> = (Event<'t>, Span);
@@ -147,6 +174,7 @@ impl<'t> Composer<'t> {
             if wants_key && is_omitted(&event) && self.is_bare_colon(span.start) {
                 return Err(error("expected <block end>, but found ':'", Some(span.start)));
             }
+            self.number(&event, &open);
             let done = match event {
                 Event::SequenceEnd | Event::MappingEnd => match open.pop() {
                     Some(collection) => self.closed(collection),
@@ -169,6 +197,31 @@ impl<'t> Composer<'t> {
         }
     }
 
+    /// Numbers the node that an event begins, if it begins one that is kept.
+    fn number(&mut self, event: &Event<'t>, open: &[Open]) {
+        let is_dropped =
+            |open: &Open| matches!(&open.contents, Contents::Mapping(set) if set.is_set && set.key.is_some());
+        match event {
+            Event::SequenceEnd | Event::MappingEnd => return,
+            _ if open.iter().any(is_dropped) => return,
+            Event::Alias(anchor) => {
+                self.aliases.extend(self.anchored.get(anchor).map(|first| (self.nodes, *first)));
+            }
+            Event::SequenceStart(anchor @ 1.., _) | Event::MappingStart(anchor @ 1.., _) => {
+                self.anchored.insert(*anchor, self.nodes);
+            }
+            _ => {}
+        }
+        self.nodes += 1;
+    }
+
+    /// Whether a block scalar ends the text in the middle of a line. The parser gives it a line break all the same.
+    fn is_cut_off(&self, style: ScalarStyle, span: Span) -> bool {
+        matches!(style, ScalarStyle::Literal | ScalarStyle::Folded)
+            && self.text.rsplit(['\n', '\r']).next().is_some_and(|line| !line.trim().is_empty())
+            && self.text.chars().nth(span.end.index()).is_none()
+    }
+
     /// Whether a colon stands at a place without a `?` before it: a key that is left out.
     fn is_bare_colon(&self, place: Marker) -> bool {
         let before: String = self.text.chars().take(place.index()).collect();
@@ -185,7 +238,8 @@ impl<'t> Composer<'t> {
         Ok(match event {
             Event::Alias(id) => Begun::Value(self.alias(id, span)?),
             Event::Scalar(text, style, anchor, tag) => {
-                let value = scalar(&text, style, tag.as_deref(), self.options.mode)
+                let text = text.strip_suffix('\n').filter(|_| self.is_cut_off(style, span)).unwrap_or(&text);
+                let value = scalar(text, style, tag.as_deref(), self.options.mode)
                     .map_err(|description| error(description, Some(span.start)))?;
                 self.keep(anchor, &value, before);
                 Begun::Value(value)
@@ -377,7 +431,8 @@ fn scalar(text: &str, style: ScalarStyle, tag: Option<&Tag>, mode: Mode) -> Resu
     }
     let unreadable = |what: &str| Err(format!("cannot read `{text}` as {what}"));
     match core_name(tag) {
-        Some("str") => string(),
+        // Pkl has no type for points in time.
+        Some("str" | "timestamp") => string(),
         Some("null") => Ok(Tree::Null),
         Some("bool") => match resolve::plain(text, mode) {
             Ok(value @ Tree::Bool(_)) => Ok(value),

@@ -20,6 +20,8 @@ pub struct FieldType {
     pub is_union: bool,
     /// Whether its elements are.
     pub has_union_elements: bool,
+    /// The name of the union's member for each class that is only a subclass of one.
+    pub wrappers: Vec<(Arc<str>, Arc<str>)>,
     /// Whether it is or contains a mapping whose type of keys the format doesn't have.
     pub has_refused_keys: bool,
     /// The class that its value must have, not a subclass; scalars may have any.
@@ -149,13 +151,13 @@ impl<'a> Writer<'a> {
             // Not the field is repeated then, but that of the type in it.
             single if field_type.is_union => {
                 self.start_line(name);
-                self.wrapped(single, true)?;
+                self.wrapped(single, Some(field_type))?;
             }
             Tree::List(items) | Tree::Set(items) | Tree::Listing(items) => {
                 for (index, item) in items.iter().enumerate() {
                     self.walk.enter(Step::Element(index), self.out.len())?;
                     self.start_line(name);
-                    self.wrapped(item, field_type.has_union_elements)?;
+                    self.wrapped(item, field_type.has_union_elements.then_some(field_type))?;
                     self.walk.leave();
                 }
             }
@@ -169,29 +171,33 @@ impl<'a> Writer<'a> {
             }
             single => {
                 self.start_line(name);
-                self.wrapped(single, false)?;
+                self.wrapped(single, None)?;
             }
         }
         Ok(())
     }
 
     fn entry(&mut self, key: &'a Tree, value: &'a Tree) -> Result<(), RenderError> {
-        if !matches!(key, Tree::String(_) | Tree::Int(_) | Tree::Bool(_)) {
+        if !matches!(key, Tree::String(_) | Tree::Int(_) | Tree::Bool(_)) && key.render_directive().is_none()
+        {
             let message = format!("{REFUSED_KEY}.\nKey: {}", excerpt(key));
             return Err(self.walk.error(RenderErrorCode::UnsupportedKey, message));
         }
         self.start_line("key");
         self.scalar(key)?;
         self.start_line("value");
-        self.wrapped(value, false)
+        self.wrapped(value, None)
     }
 
     /// A value after its name; that of a union in a message whose field says which type it has.
-    fn wrapped(&mut self, value: &'a Tree, is_union: bool) -> Result<(), RenderError> {
-        if is_union {
-            let class = match value {
-                Tree::Typed(typed) => Arc::clone(&typed.class.name),
-                other => other.class_name().into(),
+    fn wrapped(&mut self, value: &'a Tree, union: Option<&FieldType>) -> Result<(), RenderError> {
+        if let Some(union) = union {
+            let actual = value.class_name();
+            let above = union.wrappers.iter().find(|(class, _)| **class == *actual);
+            let class = match (above, value) {
+                (Some((_, name)), _) => Arc::clone(name),
+                (None, Tree::Typed(typed)) => Arc::clone(&typed.class.name),
+                (None, _) => actual.into(),
             };
             return self.message(|writer| writer.field(&format!("it_{class}"), value, &FieldType::default()));
         }

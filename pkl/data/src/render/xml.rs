@@ -192,6 +192,17 @@ impl<'a> Writer<'a> {
         self.content(value)
     }
 
+    /// The content of a value without an element around it.
+    fn inline(&mut self, value: &'a Tree) -> Result<(), RenderError> {
+        let what = match value {
+            Tree::Typed(typed) if typed.class.is("pkl.xml", "Inline") => "Inline",
+            _ if element(value).is_some() => "Element",
+            _ => return self.content(value),
+        };
+        let message = format!("`xml.{what}` is not supported here.\nValue: {}", excerpt(value));
+        Err(self.walk.error(RenderErrorCode::UnsupportedValue, message))
+    }
+
     /// What stands inside of the element that holds a value.
     fn content(&mut self, value: &'a Tree) -> Result<(), RenderError> {
         match shape::of(&self.walk, value)? {
@@ -233,7 +244,7 @@ impl<'a> Writer<'a> {
         let name = match value {
             Tree::Null => return Ok(()),
             Tree::Typed(typed) => match special(typed) {
-                Some(Special::Inline(inner)) => return self.content(inner),
+                Some(Special::Inline(inner)) => return self.inline(inner),
                 Some(special) => return self.special(&special),
                 None if value.render_directive().is_some() => return self.content(value),
                 None => typed.class.simple_name().to_owned(),
@@ -290,9 +301,12 @@ impl<'a> Writer<'a> {
             _ => None,
         };
         if let Some(Special::Inline(inner)) = special {
-            return self.content(inner);
+            return self.inline(inner);
         }
-        self.element(Element { name, attributes: Ok(&[]), is_block: true }, |writer| match special {
+        if !matches!(key.text(), Some(KeyText::Directive(_))) {
+            self.check_name("element", name)?;
+        }
+        self.named_anyhow(Element { name, attributes: Ok(&[]), is_block: true }, |writer| match special {
             Some(special) => writer.special(&special),
             None => writer.content(value),
         })
@@ -310,7 +324,7 @@ impl<'a> Writer<'a> {
             Special::CData(text) => {
                 let _ = write!(self.out, "<![CDATA[{}]]>", text.replace("]]>", "]]]]><![CDATA[>"));
             }
-            Special::Inline(inner) => self.content(inner)?,
+            Special::Inline(inner) => self.inline(inner)?,
         }
         Ok(())
     }
@@ -321,6 +335,15 @@ impl<'a> Writer<'a> {
         content: impl FnOnce(&mut Self) -> Result<(), RenderError>,
     ) -> Result<(), RenderError> {
         self.check_name("element", element.name)?;
+        self.named_anyhow(element, content)
+    }
+
+    /// An element whose name is written as it is.
+    fn named_anyhow(
+        &mut self,
+        element: Element<'_>,
+        content: impl FnOnce(&mut Self) -> Result<(), RenderError>,
+    ) -> Result<(), RenderError> {
         if element.is_block {
             self.start_line();
         }

@@ -108,7 +108,7 @@ impl Lexer<'_> {
                 self.position += 1;
                 self.unicode_escape(start, pounds)
             }
-            Some(_) => self.invalid_escape(start, pounds),
+            Some(_) => self.continuation(start).unwrap_or_else(|| self.invalid_escape(start, pounds)),
             None => {
                 let end = self.position;
                 self.report(DiagnosticCode::UnexpectedEnd, end, "Unexpected end of file.");
@@ -118,11 +118,29 @@ impl Lexer<'_> {
         }
     }
 
+    /// An escape at the end of a line, if it is one. The line end stays a piece of its own.
+    fn continuation(&mut self, start: usize) -> Option<TokenKind> {
+        let blanks =
+            self.bytes[self.position..].iter().take_while(|byte| matches!(byte, b' ' | b'\t')).count();
+        self.peek_at(blanks).filter(|byte| matches!(byte, b'\n' | b'\r'))?;
+        self.position += blanks;
+        let why = match self.strings.last() {
+            Some(string) if !string.multiline => "Only a multi-line string can go on in the next line.",
+            _ if blanks > 0 => "Remove the white space between the backslash and the end of the line.",
+            _ => return Some(TokenKind::StringEscape),
+        };
+        self.report(
+            DiagnosticCode::InvalidEscape,
+            start,
+            &format!("Invalid line continuation escape sequence.\n\n{why}"),
+        );
+        Some(TokenKind::StringEscape)
+    }
+
     fn invalid_escape(&mut self, start: usize, pounds: usize) -> TokenKind {
         let found = self.peek_char();
-        let at_line_end = matches!(found, Some('\n' | '\r'));
-        self.position += found.filter(|_| !at_line_end).map_or(0, char::len_utf8);
-        let shown = if at_line_end { " ".to_owned() } else { found.map(String::from).unwrap_or_default() };
+        self.position += found.map_or(0, char::len_utf8);
+        let shown = found.map(String::from).unwrap_or_default();
         let escape = |name: &str| format!("\\{}{name}", "#".repeat(pounds.min(64)));
         let valid = ["n", "r", "t", "\"", "\\"].map(|name| format!("  {}", escape(name))).concat();
         let message = format!(

@@ -3,6 +3,9 @@
 use crate::Span;
 use crate::lexer::code_point;
 
+/// What half of a surrogate pair becomes: what the official evaluator writes for it.
+const LONE_SURROGATE: char = '?';
+
 /// Text being put together, with the place of what it comes from.
 #[derive(Debug, Default)]
 pub(super) struct Decoded {
@@ -54,7 +57,7 @@ impl Decoded {
                 self.add(span);
                 match value {
                     0xD800..=0xDBFF => self.high_surrogate = Some(value),
-                    _ => self.text.push(char::from_u32(value).unwrap_or(char::REPLACEMENT_CHARACTER)),
+                    _ => self.text.push(char::from_u32(value).unwrap_or(LONE_SURROGATE)),
                 }
             }
         }
@@ -76,7 +79,7 @@ impl Decoded {
     /// Gives up waiting for the second half of a surrogate pair.
     fn settle(&mut self) {
         if self.high_surrogate.take().is_some() {
-            self.text.push(char::REPLACEMENT_CHARACTER);
+            self.text.push(LONE_SURROGATE);
         }
     }
 }

@@ -114,9 +114,13 @@ impl Parser<'_> {
         }
         let mut parts = Vec::new();
         let mut decoded = Decoded::default();
+        let mut is_continued = false;
         for &Piece { span, kind } in pieces {
             let written = span.text(self.source);
+            let after_continuation = std::mem::take(&mut is_continued);
             match kind {
+                PieceKind::Escape if written[1..].bytes().all(|byte| byte == b'#') => is_continued = true,
+                PieceKind::Newline if after_continuation => {}
                 PieceKind::Text => decoded.push_text(span, written),
                 PieceKind::Newline => decoded.push_newline(span),
                 PieceKind::Escape => decoded.push_escape(span, written),

@@ -11,6 +11,7 @@ use crate::vm::Vm;
 pub(in super::super) static PROPERTIES: Table = shared! {
     "length" => length,
     "isEmpty" => is_empty,
+    "isNotEmpty" => is_not_empty,
     "first" => first,
     "firstOrNull" => first_or_null,
     "rest" => rest,
@@ -34,12 +35,23 @@ pub(in super::super) static METHODS: Table = shared! {
     "join" => join,
 };
 
+fn len(vm: &Vm<'_>, this: Value) -> usize {
+    match this {
+        Value::Set(id) => vm.heap.set_len(id),
+        _ => items(vm, this).len(),
+    }
+}
+
 fn length(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(args::count(items(vm, this).len()))
+    Ok(args::count(len(vm, this)))
 }
 
 fn is_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
-    Ok(Value::boolean(items(vm, this).is_empty()))
+    Ok(Value::boolean(len(vm, this) == 0))
+}
+
+fn is_not_empty(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
+    Ok(Value::boolean(len(vm, this) != 0))
 }
 
 fn first(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {

@@ -90,7 +90,13 @@ fn flatten(vm: &mut Vm<'_>, this: Value, _: &[Value]) -> Result<Value> {
     let mut joined = Vec::new();
     for item in items(vm, this).to_vec() {
         vm.tick()?;
-        let Some(inner) = vm.collection_items(item) else {
+        let inner = match item {
+            Value::Object(object) if vm.is_known(vm.heap.object(object).class, Known::Listing) => {
+                Some(vm.elements(object)?)
+            }
+            _ => vm.collection_items(item),
+        };
+        let Some(inner) = inner else {
             let shown = vm.show_shallow(item)?;
             let message =
                 format!("Cannot flatten a collection containing a non-collection element.\nElement: {shown}");

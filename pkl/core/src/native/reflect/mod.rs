@@ -117,6 +117,7 @@ fn mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     let blank = blank(vm, shown)?;
     let object = vm.twin(blank);
     vm.mirrors.objects.insert(shown, object);
+    vm.heap.pin();
     vm.mirrors.note(object, shown);
     Ok(Value::Object(object))
 }
@@ -126,6 +127,7 @@ fn hollow_mirror(vm: &mut Vm<'_>, shown: Mirror) -> Result<Value> {
     let blank = blank(vm, shown)?;
     let hollow = Object { shape: Vm::EMPTY_SHAPE, role: Role::Hollow { reads: 0 }, ..*vm.heap.object(blank) };
     let object = vm.heap.add_object(hollow);
+    vm.heap.pin();
     vm.mirrors.note(object, shown);
     Ok(Value::Object(object))
 }
@@ -192,6 +194,7 @@ fn make_blank(vm: &mut Vm<'_>, shown: Mirror) -> Result<ObjectId> {
     for (key, member, definer) in fields {
         vm.put_property(object, key, amend::slot(member, definer, None));
     }
+    vm.heap.pin();
     vm.mirrors.blanks.insert(discriminant(&shown), object);
     Ok(object)
 }

@@ -90,7 +90,9 @@ impl Host<'_> {
         }
         let default = || DEFAULT_RESOURCES.map(str::to_owned).to_vec();
         let resources = said(&options.allowed_resources, settings.allowed_resources).unwrap_or_else(default);
+        // Freeing changes no result, so every case tests it too.
         let mut builder = Evaluator::builder()
+            .free_always()
             .files(files)
             .environment(environment)
             .properties(properties)

@@ -149,7 +149,7 @@ fn float(text: &str, mode: Mode) -> Option<f64> {
         if points == 0 {
             return None;
         }
-    } else if digits == 0 {
+    } else if digits == 0 && !mantissa.starts_with("._") {
         return None;
     }
     if let Some(exponent) = exponent {

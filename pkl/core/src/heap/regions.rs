@@ -1,0 +1,136 @@
+//! Freeing all that was made since some moment. That is safe if nothing older refers to it, and older values can
+//! come to do so only by being written to: so each write to an object is noted, and so is each value that the
+//! machine keeps in a table of its own.
+
+use super::{Heap, collections, maps, strings};
+use crate::value::{ObjectId, Value};
+
+/// The state of a heap when a region began.
+pub(crate) struct Region {
+    /// What the enclosing region had noted.
+    written: usize,
+    bytes: usize,
+    strings: strings::Mark,
+    lists: collections::Mark,
+    maps: maps::Mark,
+    byte_strings: usize,
+    durations: usize,
+    data_sizes: usize,
+    pairs: usize,
+    int_seqs: usize,
+    nulls: usize,
+    objects: usize,
+    slots: usize,
+    items: usize,
+    envs: usize,
+    functions: usize,
+}
+
+/// A string is copied out of a region if so many times its length is freed, which keeps appending linear.
+const WORTH_COPYING: usize = 4;
+
+impl Region {
+    fn holds(&self, value: Value) -> bool {
+        match value {
+            Value::Null(None)
+            | Value::False
+            | Value::True
+            | Value::Int(_)
+            | Value::Float(_)
+            | Value::Regex(_)
+            | Value::Class(_)
+            | Value::TypeAlias(_) => false,
+            Value::Null(Some(id)) => id.index() >= self.nulls,
+            Value::String(id) => id.index() >= self.strings.texts,
+            Value::Bytes(id) => id.index() >= self.byte_strings,
+            Value::Duration(id) => id.index() >= self.durations,
+            Value::DataSize(id) => id.index() >= self.data_sizes,
+            Value::Pair(id) => id.index() >= self.pairs,
+            Value::IntSeq(id) => id.index() >= self.int_seqs,
+            Value::List(id) => id.index() >= self.lists.lists,
+            Value::Set(id) => id.index() >= self.maps.views,
+            Value::Map(id) => id.index() >= self.maps.views,
+            Value::Object(id) => id.index() >= self.objects,
+            Value::Function(id) => id.index() >= self.functions,
+        }
+    }
+}
+
+impl Heap<'_> {
+    /// Notes that an object, its slots or its items may now refer to something newer than itself.
+    #[inline(always)]
+    pub(crate) fn note_write(&mut self, object: ObjectId) {
+        self.written = self.written.min(object.index());
+    }
+
+    /// Keeps all that exists now: something that no region frees refers to it.
+    #[inline]
+    pub(crate) fn pin(&mut self) {
+        self.written = 0;
+    }
+
+    /// Begins a region. Regions nest, and each is ended.
+    #[inline]
+    pub(crate) fn begin_region(&mut self) -> Region {
+        Region {
+            written: std::mem::replace(&mut self.written, usize::MAX),
+            bytes: self.bytes,
+            strings: self.strings.mark(),
+            lists: self.collections.mark(),
+            maps: self.maps.mark(),
+            byte_strings: self.byte_strings.len(),
+            durations: self.durations.len(),
+            data_sizes: self.data_sizes.len(),
+            pairs: self.pairs.len(),
+            int_seqs: self.int_seqs.len(),
+            nulls: self.nulls.len(),
+            objects: self.objects.len(),
+            slots: self.slots.len(),
+            items: self.items.len(),
+            envs: self.envs.len(),
+            functions: self.functions.len(),
+        }
+    }
+
+    /// Ends a region. If its result needs nothing that was made in it, all of that is freed, and the result is
+    /// returned as it is from then on.
+    #[inline]
+    pub(crate) fn end_region(&mut self, region: &Region, result: Option<Value>) -> Option<Value> {
+        let escaped = self.written < region.objects;
+        self.written = self.written.min(region.written);
+        let made = self.bytes - region.bytes;
+        match result.filter(|_| !escaped && made > 0)? {
+            older if !region.holds(older) => {
+                self.release(region);
+                Some(older)
+            }
+            Value::String(id) if self.text(id).len() * WORTH_COPYING + 64 < made => {
+                let text = self.text(id).to_owned();
+                self.release(region);
+                Some(self.string(text))
+            }
+            _ => None,
+        }
+    }
+
+    fn release(&mut self, region: &Region) {
+        self.bytes = region.bytes;
+        self.strings.release(region.strings);
+        self.collections.release(region.lists);
+        self.maps.release(region.maps);
+        self.byte_strings.truncate(region.byte_strings);
+        self.durations.truncate(region.durations);
+        self.data_sizes.truncate(region.data_sizes);
+        self.pairs.truncate(region.pairs);
+        self.int_seqs.truncate(region.int_seqs);
+        self.nulls.truncate(region.nulls);
+        self.objects.truncate(region.objects);
+        self.slots.truncate(region.slots);
+        self.items.truncate(region.items);
+        self.functions.truncate(region.functions);
+        if region.envs < self.envs.len() {
+            self.env_values.truncate(self.envs.get(region.envs).values);
+            self.envs.truncate(region.envs);
+        }
+    }
+}
