@@ -10,6 +10,8 @@ use crate::layout::Piece;
 pub(super) enum Spot {
     /// Before the first member.
     First,
+    /// After a module's declaration or its imports, and before more.
+    AfterHeader,
     /// Between two members.
     Between,
     /// After the last member.
@@ -49,6 +51,7 @@ impl Builder<'_> {
         let mut last = if begins && block == Block::Module { Last::Nothing } else { Last::Token };
         let mut may_be_blank = !begins;
         let mut newlines = 0;
+        let mut last_comment = None;
         while self.at < end {
             let token = self.token();
             self.at += 1;
@@ -58,6 +61,7 @@ impl Builder<'_> {
             if !is_comment(token.kind) {
                 continue;
             }
+            last_comment = Some(token.kind);
             if newlines == 0 && last != Last::Nothing {
                 self.push(Piece::Space);
                 self.comment(token);
@@ -71,8 +75,13 @@ impl Builder<'_> {
             }
             newlines = 0;
         }
-        if matches!(spot, Spot::First | Spot::Between) {
-            self.before_member(block, spot, last, may_be_blank, newlines);
+        // A block comment belongs to the member that follows it.
+        may_be_blank &= last_comment != Some(TokenKind::BlockComment);
+        match spot {
+            Spot::AfterHeader if last_comment.is_none() => self.push(Piece::BlankLine),
+            Spot::AfterHeader => self.before_member(block, Spot::Between, last, may_be_blank, newlines),
+            Spot::First | Spot::Between => self.before_member(block, spot, last, may_be_blank, newlines),
+            Spot::Last | Spot::Only => {}
         }
     }
 

@@ -41,6 +41,9 @@ impl Builder<'_> {
         }
         self.open();
         self.links_on_lines(&links[..with_base]);
+        if with_base > 0 && self.comments_follow() {
+            self.push(Piece::Break);
+        }
         self.dedent();
         self.close();
         if self.takes_two_functions(base, &links) {

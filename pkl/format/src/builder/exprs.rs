@@ -68,6 +68,7 @@ impl Builder<'_> {
             ExprKind::NonNull(operand) => {
                 self.expr(operand);
                 self.adjacent();
+                self.comments_below();
             }
             ExprKind::Unary { operand, .. } => self.unary(operand),
             ExprKind::Binary { .. } | ExprKind::Is { .. } | ExprKind::As { .. } => self.operators(id),
@@ -148,7 +149,9 @@ impl Builder<'_> {
             return self.bracketed(args, |_, _| {});
         };
         let last_alone = self.stays_on_line(*last) && !init.iter().any(|arg| self.stays_on_line(*arg));
-        if last_alone {
+        let has_comment = self.line_comment_before(*last)
+            || self.trivia_from(self.ast[*last].span.end).any(|kind| kind == TokenKind::LineComment);
+        if last_alone && !has_comment && !(args.len() > 2 && self.are_on_lines(args)) {
             return self.args_with_last_on_line(init, *last);
         }
         self.open();
@@ -222,12 +225,14 @@ impl Builder<'_> {
             self.gap(Piece::Line);
             self.expr(then);
             self.before_else();
-            if matches!(self.ast[otherwise].kind, ExprKind::If { .. }) {
+            if matches!(self.ast[otherwise].kind, ExprKind::If { .. }) && !self.comments_follow() {
                 self.gap(Piece::Space);
                 next = Some(otherwise);
             } else {
+                let shares_line = self.comments_follow()
+                    && !self.newline_between(self.token().span.start, self.ast[otherwise].span.start);
                 self.indent();
-                self.gap(Piece::Line);
+                self.gap(if shares_line { Piece::Space } else { Piece::Line });
                 self.expr(otherwise);
                 self.dedent();
             }

@@ -161,8 +161,10 @@ impl<'s> Builder<'s> {
             self.ty(return_type);
         }
         self.close();
-        if let Some(body) = method.body {
-            self.assignment(body);
+        match method.body {
+            Some(body) if self.line_comment_before(body) => self.assignment_on_lines(body),
+            Some(body) => self.assignment(body),
+            None => {}
         }
     }
 

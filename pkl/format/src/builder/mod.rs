@@ -15,7 +15,7 @@ mod object;
 mod string;
 mod types;
 
-use pkl_parser::ast::{Ast, Module};
+use pkl_parser::ast::{Ast, ExprId, Module};
 use pkl_parser::{Diagnostic, DiagnosticCode, Parsed, Span, Token, TokenKind};
 
 use crate::layout::Piece;
@@ -75,6 +75,22 @@ impl<'s> Builder<'s> {
     /// Whether comments come before the next token that means something.
     fn comments_follow(&self) -> bool {
         self.tokens[self.at..self.next_significant()].iter().any(|token| is_comment(token.kind))
+    }
+
+    /// The comments and white space from a place on.
+    fn trivia_from(&self, offset: u32) -> impl Iterator<Item = TokenKind> {
+        let first = self.tokens.partition_point(|token| token.span.start < offset);
+        self.tokens[first..]
+            .iter()
+            .map(|token| token.kind)
+            .take_while(|kind| kind.is_trivia() || *kind == TokenKind::Comma)
+    }
+
+    /// Whether a line comment stands between an expression and the token before it.
+    fn line_comment_before(&self, expr: ExprId) -> bool {
+        let first = self.tokens.partition_point(|token| token.span.start < self.ast[expr].span.start);
+        let mut before = self.tokens[..first].iter().rev().take_while(|token| token.kind.is_trivia());
+        before.any(|token| token.kind == TokenKind::LineComment)
     }
 
     /// Whether there is a line end between two places, not in a comment or string.
@@ -164,6 +180,7 @@ impl<'s> Builder<'s> {
             let token = self.token();
             self.at += 1;
             if token.kind == TokenKind::Newline {
+                gap.after_blank_line = gap.on_new_line;
                 gap.on_new_line = true;
             } else if is_comment(token.kind) {
                 self.comment_in_gap(token, separator, &mut gap);
@@ -178,14 +195,18 @@ impl<'s> Builder<'s> {
 
     fn comment_in_gap(&mut self, token: Token, separator: Piece<'s>, gap: &mut Gap) {
         if gap.on_new_line {
-            self.push(if gap.separated { Piece::LineBeforeText } else { own_line(separator) });
+            self.push(match (gap.after_blank_line, separator) {
+                (true, Piece::Line | Piece::HardLine) => Piece::BlankLine,
+                _ if gap.separated => Piece::LineBeforeText,
+                _ => own_line(separator),
+            });
             gap.separated = true;
             self.own_line_comment(token);
         } else {
             self.space_before_comment();
             self.comment(token);
         }
-        gap.on_new_line = false;
+        (gap.on_new_line, gap.after_blank_line) = (false, false);
         gap.after_block_comment = token.kind == TokenKind::BlockComment;
     }
 
@@ -225,6 +246,25 @@ impl<'s> Builder<'s> {
         }
     }
 
+    /// The line comments on lines of their own that follow. The official formatter takes those after `!!` for a part of
+    /// that expression.
+    fn comments_below(&mut self) {
+        let mut newlines = 0;
+        for index in self.at..self.next_significant() {
+            let token = self.tokens[index];
+            match token.kind {
+                TokenKind::Newline => newlines += 1,
+                TokenKind::LineComment if newlines > 0 => {
+                    self.push(if newlines > 1 { Piece::BlankLine } else { Piece::HardLine });
+                    self.comment(token);
+                    (self.at, newlines) = (index + 1, 0);
+                }
+                kind if is_comment(kind) => return,
+                _ => {}
+            }
+        }
+    }
+
     /// A comment that begins a line.
     fn own_line_comment(&mut self, token: Token) {
         self.comment(token);
@@ -254,12 +294,14 @@ impl<'s> Builder<'s> {
 }
 
 /// What a gap has held so far.
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 #[derive(Debug, Default)]
 struct Gap {
     /// Whether the separator was put out.
     separated: bool,
     /// Whether a line ended since the last token or comment.
     on_new_line: bool,
+    after_blank_line: bool,
     after_block_comment: bool,
 }
 

@@ -13,11 +13,11 @@ impl Builder<'_> {
         if let Some(decl) = module.decl {
             self.block_gap(Block::Module, spot);
             self.module_decl(&decl);
-            spot = Spot::Between;
+            spot = Spot::AfterHeader;
         }
         if !module.imports.is_empty() {
             self.imports(module.imports, spot);
-            spot = Spot::Between;
+            spot = Spot::AfterHeader;
         }
         for member in &self.ast[module.members] {
             self.block_gap(Block::Module, spot);

@@ -121,6 +121,14 @@ impl Builder<'_> {
 
     fn member_value(&mut self, value: MemberValue) {
         match value {
+            // The comment stands in line with the key.
+            MemberValue::Expr(value) if self.line_comment_before(value) && !self.stays_on_line(value) => {
+                self.then(Piece::Space);
+                self.gap(Piece::Space);
+                self.indent();
+                self.expr(value);
+                self.dedent();
+            }
             MemberValue::Expr(value) => self.assignment(value),
             MemberValue::Bodies(bodies) => self.bodies(bodies),
         }

@@ -14,7 +14,7 @@ use crate::{corpus, styles};
 fn formatted_texts_are_the_official_formatters() {
     let Some(oracle) = oracle() else { return };
     let corpus = corpus::files().into_iter().filter_map(|(path, source)| {
-        let formatted = pkl_format::format(&source).ok()?;
+        let formatted = pkl_format::format(&source).ok().filter(|_| !source.starts_with("//: since"))?;
         Some((path.to_string_lossy().into_owned(), source, formatted))
     });
     let styles = styles::cases().into_iter().filter(|case| !case.name.starts_with("ours"));
@@ -35,6 +35,19 @@ fn formatted_by<'t>(oracle: &Path, directory: &Path, texts: &'t [(String, String
         Command::new(oracle).args(["format", "-w"]).arg(directory).output().expect("the oracle runs");
     assert!(!output.stdout.is_empty(), "{}", String::from_utf8_lossy(&output.stderr));
     let expected = |index: usize| fs::read_to_string(path(index)).expect("a text can be read");
-    let differs = |index: &usize| expected(*index) != texts[*index].2;
+    let differs = |index: &usize| comparable(&expected(*index)) != comparable(&texts[*index].2);
     (0..texts.len()).filter(differs).map(|index| &*texts[index].0).collect()
+}
+
+/// A text without the empty line after a module's header or imports. Since Pkl 0.32 there always is one, and the
+/// official binary is older.
+fn comparable(text: &str) -> Vec<&str> {
+    let is_header = |line: &str| {
+        let words =
+            ["module ", "open module ", "abstract module ", "amends ", "extends ", "import ", "import* "];
+        words.iter().any(|word| line.starts_with(word))
+    };
+    let before = std::iter::once("").chain(text.split('\n'));
+    let lines = before.zip(text.split('\n')).filter(|(before, line)| !(line.is_empty() && is_header(before)));
+    lines.map(|(_, line)| line).collect()
 }
