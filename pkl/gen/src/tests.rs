@@ -35,3 +35,13 @@ fn every_part_is_made_of_choices_that_were_made() {
     assert!(!spans.is_empty());
     assert!(spans.iter().all(|span| span.start <= span.end && span.end <= made));
 }
+
+#[test]
+fn programs_use_modules_aliases_and_annotations() {
+    let all: String = (0..300).map(|seed| program(&mut Choices::random(seed)).to_string()).collect();
+    for construct in
+        ["abstract module", "open module", "local function m", "@Note", ": Few<", "(!isEmpty) = new {"]
+    {
+        assert!(all.contains(construct), "{construct}");
+    }
+}

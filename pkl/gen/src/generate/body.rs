@@ -112,7 +112,7 @@ impl Generator<'_> {
         if let Some(scope) = self.scopes.stack.last_mut() {
             scope.names.push(name);
         }
-        Some(self.perhaps_when(text))
+        Some(self.property_in_when(&text))
     }
 
     fn override_of(&mut self, name: Name, depth: usize) -> String {
@@ -132,6 +132,13 @@ impl Generator<'_> {
         }
         let condition = self.outside(|this| this.nested(Kind::Bool, 1));
         format!("when ({condition}) {{ {member} }}")
+    }
+
+    /// The same for a property, which both branches define: what a name means whose `when` does not run has changed
+    /// between versions of Pkl.
+    fn property_in_when(&mut self, property: &str) -> String {
+        let text = self.perhaps_when(property.to_owned());
+        if text == property { text } else { format!("{text} else {{ {property} }}") }
     }
 
     /// Writes what is evaluated with the object, not with a member: it doesn't see the object.
@@ -189,7 +196,7 @@ impl Generator<'_> {
         if self.is_careful() && (name.index == 0 || !body.amends) {
             return Some(text);
         }
-        Some(self.perhaps_when(text))
+        Some(self.property_in_when(&text))
     }
 
     /// A predicate over members that may be of any kind.

@@ -51,7 +51,7 @@ impl Generator<'_> {
         let (class, body) = self.within(scope, |this| this.class_body(class));
         self.classes.push(class);
         self.class_limit = id + 1;
-        text + &body + "}\n"
+        format!("{}{text}{body}}}\n", self.note())
     }
 
     fn is_extensible(&self, class: ClassId) -> bool {
@@ -73,6 +73,7 @@ impl Generator<'_> {
             if class.properties.iter().any(known) || (!overridden && inherited.iter().any(known)) {
                 return;
             }
+            text.push_str(this.note());
             text.push_str(&this.property(property, overridden));
             class.properties.push(property);
             if let Some(scope) = this.scopes.stack.last_mut() {
@@ -145,8 +146,16 @@ impl Generator<'_> {
             let body = self.value_of(name, true, |this| this.body(name.kind, true, 2));
             return format!("{text} {body}\n").replace(&format!(": {}", name.kind.type_name()), "");
         }
-        let value = self.value_of(name, overridden, |this| this.expression(name.kind));
+        let value = self.value_of(name, overridden, |this| this.initial(name.kind, typed && !overridden));
         format!("{text} = {value}\n")
+    }
+
+    /// The value of a property. Where it is `typed`, a collection may take its parent from the type.
+    pub(super) fn initial(&mut self, kind: Kind, typed: bool) -> String {
+        if typed && matches!(kind, Kind::IntListing | Kind::IntMapping) && self.choices.chance(50) {
+            return format!("new {}", self.body(kind, false, 2));
+        }
+        self.expression(kind)
     }
 
     /// A type for values of a kind: exact, wider, or narrower.
@@ -154,16 +163,28 @@ impl Generator<'_> {
         let exact = kind.type_name();
         if !self.may_fail() {
             return match kind {
-                Kind::Int => self.choices.pick(&["Int", "Number", "Wide", "Int|String", "Int(isFinite)"]),
+                Kind::Int => self.choices.pick(&[
+                    "Int",
+                    "Number",
+                    "Wide",
+                    "Int|String",
+                    "Int(isFinite)",
+                    "Either<Wide, String>",
+                ]),
                 Kind::Text => self.choices.pick(&["String", "String(length < 100000)", "Any", "String|Int"]),
                 Kind::Bool => self.choices.pick(&["Boolean", "Boolean|Int"]),
                 Kind::Ints => {
                     self.choices.pick(&["List<Int>", "Collection<Int>", "List<Number>", "List(length >= 0)"])
                 }
-                Kind::IntListing => self.choices.pick(&["Listing<Int>", "Listing<Wide>", "Listing<Number>"]),
-                Kind::IntMapping => {
-                    self.choices.pick(&["Mapping<String, Int>", "Mapping<String, Wide>", "Mapping<Any, Int>"])
+                Kind::IntListing => {
+                    self.choices.pick(&["Listing<Int>", "Listing<Wide>", "Listing<Number>", "Many<Wide>"])
                 }
+                Kind::IntMapping => self.choices.pick(&[
+                    "Mapping<String, Int>",
+                    "Mapping<String, Wide>",
+                    "Mapping<Any, Int>",
+                    "Named<Wide>",
+                ]),
                 Kind::Instance(_) if self.choices.chance(15) => return format!("{exact}?"),
                 _ => return exact,
             }
@@ -193,11 +214,24 @@ impl Generator<'_> {
                 .to_owned(),
             Kind::IntListing => self
                 .choices
-                .pick(&["Listing<Int>", "Listing<Int>", "Listing<Int(this < 100)>", "Listing<Number>"])
+                .pick(&[
+                    "Listing<Int>",
+                    "Listing<Int>",
+                    "Listing<Int(this < 100)>",
+                    "Listing<Number>",
+                    "Listing<Int>(!isEmpty)",
+                    "Few<Small>",
+                ])
                 .to_owned(),
             Kind::IntMapping => self
                 .choices
-                .pick(&["Mapping<String, Int>", "Mapping<String, Int>", "Mapping<String(length < 3), Int>"])
+                .pick(&[
+                    "Mapping<String, Int>",
+                    "Mapping<String, Int>",
+                    "Mapping<String(length < 3), Int>",
+                    "Mapping<String, Int>(!isEmpty)",
+                    "Named<Small>",
+                ])
                 .to_owned(),
             Kind::Instance(_) if self.choices.chance(15) => format!("{exact}?"),
             _ => exact,
@@ -205,7 +239,7 @@ impl Generator<'_> {
     }
 
     /// A method `m…` of one integer.
-    pub(super) fn method(&mut self, indent: &str, index: u8, parent: Option<ClassId>) -> String {
+    pub(super) fn method(&mut self, prefix: &str, index: u8, parent: Option<ClassId>) -> String {
         let overrides = parent.is_some_and(|parent| self.methods_of(parent).contains(&index));
         let name = Name::new(Kind::Function, index);
         let mut body = self.value_of(name, false, |this| {
@@ -216,7 +250,7 @@ impl Generator<'_> {
         }
         let result = self.choices.pick(&["", ": Int", ": Int|String"]);
         format!(
-            "{indent}function m{index}(x{}){result} = {body}\n",
+            "{prefix}function m{index}(x{}){result} = {body}\n",
             self.pick_by_risk(&["", ": Int", ": Wide"], &["", ": Int", ": Int(this < 1000)"])
         )
     }

@@ -6,7 +6,15 @@ use super::{Generator, Program};
 use std::fmt::Write as _;
 
 /// What a program begins with, after its first clause.
-const HEAD: &str = "\ntypealias Small = Int(this < 60)\ntypealias Wide = Int(this < 1000000000000)\n";
+const HEAD: &str = "
+typealias Small = Int(this < 60)
+typealias Wide = Int(this < 1000000000000)
+typealias Many<T> = Listing<T>(length < 100000)
+typealias Few<T> = Listing<T>(!isEmpty, length < 4)
+typealias Named<T> = Mapping<String, T>(length < 100000)
+typealias Either<A, B> = A|B
+class Note extends Annotation { text: String = \"\" }
+";
 
 /// How a module is built on another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,7 +42,8 @@ impl Generator<'_> {
             );
             return Program { base: None, main };
         };
-        let mut base = format!("open module b\n\nimport \"pkl:math\"\n{HEAD}");
+        let modifier = if clause == Clause::Extends && self.choices.chance(40) { "abstract" } else { "open" };
+        let mut base = format!("{modifier} module b\n\nimport \"pkl:math\"\n{HEAD}");
         self.definitions(&mut base);
         self.values(&mut base, 5);
         let mut scope = Scope::new(ScopeKind::Module);
@@ -67,6 +76,9 @@ impl Generator<'_> {
         }
         // Members of their own, so that `this` is the module in them.
         let modifier = if clause == Some(Clause::Amends) { "local" } else { "hidden" };
+        if clause.is_some() && self.choices.chance(40) {
+            probes.push(self.local_method(&mut text));
+        }
         self.several(0, 2, |this, number| {
             let kind = this.any_kind();
             let kind = if kind == Kind::Function { Kind::Int } else { kind };
@@ -75,6 +87,31 @@ impl Generator<'_> {
             probes.push(format!("probe{number}.apply()"));
         });
         text + &self.output(renderer, &probes)
+    }
+
+    /// A local method that has the name of an inherited one, and a call of it. It must not replace that one.
+    fn local_method(&mut self, text: &mut String) -> String {
+        let free: Vec<u8> = self
+            .inherited_functions
+            .iter()
+            .copied()
+            .filter(|index| !self.functions.contains(index))
+            .collect();
+        let index = if free.is_empty() { INDICES } else { self.choices.pick(&free) };
+        text.push_str(&self.method("local ", index, None));
+        format!("m{index}(1)")
+    }
+
+    /// An annotation for the next declaration, sometimes.
+    pub(super) fn note(&mut self) -> &'static str {
+        if !self.choices.chance(6) {
+            return "";
+        }
+        self.choices.pick(&[
+            "@Note\n",
+            "@Note { text = \"a\" + \"b\" }\n",
+            "@Unlisted\n@Note { text = \"c\" }\n",
+        ])
     }
 
     /// Constants and classes.
@@ -144,10 +181,11 @@ impl Generator<'_> {
         let hidden = if kind == Kind::Function || self.choices.chance(10) { "hidden " } else { "" };
         let typed = !matches!(kind, Kind::Dynamic) && self.choices.chance(40);
         let annotation = if typed { format!(": {}", self.annotation(kind)) } else { String::new() };
+        text.push_str(self.note());
         let line = if kind == Kind::Dynamic && self.choices.chance(50) {
             format!("{hidden}{name} {}", self.value_of(name, false, |this| this.body(kind, false, 3)))
         } else {
-            let value = self.value_of(name, false, |this| this.expression(kind));
+            let value = self.value_of(name, false, |this| this.initial(kind, typed));
             format!("{hidden}{name}{annotation} = {value}")
         };
         text.push_str(&line);
