@@ -5,7 +5,7 @@ use crate::url::without_private_parts;
 use crate::{Body, Client, Error, Limits, Request};
 use bytes::Bytes;
 use hyper::Response;
-use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderValue, LOCATION};
+use reqwest::header::{ACCEPT_ENCODING, CONTENT_ENCODING, HeaderMap, HeaderValue, LOCATION};
 use reqwest::{Method, StatusCode, Url};
 
 /// The most redirects that one download follows.
@@ -49,14 +49,34 @@ impl Client {
     /// Gets the body at a URL. The limits cover all redirects together, and the proxy is chosen again
     /// for each.
     pub async fn download(&self, url: Url, limits: Limits) -> Result<Bytes, DownloadError> {
+        self.download_with(url, limits, |_| HeaderMap::new()).await
+    }
+
+    /// As [`download`](Self::download), with further headers. They are asked for anew after each redirect, so that
+    /// those for one host do not reach another.
+    ///
+    /// # Errors
+    /// As of [`download`](Self::download).
+    pub async fn download_with(
+        &self,
+        url: Url,
+        limits: Limits,
+        headers: impl Fn(&Url) -> HeaderMap + Send + Sync,
+    ) -> Result<Bytes, DownloadError> {
         let mut url = without_private_parts(url);
-        let body = self.follow(&mut url, limits).await;
+        let body = self.follow(&mut url, limits, headers).await;
         body.map_err(|failure| DownloadError { url: url.into(), failure })
     }
 
-    async fn follow(&self, url: &mut Url, limits: Limits) -> Result<Bytes, DownloadFailure> {
+    async fn follow(
+        &self,
+        url: &mut Url,
+        limits: Limits,
+        headers: impl Fn(&Url) -> HeaderMap,
+    ) -> Result<Bytes, DownloadFailure> {
         for _ in 0..=MAX_REDIRECTS {
             let mut request = Request::new(Method::GET, url.clone());
+            request.headers = headers(url);
             request.headers.insert(ACCEPT_ENCODING, HeaderValue::from_static("identity"));
             let response = self.send_until(request, limits.deadline).await?;
             match response.headers().get(LOCATION) {

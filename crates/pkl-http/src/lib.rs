@@ -2,6 +2,10 @@
 //!
 //! It lives here because the crates under `pkl/` depend on nothing outside that folder.
 
+mod headers;
+
+pub use headers::Header;
+
 use formwork_http::{
     DownloadError, DownloadFailure, Error, Limits, Proxies, Roots, Url, parse_url, with_causes,
 };
@@ -23,6 +27,8 @@ pub struct Options {
     /// How long a download may take; two minutes by default. A download also ends at the deadline of
     /// the evaluation that needs it.
     pub timeout: Option<Duration>,
+    /// Further headers.
+    pub headers: Vec<Header>,
 }
 
 /// Downloads over HTTP and HTTPS.
@@ -62,7 +68,10 @@ impl Client for HttpClient {
         let parsed = parse_url(url).ok_or_else(|| failed("It is not a valid HTTP URL.".to_owned()))?;
         let max_body = usize::try_from(limit).unwrap_or(usize::MAX);
         let limits = Limits { deadline: self.deadline().into(), max_body };
-        let body = block_on(client.download(parsed, limits)).map_err(|error| failed(error.to_string()))?;
+        let body = block_on(
+            client.download_with(parsed, limits, |url| headers::for_url(&self.options.headers, url)),
+        )
+        .map_err(|error| failed(error.to_string()))?;
         body.map(Vec::from).map_err(|error| fetch_error(error, limit))
     }
 }

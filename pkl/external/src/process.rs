@@ -24,6 +24,8 @@ pub struct Command {
     pub executable: String,
     /// Its arguments.
     pub arguments: Vec<String>,
+    /// Where it runs, if not where this process does.
+    pub directory: Option<std::path::PathBuf>,
 }
 
 impl std::fmt::Display for Command {
@@ -167,7 +169,11 @@ impl Process {
             let command = self.command.clone();
             ProcessError::Start { command, source: Arc::new(source) }
         };
-        let mut child = std::process::Command::new(&self.command.executable)
+        let mut command = std::process::Command::new(&self.command.executable);
+        if let Some(directory) = &self.command.directory {
+            command.current_dir(directory);
+        }
+        let mut child = command
             .args(&self.command.arguments)
             .env_clear()
             .envs(&self.environment)

@@ -6,15 +6,28 @@ use crate::results::{Count, Group, ModuleResults};
 
 /// What came of one module.
 pub fn module(results: &ModuleResults) -> String {
+    chosen(results, |_| true)
+}
+
+/// What failed or was written in one module; nothing if all passed.
+pub fn minimal(results: &ModuleResults) -> String {
+    let is_told = |group: &Group| !group.has_passed() || group.written.is_some();
+    if results.error.is_none() && !results.groups().any(is_told) {
+        return String::new();
+    }
+    chosen(results, is_told)
+}
+
+fn chosen(results: &ModuleResults, is_told: impl Fn(&Group) -> bool) -> String {
     let mut text = format!("module {}\n", results.module);
     if let Some(error) = &results.error {
         push_indented(&mut text, error, 2);
         text.push('\n');
     }
     for (title, groups) in [("facts", &results.facts), ("examples", &results.examples)] {
-        if !groups.is_empty() {
+        if groups.iter().any(&is_told) {
             let _ = writeln!(text, "  {title}");
-            for group in groups {
+            for group in groups.iter().filter(|group| is_told(group)) {
                 push_group(&mut text, group);
             }
         }

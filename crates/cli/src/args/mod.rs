@@ -64,7 +64,7 @@ pub(crate) use only_pkl::calls_pkl;
 pub(crate) use operator::{Admin, Agent, AgentStart, Configure, PruneHistory};
 pub(crate) use pkl::{
     Assignment, ExternalReader, Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports,
-    PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklTest, TraceMode,
+    PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklRun, PklTest, TestReporter, TraceMode,
 };
 pub(crate) use plugin::{
     Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginTest,

@@ -1,4 +1,4 @@
-//! Arguments of the `pkl` commands: the flags of the official command line of 0.30.2.
+//! Arguments of the `pkl` commands: the flags of the official command line.
 //!
 //! Flags of what is not supported yet are taken too, so that they can be refused by name.
 
@@ -10,6 +10,8 @@ use std::path::PathBuf;
 pub(crate) enum Pkl {
     /// Evaluate modules and print their output
     Eval(Box<PklEval>),
+    /// Run a module that extends `pkl:Command`
+    Run(Box<PklRun>),
     /// Analyse modules without evaluating them
     #[command(subcommand)]
     Analyze(PklAnalyze),
@@ -65,6 +67,20 @@ pub(crate) struct PklEval {
 }
 
 #[derive(Debug, Args)]
+pub(crate) struct PklRun {
+    /// The module, then its own flags and arguments; all other flags go before it
+    #[arg(value_name = "MODULE", required = true, trailing_var_arg = true)]
+    pub(crate) line: Vec<String>,
+    /// The output's format, unless the module sets a renderer
+    #[arg(short, long, value_name = "FORMAT")]
+    pub(crate) format: Option<String>,
+    #[command(flatten)]
+    pub(crate) host: PklHost,
+    #[command(flatten)]
+    pub(crate) project: PklProject,
+}
+
+#[derive(Debug, Args)]
 pub(crate) struct PklTest {
     /// The test modules [default: the project's `tests`]
     #[arg(value_name = "MODULE")]
@@ -95,6 +111,19 @@ pub(crate) struct PklReports {
     /// Overwrite the files of expected examples
     #[arg(long)]
     pub(crate) overwrite: bool,
+    /// Which tests are listed
+    #[arg(long, value_enum, value_name = "NAME", default_value_t)]
+    pub(crate) test_reporter: TestReporter,
+}
+
+/// Which tests a report lists.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub(crate) enum TestReporter {
+    /// All tests
+    #[default]
+    Spec,
+    /// Only those that failed or were written
+    Minimal,
 }
 
 #[derive(Debug, Args)]
@@ -212,6 +241,9 @@ pub(crate) struct PklHost {
     /// Replace the prefix FROM with TO in requested URLs (repeatable)
     #[arg(long, value_name = "FROM=TO", value_parser = rewrite)]
     pub(crate) http_rewrite: Vec<(String, String)>,
+    /// Send a header to the URLs that a glob pattern matches (repeatable)
+    #[arg(long, value_name = "PATTERN=NAME:VALUE")]
+    pub(crate) http_header: Vec<String>,
     /// Print where each package comes from
     #[arg(short, long)]
     pub(crate) verbose: bool,

@@ -33,6 +33,12 @@ pub(crate) enum PklError {
     /// A test module can't be tested.
     #[error("{0}")]
     Test(pkl_test::RunError),
+    /// A header of the flags or settings cannot be sent.
+    #[error("invalid HTTP header: {0}")]
+    Header(String),
+    /// The options of a command module make no command line.
+    #[error("{0}")]
+    Command(String),
     /// There is nothing to test.
     #[error("no test modules were given: pass them as arguments, or list them in the project's `tests`")]
     NoTests,

@@ -28,7 +28,7 @@ pub(super) fn run(arguments: &PklFormat) -> Result<Exit, PklError> {
     if arguments.grammar_version != 2 {
         return Err(PklError::Unsupported {
             what: "`--grammar-version 1`".to_owned(),
-            hint: Some("the style of 0.30 is version 2"),
+            hint: Some("the current style is version 2"),
         });
     }
     if arguments.write && arguments.paths.iter().any(|path| path.as_os_str() == STDIN) {

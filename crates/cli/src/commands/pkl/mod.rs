@@ -10,6 +10,7 @@ mod eval;
 mod files;
 pub(crate) mod forma;
 mod format;
+mod headers;
 mod host;
 mod imports;
 pub(crate) mod limits;
@@ -21,6 +22,7 @@ mod project;
 mod properties;
 mod reader;
 mod readers;
+mod run;
 mod settings;
 mod test;
 mod timings;
@@ -49,6 +51,7 @@ pub(crate) fn run(command: &Pkl) -> Result<Exit, CommandError> {
         Pkl::Project(PklProjects::Resolve(arguments)) => project::resolve(arguments)?,
         Pkl::Project(PklProjects::Package(arguments)) => package::run(arguments)?,
         Pkl::DownloadPackage(arguments) => download::run(arguments)?,
+        Pkl::Run(arguments) => return Ok(run::run(arguments)?),
         Pkl::Reader => reader::run()?,
         Pkl::Format(arguments) => return Ok(format::run(arguments)?),
     }

@@ -55,7 +55,12 @@ fn client(settings: &Effective) -> Result<Arc<dyn Client>, PklError> {
         Some(address) => Proxies::fixed(address, &settings.no_proxy)?,
         None => proxies(&Environment::from_process()).except(settings.no_proxy.iter().map(String::as_str)),
     };
-    let options = Options { authorities: settings.authorities.clone(), proxies, timeout: None };
+    let options = Options {
+        authorities: settings.authorities.clone(),
+        proxies,
+        timeout: None,
+        headers: settings.headers.checked()?,
+    };
     let client = Arc::new(NeverOwnHost(Arc::new(HttpClient::new(options))));
     Ok(Arc::new(Rewriting::new(client, settings.rewrites.clone())))
 }

@@ -2,6 +2,7 @@
 //! else those of the person.
 
 use super::environment;
+use super::headers::Headers;
 use super::host::normal;
 use super::user_settings::Person;
 use crate::args::{Assignment, ExternalReader, PklHost, TraceMode};
@@ -31,6 +32,7 @@ pub(super) struct Effective {
     pub(super) proxy: Option<String>,
     pub(super) no_proxy: Vec<String>,
     pub(super) rewrites: Vec<(String, String)>,
+    pub(super) headers: Headers,
     pub(super) authorities: Vec<PathBuf>,
     /// Processes that read the modules of a scheme.
     pub(super) module_readers: BTreeMap<String, Command>,
@@ -71,6 +73,7 @@ impl Effective {
             proxy: said.proxy,
             no_proxy: said.no_proxy.unwrap_or_default(),
             rewrites: said.rewrites.unwrap_or_default(),
+            headers: said.headers.unwrap_or_default(),
             authorities: authorities(&host.ca_certificates, directory),
             module_readers: said.module_readers.unwrap_or_default(),
             resource_readers: said.resource_readers.unwrap_or_default(),
@@ -102,6 +105,7 @@ struct Said {
     proxy: Option<String>,
     no_proxy: Option<Vec<String>>,
     rewrites: Option<Vec<(String, String)>>,
+    headers: Option<Headers>,
     module_readers: Option<BTreeMap<String, Command>>,
     resource_readers: Option<BTreeMap<String, Command>>,
     trace_mode: Option<pkl_core::host::TraceMode>,
@@ -123,6 +127,7 @@ impl Said {
             proxy: host.http_proxy.clone(),
             no_proxy: host.http_no_proxy.clone(),
             rewrites: unless_empty(&host.http_rewrite, <[_]>::to_vec),
+            headers: unless_empty(&host.http_header, Headers::of_flags),
             module_readers: unless_empty(&host.external_module_reader, readers),
             resource_readers: unless_empty(&host.external_resource_reader, readers),
             trace_mode: host.trace_mode.map(|mode| match mode {
@@ -146,8 +151,11 @@ impl Said {
             environment: settings.env.as_ref().map(pairs),
             timeout: settings.timeout.as_ref().and_then(pkl_project::Time::duration),
             cache: if settings.no_cache == Some(true) { Some(Keep::Nowhere) } else { in_cache },
-            module_readers: settings.external_module_readers.as_ref().map(readers_of),
-            resource_readers: settings.external_resource_readers.as_ref().map(readers_of),
+            module_readers: settings.external_module_readers.as_ref().map(|given| readers_of(given, root)),
+            resource_readers: settings
+                .external_resource_readers
+                .as_ref()
+                .map(|given| readers_of(given, root)),
             trace_mode: settings.trace_mode.as_deref().map(|mode| match mode {
                 "pretty" => pkl_core::host::TraceMode::Pretty,
                 _ => pkl_core::host::TraceMode::Compact,
@@ -166,7 +174,7 @@ impl Said {
             None => (None, None),
         };
         let rewrites = http.rewrites.map(|rewrites| rewrites.into_iter().collect());
-        Self { proxy, no_proxy, rewrites, ..Self::default() }
+        Self { proxy, no_proxy, rewrites, headers: http.headers.map(Headers::of_settings), ..Self::default() }
     }
 
     /// What this side says, and where it doesn't the other one.
@@ -183,6 +191,7 @@ impl Said {
             proxy: self.proxy.or(other.proxy),
             no_proxy: self.no_proxy.or(other.no_proxy),
             rewrites: self.rewrites.or(other.rewrites),
+            headers: self.headers.or(other.headers),
             module_readers: self.module_readers.or(other.module_readers),
             resource_readers: self.resource_readers.or(other.resource_readers),
             trace_mode: self.trace_mode.or(other.trace_mode),
@@ -198,16 +207,24 @@ fn unless_empty<T, U>(given: &[T], made: impl FnOnce(&[T]) -> U) -> Option<U> {
 fn readers(given: &[ExternalReader]) -> BTreeMap<String, Command> {
     let command = |reader: &ExternalReader| {
         let (executable, arguments) = (reader.executable.clone(), reader.arguments.clone());
-        (reader.scheme.clone(), Command { executable, arguments })
+        (reader.scheme.clone(), Command { executable, arguments, directory: None })
     };
     given.iter().map(command).collect()
 }
 
-/// The readers of a project by their schemes.
-fn readers_of(given: &IndexMap<String, pkl_project::ExternalReader>) -> BTreeMap<String, Command> {
+/// The readers of a project by their schemes. Paths begin at its root, where they also run unless they say otherwise.
+fn readers_of(
+    given: &IndexMap<String, pkl_project::ExternalReader>,
+    root: &Path,
+) -> BTreeMap<String, Command> {
     let command = |(scheme, reader): (&String, &pkl_project::ExternalReader)| {
         let arguments = reader.arguments.clone().unwrap_or_default();
-        (scheme.clone(), Command { executable: reader.executable.clone(), arguments })
+        let mut executable = reader.executable.clone();
+        if executable.contains('/') {
+            executable = normal(&root.join(executable)).display().to_string();
+        }
+        let directory = Some(normal(&root.join(reader.working_dir.as_deref().unwrap_or("."))));
+        (scheme.clone(), Command { executable, arguments, directory })
     };
     given.iter().map(command).collect()
 }

@@ -4,7 +4,7 @@ use super::PklError;
 use super::host::Host;
 use super::module::Module;
 use super::output::{write_file, write_stdout};
-use crate::args::{PklReports, PklTest};
+use crate::args::{PklReports, PklTest, TestReporter};
 use crate::exit::Exit;
 use pkl_core::ModuleSource;
 use pkl_core::reader::file_path;
@@ -36,12 +36,18 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
 /// What came of it can't be written.
 pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports) -> Result<Exit, PklError> {
     let mut all = Vec::new();
-    let mut broken = false;
+    let (mut broken, mut separator) = (false, "");
     for module in modules {
         match test(host, module, reports.overwrite) {
             Ok(results) => {
-                let separator = if all.is_empty() { "" } else { "\n" };
-                write_stdout("", format!("{separator}{}", report::module(&results)).as_bytes())?;
+                let text = match reports.test_reporter {
+                    TestReporter::Spec => report::module(&results),
+                    TestReporter::Minimal => report::minimal(&results),
+                };
+                if !text.is_empty() {
+                    write_stdout("", format!("{separator}{text}").as_bytes())?;
+                    separator = "\n";
+                }
                 all.push(results);
             }
             Err(error) => {

@@ -29,6 +29,7 @@ mod pkl_host;
 mod pkl_package;
 mod pkl_project;
 mod pkl_readers;
+mod pkl_run;
 mod pkl_test;
 mod plan;
 mod postgres;

@@ -121,3 +121,42 @@ fn the_timeout_of_an_evaluation_ends_a_download() {
     assert!(ran.stderr.contains("timed out"), "{}", ran.stderr);
     assert!(began.elapsed() < Duration::from_secs(60), "a download's own limit is two minutes");
 }
+
+/// A server that answers with the head of the request, or that redirects.
+fn echoing(redirect: Option<String>) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
+    let url = format!("http://{}", listener.local_addr().expect("an address"));
+    let status = redirect.map_or_else(|| "200 OK".to_owned(), |to| format!("302 Found\r\nlocation: {to}"));
+    std::thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            let lines = BufReader::new(&stream).lines().map_while(Result::ok);
+            let head = lines.take_while(|line| !line.is_empty()).collect::<Vec<_>>().join("\n");
+            let _ = write!(
+                stream,
+                "HTTP/1.1 {status}\r\nconnection: close\r\ncontent-length: {}\r\n\r\n{head}",
+                head.len()
+            );
+        }
+    });
+    url
+}
+
+#[test]
+fn a_pkl_header_goes_only_to_the_urls_of_its_pattern() {
+    let home = Home::new();
+    let last = echoing(None);
+    let first = echoing(Some(format!("{last}/moved")));
+    let line = reading(&home, &format!("{first}/a"));
+    let (secret, public) = (format!("{first}/**=X-Token: secret"), format!("{last}/**=X-Team: owls"));
+    let head =
+        home.run(&[&line[..], &["--http-header", &secret, "--http-header", &public]].concat()).ok().stdout;
+    assert!(head.contains("x-team: owls") && !head.contains("secret"), "{head}");
+    let settings = format!(
+        "amends \"pkl:settings\"\nhttp {{ headers {{ [\"{last}/**\"] {{ [\"X-Team\"] = \"jays\" }} }} }}\n"
+    );
+    home.write("settings.pkl", settings);
+    let head = home.run(&[&line[..], &["--settings", "settings.pkl"]].concat()).ok().stdout;
+    assert!(head.contains("x-team: jays"), "{head}");
+    let refused = home.run(&[&line[..], &["--http-header", "**=Host: secret"]].concat()).exits(1).stderr;
+    assert!(refused.contains("`host`") && !refused.contains("secret"), "{refused}");
+}

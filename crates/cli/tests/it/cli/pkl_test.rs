@@ -77,3 +77,11 @@ fn two_modules_do_not_write_one_report() {
     let report = fs::read_to_string(home.path().join("reports/a_b.xml")).expect("written");
     assert!(report.contains("<testsuite name=\"a/b\""), "{report}");
 }
+
+#[test]
+fn the_minimal_reporter_lists_only_failures() {
+    let home = Home::new();
+    home.write("t.pkl", "amends \"pkl:test\"\nfacts { [\"right\"] { true }; [\"wrong\"] { false } }\n");
+    let report = test(&home, &["--test-reporter", "minimal", "t.pkl"]).exits(1).stdout;
+    assert!(report.contains("✘ wrong") && !report.contains("right"), "{report}");
+}

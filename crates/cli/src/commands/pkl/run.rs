@@ -1,0 +1,54 @@
+//! `pkl run`: a module as a command line tool.
+
+mod line;
+
+use pkl_core::reader::file_uri;
+
+use super::PklError;
+use super::host::{Host, normal};
+use super::module::Module;
+use super::output::{write_file, write_stdout};
+use crate::args::PklRun;
+use crate::exit::Exit;
+use crate::ui::{say, text};
+use line::Unread;
+
+/// Runs the module with the rest of the command line.
+///
+/// # Errors
+/// The module is no command, or fails.
+pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
+    let host = Host::new(&arguments.host, &arguments.project, arguments.format.as_deref())?;
+    let module = Module::all(&arguments.line[..1], &host)?.remove(0);
+    let unreadable = |source| PklError::Read { name: "the working directory".to_owned(), source };
+    let directory = format!("{}/", file_uri(&host.directory).map_err(unreadable)?.trim_end_matches('/'));
+    let ran = host.evaluator.session(&module.source, |session| {
+        let command = session.command()?;
+        match line::read(&command, &arguments.line) {
+            Ok(line) => session.run_command(&line, &directory).map(Ok),
+            Err(unread) => Ok(Err(unread)),
+        }
+    });
+    host.keep_trees();
+    match ran.map_err(|error| host.linked(error))? {
+        Ok(output) => {
+            write_stdout("", &output.bytes)?;
+            for (path, bytes) in &output.files {
+                let path = normal(&host.directory.join(path));
+                write_file(&path, bytes)?;
+                let shown = path.strip_prefix(&host.directory).unwrap_or(&path).display().to_string();
+                say(format_args!("{}", text::lines(&shown)));
+            }
+            Ok(Exit::Done)
+        }
+        Err(Unread::Help(help)) => {
+            write_stdout("", format!("{}\n", text::lines(help.trim_end())).as_bytes())?;
+            Ok(Exit::Done)
+        }
+        Err(Unread::Mistake(told)) => {
+            say(format_args!("{}", text::lines(told.trim_end())));
+            Ok(Exit::Failed)
+        }
+        Err(Unread::Unfit(why)) => Err(PklError::Command(why)),
+    }
+}
