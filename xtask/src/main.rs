@@ -8,7 +8,8 @@
 //! - `cargo xtask kubernetes-table` writes the K8S plugin's table of kinds and fields from the rig's API servers;
 //! - `cargo xtask dist [--bin PATH] [--out DIR]` builds the release archive, or packs an existing binary into one;
 //! - `cargo xtask bench` measures the figures of `docs/performance.md` (`--write` puts them there), `cargo xtask
-//!   bench pkl` those of Pkl programs, beside the official evaluator;
+//!   bench pkl` those of Pkl programs, beside the official evaluator; `bench pkl-growth --bin DIR` those of large loops;
+//!   `bench pkl-compare BEFORE AFTER` runs the Pkl programs with two `formwork` binaries;
 //! - `cargo xtask bench files [--bin DIRECTORY] [--files N] [--write]` measures LOCAL, beside OpenTofu;
 //! - `cargo xtask bench growth [--bin DIRECTORY] [--files N] [--changes N] [--kilobytes N] [--write]` measures the growth
 //!   of the ledger, and the cost of large values;
@@ -88,7 +89,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -107,6 +108,8 @@ fn main() -> ExitCode {
         ["bench", "files", rest @ ..] => bench::files::run(rest),
         ["bench", "--write"] => bench::run(true),
         ["bench", "pkl"] => bench::pkl::run(false),
+        ["bench", "pkl-growth", "--bin", bin] => bench::pkl_growth::run(bin.as_ref()),
+        ["bench", "pkl-compare", before, after] => bench::pkl::against(before.as_ref(), after.as_ref()),
         ["bench", "pkl", "--write"] => bench::pkl::run(true),
         ["bench", "growth", rest @ ..] => bench::growth::run(rest),
         ["bench", "providers", rest @ ..] => bench::providers::run(rest),

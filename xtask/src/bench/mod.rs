@@ -8,6 +8,7 @@ mod forma;
 pub(crate) mod growth;
 pub(crate) mod kubernetes;
 pub(crate) mod pkl;
+pub(crate) mod pkl_growth;
 pub(crate) mod providers;
 #[path = "../../../crates/forma/tests/it/schemas/mod.rs"]
 #[expect(dead_code, reason = "one of the packages is measured")]

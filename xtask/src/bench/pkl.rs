@@ -223,8 +223,51 @@ pub(crate) fn run(write: bool) -> Result<(), TaskError> {
     if write { insert_between(BEGIN, END, &report) } else { Ok(()) }
 }
 
+/// Measures every row with two builds of `formwork`, in turns. Fails if the second is over 15 % slower in one.
+pub(crate) fn against(before: &Path, after: &Path) -> Result<(), TaskError> {
+    let directory = super::home()?;
+    write_package(directory.path())?;
+    let cloud = super::schemas::cloud::package();
+    write_file(&cloud.directory.path().join("more.pkl"), MORE_THINGS)?;
+    let mut rows = vec![(
+        "forma of 10 resources with a generated schema",
+        cloud.directory.path(),
+        "more.pkl".to_owned(),
+        true,
+    )];
+    for (number, row) in ROWS.iter().enumerate() {
+        let name = format!("row{number}.pkl");
+        write_file(&directory.path().join(&name), &program(row))?;
+        rows.push((row.title, directory.path(), name.clone(), true));
+        if row.program == Program::Alone(REFLECTED) {
+            rows.push(("the same, with cached syntax trees", directory.path(), name, false));
+        }
+    }
+    // Each keeps its own syntax trees.
+    let (homes, mut slower) = ([super::home()?, super::home()?], Vec::new());
+    for (title, place, name, is_uncached) in rows {
+        let mut arguments = vec!["pkl", "eval", "-f", "json", &name];
+        arguments.extend(is_uncached.then_some("--no-cache"));
+        let mut ratios = Vec::new();
+        for _ in 0..RUNS {
+            let (_, first) = run_in(before, &arguments, place, homes[0].path())?;
+            ratios.push(run_in(after, &arguments, place, homes[1].path())?.1.div_duration_f64(first));
+        }
+        ratios.sort_unstable_by(f64::total_cmp);
+        println!("{:+6.1} %  {title}", (ratios[RUNS / 2] - 1.0) * 100.0);
+        slower.extend((ratios[RUNS / 2] > 1.15).then_some(title));
+    }
+    if slower.is_empty() {
+        return Ok(());
+    }
+    Err(TaskError::Failed {
+        command: "bench pkl-compare".to_owned(),
+        stderr: format!("slower: {}", slower.join("; ")),
+    })
+}
+
 /// A row of the table.
-fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, bar: &str) {
+pub(super) fn line(report: &mut String, title: &str, mine: &Cost, official: &Cost, bar: &str) {
     let ratio = official.time.as_secs_f64() / mine.time.as_secs_f64();
     let (time, other) = (millis(mine.time), millis(official.time));
     let (memory, others) = (megabytes(mine.memory), megabytes(official.memory));
@@ -273,15 +316,15 @@ fn growth(
 }
 
 /// What an evaluation takes.
-struct Cost {
+pub(super) struct Cost {
     /// The median.
-    time: Duration,
+    pub(super) time: Duration,
     /// The most that the process had at once, in bytes.
-    memory: u64,
+    pub(super) memory: u64,
 }
 
 /// The costs of both, run in turns; ours with further flags.
-fn compare(
+pub(super) fn compare(
     ours: &Path,
     official: &Path,
     directory: &Path,
@@ -408,6 +451,6 @@ fn schema_module(module: usize) -> String {
     text + "}\n"
 }
 
-fn write_file(path: &Path, text: &str) -> Result<(), TaskError> {
+pub(super) fn write_file(path: &Path, text: &str) -> Result<(), TaskError> {
     std::fs::write(path, text).map_err(|source| TaskError::File { path: path.display().to_string(), source })
 }
