@@ -31,6 +31,8 @@
 //! - `cargo xtask bridge-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies through the provider bridge, and
 //!   checks the emulator for doubled or orphaned objects;
 //! - `cargo xtask k8s-sweep [--kills N] [--seed N] [--bin DIRECTORY]` does the same to applies of K8S resources;
+//! - `cargo xtask work-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills two agent processes on one PostgreSQL store
+//!   during orchestration runs and deliveries, and checks that nothing is lost or sent under a second key;
 //! - `cargo xtask bench kubernetes [--objects N] [--bin DIRECTORY]` times ConfigMaps beside OpenTofu;
 //! - `cargo xtask metamorphic [--formas N] [--seed FIRST] [--jobs N]` applies random formae and looks whether what comes
 //!   of them breaks a law; `--refactorings N` refactors random projects under failures instead;
@@ -59,6 +61,7 @@ mod semver;
 mod smoke_model;
 mod webapp;
 mod wire;
+mod work_sweep;
 mod workspace;
 
 use std::process::ExitCode;
@@ -89,7 +92,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -123,6 +126,7 @@ fn main() -> ExitCode {
         ["semver", rest @ ..] => semver::run(rest),
         ["bridge-sweep", rest @ ..] => bridge_sweep::run(rest),
         ["fleet", rest @ ..] => fleet::run(rest),
+        ["work-sweep", rest @ ..] => work_sweep::run(rest),
         ["pg-sweep", rest @ ..] => pg_sweep::run(rest),
         ["mutants", rest @ ..] => mutants(rest),
         ["corpus", rest @ ..] => pkl_corpus::run(&root(), rest).map_err(TaskError::Corpus),

@@ -8,3 +8,4 @@ mod handlers;
 mod kill;
 mod plugins;
 mod service;
+mod stories;

@@ -6,7 +6,7 @@ use crate::jobs::{ask, call_tool, needs_client, starter};
 use crate::models::{self, Binding, Message, Prompt};
 use crate::tools::Invocation;
 use crate::usage::Attribution;
-use crate::{Caller, Error, Record, Result, Runtime};
+use crate::{Caller, Error, Record, Result, Runtime, knowledge};
 use formwork_model::{Json, Secret};
 use serde_json::json;
 
@@ -123,6 +123,13 @@ async fn one(
             let call = Invocation { action, input: input.into(), idempotency_key: Some(key) };
             call_tool(runtime, caller, (project, scorer["tool_id"].as_str().unwrap_or_default()), call)
                 .await?
+        }
+        Some("embedding_similarity") => {
+            let expected = case["expected"].as_str();
+            let expected = expected.ok_or_else(|| scoring::failed("The item has no `expected_output`"))?;
+            let output = case["output"].as_str().unwrap_or_default();
+            let cosine = Box::pin(knowledge::similarity(runtime, output, expected)).await?;
+            json!({ "score": cosine.clamp(0.0, 1.0) })
         }
         _ => return scoring::local(scorer, case, &setting.output_schema),
     };

@@ -85,6 +85,20 @@ async fn a_judge_and_a_tool_score() {
 }
 
 #[tokio::test]
+async fn similarity_is_scored_with_the_servers_embedding_model() {
+    let plain = World::new().await;
+    let url = plain.provider.base_url();
+    let variables =
+        [("EMBEDDING_PROVIDER", "openai"), ("EMBEDDING_MODEL", "m"), ("EMBEDDING_BASE_URL", &*url)];
+    let embedding = World::over(plain.runtime.store.clone(), plain.provider.clone(), &variables).await;
+    let scorers = json!([{ "type": "embedding_similarity", "pass_threshold": 0.99 }]);
+    let eval = plain.eval(&plain.agent(json!({})).await, &["a", "something else"], scorers).await;
+    assert_eq!(plain.run_eval(&eval, json!({ "wait": true })).await["errored_count"], 2);
+    let run = embedding.run_eval(&eval, json!({ "wait": true })).await;
+    assert_eq!(run["aggregate_scores"]["pass_rate"], 0.5, "{run}");
+}
+
+#[tokio::test]
 async fn a_run_that_is_taken_over_keeps_its_results() {
     let world = World::new().await;
     let is_first = AtomicBool::new(true);
