@@ -180,14 +180,17 @@ fn group(number: usize, release: &str) -> Vec<(&'static str, Value)> {
             declared(
                 "trigger",
                 json!({
-                    "name": name, "description": text("trigger"), "type": "schedule", "cron": "0 3 * * *",
+                    "name": name, "description": text("trigger"), "type": "schedule", "cron": "0 3 29 2 *",
                     "target_type": "agent", "target_id": it("Agent"),
                 }),
             ),
         ),
         (
             "Hook",
-            declared("webhook", json!({ "name": text("hook"), "url": "https://x.test", "events": ["*"] })),
+            declared(
+                "webhook",
+                json!({ "name": text("hook"), "url": "https://x.test", "events": ["no.such"] }),
+            ),
         ),
         (
             "Quota",
