@@ -73,7 +73,9 @@ impl Run {
             let Some((call, slot)) = step.calls.iter_mut().find(|(call, _)| call.id == id) else { continue };
             let offer = offers.iter().find(|offer| offer.spec.name == call.tool_name);
             *slot = Some(returned(match offer.and_then(|offer| offer.tool.as_ref()) {
-                Some(tool) => tool.reshape(&output, &call.args.as_object().cloned().unwrap_or_default()),
+                Some(tool) => tool
+                    .arguments(&self.caller, call.args.clone())
+                    .and_then(|input| tool.reshape(&output, &input)),
                 None => Ok(output),
             }));
         }
@@ -92,10 +94,10 @@ impl Run {
             let offer = active.iter().find(|offer| offer.spec.name == call.tool_name);
             let result = match handled {
                 Ok(Handled::Client) => {
-                    // The client runs it, so it must see the presets.
+                    // The client runs it, so it must see the presets. The model must not.
                     if let Some(tool) = offer.and_then(|offer| offer.tool.as_ref()) {
-                        self.state.steps[last].calls[index].0.args =
-                            tool.arguments(&self.caller, call.args)?.into();
+                        let args = tool.arguments(&self.caller, call.args)?.into();
+                        self.pending.push(ToolCall { args, ..call });
                     }
                     continue;
                 }

@@ -237,6 +237,7 @@ fn run_of(
         models,
         state,
         submitted: Vec::new(),
+        pending: Vec::new(),
         cancel: None,
         progress: None,
         unsaved: Vec::new(),

@@ -33,6 +33,8 @@ pub(super) struct Run {
     pub(super) state: State,
     /// What a client returned for the last step's calls, by their ids.
     pub(super) submitted: Vec<(String, Json)>,
+    /// The calls that the client must run.
+    pub(super) pending: Vec<ToolCall>,
     pub(super) cancel: Option<Shutdown>,
     pub(super) progress: Option<mpsc::UnboundedSender<Progress>>,
     /// The model calls that have no usage event yet.
@@ -95,7 +97,7 @@ impl Run {
         loop {
             if !self.state.steps.is_empty() {
                 self.run_calls(&offers).await?;
-                if !self.state.unanswered().is_empty() {
+                if !self.pending.is_empty() {
                     return Ok((None, None));
                 }
                 if let Some(reason) = self.stop_reason(&offers) {
@@ -298,7 +300,7 @@ impl Run {
             finish_reason: steps.last().map(|step| step.finish_reason.clone()).unwrap_or_default(),
             stop_reason: stop_reason.unwrap_or_default().to_owned(),
             response_messages: self.state.response_messages(),
-            pending: self.state.unanswered(),
+            pending: self.pending.clone(),
             tokens,
         }
     }

@@ -38,6 +38,11 @@ pub(super) async fn request(
     let guarded = !secrets.is_empty() || !headers.is_empty() || !sent_context.is_empty();
     let url = Url::parse(values.url(url, arguments, guarded)?.expose())
         .map_err(|error| Error::invalid(format!("The URL of the tool `{name}` is not valid: {error}")))?;
+    if !url.username().is_empty() || url.password().is_some() {
+        let message =
+            format!("The URL of the tool `{name}` has a login. Send it in an `Authorization` header.");
+        return Err(Error::unsupported(message));
+    }
     let mut request = Outbound { timeout: scope.time_limit(), ..Outbound::new(Method::POST, url) };
     for (key, value) in &sent_context {
         request = request.header(&format!("x-soat-context-{key}"), value)?;

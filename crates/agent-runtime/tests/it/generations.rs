@@ -175,6 +175,7 @@ async fn a_client_tool_pauses_the_generation_and_another_process_takes_it_up() {
     assert_eq!((&done["id"], &done["status"]), (&paused["id"], &json!("completed")));
     assert_eq!(done["output"]["response_messages"].as_array().map(Vec::len), Some(4));
     assert_eq!(world.provider.model_calls()[1].tool_results()[0], "Lisbon");
+    assert!(!world.provider.model_calls()[1].text.contains("unit"), "presets are hidden from the model");
     assert_eq!(world.provider.requests_to("/find").len(), 1);
     other.post(&path, outputs(&call["id"])).await.refused(409, "GENERATION_NOT_AWAITING_OUTPUTS");
 }
