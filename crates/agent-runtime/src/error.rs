@@ -89,7 +89,7 @@ impl Error {
     /// The same error without these secrets.
     #[must_use]
     pub fn redacted(mut self, secrets: &Redactor) -> Self {
-        self.message = secrets.redact(&self.message).into_owned();
+        self.message = crate::egress::cleaned(secrets, &self.message);
         crate::egress::redact(secrets, &mut self.meta);
         self
     }

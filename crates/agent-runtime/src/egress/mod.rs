@@ -259,7 +259,9 @@ fn unreachable(error: &(dyn std::error::Error + 'static)) -> Error {
 /// JSON from outside. Anything else, and JSON that is nested too deeply to be stored, is a text.
 pub fn json_or_text(text: &str) -> Json {
     let parsed = serde_json::from_str(text).ok().filter(|value| formwork_model::depth(value) <= DEEPEST);
-    parsed.unwrap_or_else(|| text.into())
+    let mut value = parsed.unwrap_or_else(|| text.into());
+    redact(&Redactor::new(), &mut value);
+    value
 }
 
 /// At most the first `most` bytes of a text.
@@ -268,16 +270,20 @@ pub fn excerpt(text: &str, most: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-/// Replaces known secrets in all texts and keys of a value.
+/// A text from outside without known secrets, and without U+0000, for which the API's clients reject a whole response.
+pub fn cleaned(secrets: &Redactor, text: &str) -> String {
+    secrets.redact(text).replace('\0', "\u{fffd}")
+}
+
+/// Makes all texts and keys of a value [`cleaned`].
 pub fn redact(secrets: &Redactor, value: &mut Json) {
     match value {
-        _ if secrets.is_empty() => {}
-        Json::String(text) => *text = secrets.redact(text).into_owned(),
+        Json::String(text) => *text = cleaned(secrets, text),
         Json::Array(items) => items.iter_mut().for_each(|item| redact(secrets, item)),
         Json::Object(members) => {
             for (name, mut member) in std::mem::take(members) {
                 redact(secrets, &mut member);
-                members.insert(secrets.redact(&name).into_owned(), member);
+                members.insert(cleaned(secrets, &name), member);
             }
         }
         Json::Null | Json::Bool(_) | Json::Number(_) => {}

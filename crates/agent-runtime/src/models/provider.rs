@@ -132,8 +132,12 @@ impl Endpoint {
         let request = self.request(prompt, key.as_ref(), on_text.is_some(), timeout)?;
         let answered = self.exchange(runtime, request, prompt, on_text, &secrets).await;
         let mut completion = answered.map_err(|error| self.failure(error).redacted(&secrets))?;
-        completion.content = secrets.redact(&completion.content).into_owned();
-        completion.tool_calls.iter_mut().for_each(|call| egress::redact(&secrets, &mut call.args));
+        completion.content = egress::cleaned(&secrets, &completion.content);
+        for call in &mut completion.tool_calls {
+            call.id = egress::cleaned(&secrets, &call.id);
+            call.tool_name = egress::cleaned(&secrets, &call.tool_name);
+            egress::redact(&secrets, &mut call.args);
+        }
         completion.model.clone_from(&self.model);
         Ok(completion)
     }
@@ -190,7 +194,7 @@ impl Endpoint {
         let not_json = |_| broken("its answer is not JSON".to_owned());
         let tell = |text: &str| {
             if let Some(on_text) = on_text.filter(|_| !text.is_empty()) {
-                on_text(&secrets.redact(text));
+                on_text(&egress::cleaned(secrets, text));
             }
         };
         let is_stream = arriving.is_event_stream();

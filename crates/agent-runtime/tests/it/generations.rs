@@ -229,6 +229,19 @@ async fn an_agent_that_calls_itself_stops_at_the_depth_and_leaves_a_tree() {
 }
 
 #[tokio::test]
+async fn a_nul_from_a_model_or_a_tool_is_not_stored() {
+    let world = World::new().await;
+    let tool = echo_tool(&world, "find", json!({})).await;
+    let agent = world.agent(json!({ "tool_bindings": bound(&[&tool]) })).await;
+    world.provider.serve("/find", |_| Reply::raw(200, "binary\0"));
+    let calls = Reply::call("find", json!({ "\0": "\0" })).and_call("\0", json!({}));
+    world.provider.script([calls, Reply::text("a\0b")]);
+    assert_eq!(world.ask(&agent, "Go").await.ok()["output"]["content"], "a\u{fffd}b");
+    let traces = world.get("/traces").await.to_string();
+    assert!(traces.contains("binary\u{fffd}") && !traces.contains("u0000"), "{traces}");
+}
+
+#[tokio::test]
 async fn an_agent_that_keeps_no_content_stores_none() {
     let world = World::new().await;
     let agent = world.agent(json!({ "trace_content_mode": "none" })).await;

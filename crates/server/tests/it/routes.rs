@@ -242,7 +242,7 @@ fn workflow() -> Value {
 #[tokio::test]
 async fn every_platform_type_is_made_read_changed_and_deleted() {
     let world = World::new().await;
-    assert_eq!(rest_routes().len(), 38);
+    assert_eq!(rest_routes().len(), 41);
     // Versions are left by writes.
     for route in rest_routes().iter().filter(|route| route.create.is_some()) {
         let path = collection(&world, route).await;
