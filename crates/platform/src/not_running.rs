@@ -15,30 +15,21 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
         all.into_iter().enumerate().map(move |(index, item)| (Path::of([name]).index(index), item))
     };
     match type_name {
-        "ai_provider" => {
-            let provider = properties.member("provider").and_then(Node::text);
-            if let Some(name @ ("google" | "azure" | "bedrock" | "vertex")) = provider {
-                let then =
-                    "its calls will fail. Use `custom` with the `base_url` of an OpenAI-compatible endpoint";
-                warn(Path::of(["provider"]), &format!("the provider `{name}`"), then);
-            }
-            let settings = properties.member("config").map(Node::members).unwrap_or_default();
-            for (name, _) in settings.into_iter().filter(|(name, _)| *name != "max_tokens") {
-                warn(
-                    Path::of(["config", name]),
-                    &format!("`config.{name}`"),
-                    "the provider's calls will fail",
-                );
-            }
-        }
+        "ai_provider" => of_provider(properties, &mut warn),
         "tool" => {
-            let execute = |name: &str| properties.member("execute")?.member(name);
-            if execute("auth").is_some() {
-                warn(Path::of(["execute", "auth"]), "`execute.auth`", "the tool's calls will fail");
-            }
-            if execute("body_mode").and_then(Node::text) == Some("multipart") {
-                warn(Path::of(["execute", "body_mode"]), "multipart bodies", "the tool's calls will fail");
-            }
+            crate::types::for_each_tool(properties, &mut |at, tool| {
+                let execute = |name: &str| tool.member("execute")?.member(name);
+                if execute("auth").is_some() {
+                    warn(at.key("execute").key("auth"), "`execute.auth`", "the tool's calls will fail");
+                }
+                if execute("body_mode").and_then(Node::text) == Some("multipart") {
+                    warn(
+                        at.key("execute").key("body_mode"),
+                        "multipart bodies",
+                        "the tool's calls will fail",
+                    );
+                }
+            });
             let is_builtin = properties.member("type").and_then(Node::text) == Some("builtin");
             for (at, action) in items("actions").filter(|_| is_builtin) {
                 if let Some(name) = action.text().filter(|name| crate::types::is_absent_action(name)) {
@@ -102,6 +93,18 @@ pub(crate) fn warn(type_name: &str, properties: Node<'_>, findings: &mut Finding
             }
         }
         _ => {}
+    }
+}
+
+fn of_provider(properties: Node<'_>, warn: &mut impl FnMut(Path, &str, &str)) {
+    let provider = properties.member("provider").and_then(Node::text);
+    if let Some(name @ ("google" | "azure" | "bedrock" | "vertex")) = provider {
+        let then = "its calls will fail. Use `custom` with the `base_url` of an OpenAI-compatible endpoint";
+        warn(Path::of(["provider"]), &format!("the provider `{name}`"), then);
+    }
+    let settings = properties.member("config").map(Node::members).unwrap_or_default();
+    for (name, _) in settings.into_iter().filter(|(name, _)| *name != "max_tokens") {
+        warn(Path::of(["config", name]), &format!("`config.{name}`"), "the provider's calls will fail");
     }
 }
 

@@ -52,7 +52,7 @@ pub use tool::actions::builtin_actions;
 pub(crate) use file::DOCUMENT as FILE_DOCUMENT;
 pub(crate) use guardrail::IN_DOCUMENT as GUARDRAIL_DOCUMENT;
 pub(crate) use reported::{PURGED_AT_ONCE, REPORTED, purge_before};
-pub(crate) use tool::actions::is_absent as is_absent_action;
+pub(crate) use tool::{actions::is_absent as is_absent_action, for_each_tool};
 
 /// All types, in the order in which messages list them.
 pub(crate) const ALL: &[&dyn PlatformType] = &[

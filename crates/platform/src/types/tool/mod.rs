@@ -14,6 +14,7 @@ use crate::{
 use formwork_model::{DiagnosticCode, ImmutableRule, Json, Kind, Path, ProjectId, PropertySchema, WireCode};
 use formwork_store_core::{DomainError, DomainTx};
 
+pub(crate) use pipeline::for_each_tool;
 pub(super) use tokens::is_header_name;
 
 pub(super) struct Tool;
@@ -113,7 +114,7 @@ impl PlatformType for Tool {
 
     fn references(&self, properties: &Json, found: &mut Vec<Reference>) {
         references::at(properties, &["pipeline", "steps", "tool_id"], RefKind::Tool, found);
-        pipeline::for_each_tool(Node::Plain(properties), &mut |at, tool| {
+        for_each_tool(Node::Plain(properties), &mut |at, tool| {
             for part in ["execute", "mcp"] {
                 let Some(request) = tool.member(part) else { continue };
                 let field = if at.is_root() { part } else { "pipeline" };

@@ -190,7 +190,7 @@ fn depth(path: &Path) -> usize {
 }
 
 /// Visits a tool and all tools inline in its pipeline, with their paths.
-pub(super) fn for_each_tool(tool: Node<'_>, visit: &mut impl FnMut(&Path, Node<'_>)) {
+pub(crate) fn for_each_tool(tool: Node<'_>, visit: &mut impl FnMut(&Path, Node<'_>)) {
     let mut pending = vec![(Path::root(), tool)];
     while let Some((path, tool)) = pending.pop() {
         visit(&path, tool);
