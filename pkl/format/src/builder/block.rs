@@ -89,7 +89,9 @@ impl Builder<'_> {
         match (last, newlines) {
             (Last::Nothing, _) => {}
             (Last::OwnLine, 0) => self.push(Piece::Space),
-            (Last::Token, 0) if spot == Spot::Between => self.same_line(block),
+            (Last::Token, 0) if spot == Spot::Between && (may_be_blank || block != Block::Class) => {
+                self.same_line(block)
+            }
             _ => self.push(line(block, may_be_blank && newlines > 1)),
         }
     }

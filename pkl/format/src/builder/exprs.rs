@@ -151,7 +151,12 @@ impl Builder<'_> {
         let last_alone = self.stays_on_line(*last) && !init.iter().any(|arg| self.stays_on_line(*arg));
         let has_comment = self.line_comment_before(*last)
             || self.trivia_from(self.ast[*last].span.end).any(|kind| kind == TokenKind::LineComment);
-        if last_alone && !has_comment && !(args.len() > 2 && self.are_on_lines(args)) {
+        // A list that begins on a line of its own stays a list. What `args_with_last_on_line` breaks must stay as it is.
+        let inside = self.token().span.end;
+        let is_list = args.len() > 2
+            && self.newline_between(inside, self.ast[args[0]].span.start)
+            && (self.are_on_lines(args) || self.trivia_from(inside).any(is_comment));
+        if last_alone && !has_comment && !is_list {
             return self.args_with_last_on_line(init, *last);
         }
         self.open();
