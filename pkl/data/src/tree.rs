@@ -181,10 +181,10 @@ impl ClassName {
 /// As messages show it: `String`, `birds#Parrot`, or for the class of a module the module's name.
 impl fmt::Display for ClassName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.is_module_class {
+        if &*self.module == "pkl.base" {
+            f.write_str(self.simple_name())
+        } else if self.is_module_class {
             f.write_str(&self.module)
-        } else if &*self.module == "pkl.base" {
-            f.write_str(&self.name)
         } else {
             write!(f, "{}#{}", self.module, self.name)
         }

@@ -124,13 +124,15 @@ impl<'r> Exporter<'r> {
             return Ok(());
         };
         let kind = if is_inline(vm, inner) {
-            vm.read_property(Value::Object(inner), vm.words.value)?;
             "Inline"
         } else if vm.heap.find_property(inner, PropertyKey::Named(vm.words.xml_marker)).is_some() {
             "Element"
         } else {
             return Ok(());
         };
+        for (_, place) in vm.members_of(inner) {
+            vm.force(inner, place)?;
+        }
         let message =
             format!("`xml.{kind}` is not supported here.\nValue: {}", vm.show_shallow(Value::Object(inner))?);
         let code = RenderErrorCode::UnsupportedValue;

@@ -99,9 +99,9 @@ mod tests {
     #[test]
     fn halves_of_a_surrogate_pair_make_one_character() {
         assert_eq!(unicode(&["\\u{D83D}", "\\u{DE00}"]), "😀");
-        assert_eq!(unicode(&["\\u{D83D}"]), "\u{FFFD}");
-        assert_eq!(unicode(&["\\u{DE00}"]), "\u{FFFD}");
-        assert_eq!(unicode(&["\\u{D83D}", "\\u{41}"]), "\u{FFFD}A");
-        assert_eq!(unicode(&["\\u{D83D}", "\\u{D83D}", "\\u{DE00}"]), "\u{FFFD}😀");
+        assert_eq!(unicode(&["\\u{D83D}"]), "?");
+        assert_eq!(unicode(&["\\u{DE00}"]), "?");
+        assert_eq!(unicode(&["\\u{D83D}", "\\u{41}"]), "?A");
+        assert_eq!(unicode(&["\\u{D83D}", "\\u{D83D}", "\\u{DE00}"]), "?😀");
     }
 }
