@@ -25,7 +25,7 @@ options: Options
 class Options { @Argument birds: List<String> }
 output {
   text = ""
-  files { for (bird in options.birds) { ["\(bird).txt"] { text = "\(parent!!.options.seeds)" } } }
+  files { for (bird in options.birds) { ["\(bird).txt"] { text = "\(module.parent!!.options.seeds)" } } }
 }
 "#;
 
