@@ -236,28 +236,33 @@ pub(super) async fn follow(
     // Asked once, as long as the operation is there to be asked about.
     let mut given_up = std::pin::pin!(session.given_up(operation));
     loop {
-        let item = tokio::select! {
-            item = stream.next() => item.inspect_err(|error| {
-                if error.api().is_none_or(|refusal| refusal.status >= 500) {
-                    let program = args::program();
-                    progress.note(&format!("lost contact with {operation}; to follow it, run `{program} watch-operation {operation}`"));
+        // It outlives the ticks: dropped at each, a connection that takes longer than a tick would never open.
+        let mut coming = std::pin::pin!(stream.next());
+        let item = loop {
+            tokio::select! {
+                item = &mut coming => break item,
+                error = &mut given_up => return Err(error.into()),
+                () = interrupts.next() => {
+                    let Some(exit) = session.interrupted(operation).await else {
+                        progress.note(CANCELING);
+                        continue;
+                    };
+                    progress.end(&if session.is_embedded() {
+                        Ending::Interrupted { operation }
+                    } else {
+                        Ending::Detached { operation, program: args::program() }
+                    });
+                    return Ok(Some(exit));
                 }
-            })?,
-            error = &mut given_up => return Err(error.into()),
-            () = interrupts.next() => {
-                let Some(exit) = session.interrupted(operation).await else {
-                    progress.note(CANCELING);
-                    continue;
-                };
-                progress.end(&if session.is_embedded() {
-                    Ending::Interrupted { operation }
-                } else {
-                    Ending::Detached { operation, program: args::program() }
-                });
-                return Ok(Some(exit));
+                () = progress.tick() => {}
             }
-            () = progress.tick() => continue,
         };
+        let item = item.inspect_err(|error| {
+            if error.api().is_none_or(|refusal| refusal.status >= 500) {
+                let again = format!("{} watch-operation {operation}", args::program());
+                progress.note(&format!("lost contact with {operation}; to follow it, run `{again}`"));
+            }
+        })?;
         match item {
             Some(StreamItem::Event(event)) => {
                 if progress.needs_places(&event) {

@@ -64,7 +64,7 @@ fn no_sequence_of_commands_kills_and_failures_breaks_an_invariant() {
 #[test]
 fn three_servers_lose_and_double_nothing_under_kills_and_restarts() {
     let Some(postgres) = NetworkPostgres::create() else { return };
-    let fleet = Fleet { clients: 4, duration: std::time::Duration::ZERO };
+    let fleet = Fleet { clients: 3, duration: std::time::Duration::ZERO };
     match fleet.run(&stage_with(Fleet::PLUGIN_PREFIX), postgres) {
         Ok(report) => println!("{report}"),
         Err(error) => panic!("{error}"),

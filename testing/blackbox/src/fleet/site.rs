@@ -138,7 +138,16 @@ impl<'s> Site<'s> {
         let mut command = self.command();
         command.env("FORMWORK_URL", format!("https://127.0.0.1:{}", self.ports[client % SERVERS]));
         command.env("FORMWORK_TOKEN", fs::read_to_string(self.path("admin.token"))?.trim());
-        command.env("FORMWORK_CA_CERT", self.path("ca.pem")).args(arguments).output()
+        command.env("FORMWORK_CA_CERT", self.path("ca.pem")).args(arguments);
+        let [stdout, stderr] = [tempfile::NamedTempFile::new()?, tempfile::NamedTempFile::new()?];
+        let mut child =
+            command.stdin(Stdio::null()).stdout(stdout.reopen()?).stderr(stderr.reopen()?).spawn()?;
+        let status = super::wait_for(&format!("`{}` to end", arguments.join(" ")), || child.try_wait());
+        if status.is_err() {
+            child.kill()?;
+            child.wait()?;
+        }
+        Ok(Output { status: status?, stdout: fs::read(stdout.path())?, stderr: fs::read(stderr.path())? })
     }
 
     fn command(&self) -> Command {

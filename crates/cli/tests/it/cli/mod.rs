@@ -37,6 +37,7 @@ mod records;
 mod revisions;
 mod secrets;
 mod shell_scripts;
+mod slow_server;
 mod terminal;
 mod users;
 mod verbs;
