@@ -14,6 +14,18 @@ use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 const LONGEST_LINE: u64 = 1 << 20;
 
 pub(crate) async fn run(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
+    converse(session, arguments).await.map_err(for_people)
+}
+
+/// The server's refusal as a sentence: the platform's other commands print it as JSON.
+fn for_people(error: CommandError) -> CommandError {
+    match error {
+        CommandError::Api { error, .. } => CommandError::Refused { error, map: std::sync::Arc::default() },
+        other => other,
+    }
+}
+
+async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
     let id = agent_id(session.client(), arguments).await?;
     let mut talk = Talk {
         client: session.client().clone().with_timeout(None),
@@ -33,7 +45,7 @@ pub(crate) async fn run(session: &Session, arguments: &Chat) -> Result<Exit, Com
         }
         match talk.turn(&line).await {
             // A person can try again, and keeps the conversation so far.
-            Err(error) if talk.is_interactive => ui::error::print(&error),
+            Err(error) if talk.is_interactive => ui::error::print(&for_people(error)),
             other => other?,
         }
     }
