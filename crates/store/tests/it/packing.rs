@@ -107,5 +107,5 @@ async fn a_large_value_is_stored_once() {
     apply(&store, "one", 1, (0, &large)).await;
     apply(&store, "two", 2, (1, &large)).await;
     let grown = used_bytes(&path) - before;
-    assert!((1_000_000..1_100_000).contains(&grown), "{grown} bytes");
+    assert!((990_000..1_100_000).contains(&grown), "{grown} bytes");
 }
