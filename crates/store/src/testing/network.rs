@@ -142,7 +142,9 @@ impl NetworkPostgres {
 
     /// The `psql` that belongs to the server.
     pub fn psql(&self) -> PathBuf {
-        self.binaries.join("psql")
+        // A directory on the path may have links to only some of the programs.
+        let server = self.binaries.join("postgres");
+        server.canonicalize().unwrap_or(server).with_file_name("psql")
     }
 
     /// Starts a PgBouncer in a `pool_mode`, which lets any client in as the superuser; `None`, with the reason printed,
