@@ -130,7 +130,7 @@ fn a_schedule_acts_as_the_deployer_and_no_secret_leaves_by_another_way() {
         home.run_with(&line.split(' ').collect::<Vec<_>>(), &as_deployer).ok().json()["outputs"].clone();
 
     let to_tool = ask(&home, &format!("fire-trigger {}", text(&outputs, "to_tool")));
-    assert_eq!(to_tool["result"]["output"], json!(["Bearer (secret)", { "pin": "(secret)" }]), "{to_tool:#}");
+    assert_eq!(to_tool["result"]["output"], json!(["(secret)", { "pin": "(secret)" }]), "{to_tool:#}");
     let to_agent = ask(&home, &format!("fire-trigger {}", text(&outputs, "to_agent")));
     assert_eq!(to_agent["error"]["code"], "TRIGGER_INPUT_INVALID");
 
