@@ -86,6 +86,9 @@ pub(super) async fn start(
     let project = orchestration.project.clone();
     let mut members = started_by(runtime, caller, &project, &id)?;
     members["parent_run_id"] = json!(parent);
+    // Clients iterate over these without looking at the status.
+    members["node_executions"] = json!([]);
+    members["active_nodes"] = json!([]);
     properties["orchestration_id"] = json!(orchestration.id);
     let actor = caller.actor().clone();
     runtime

@@ -73,7 +73,7 @@ async fn cancelling_ends_a_run_and_its_children() {
         world.pipeline(json!([{ "id": "a", "type": "sub_orchestration", "orchestration_id": child }])).await;
     world.take_up_work();
     let run = world.start_run(&parent, Json::Null, false).await;
-    assert_eq!(run["status"], "queued");
+    assert_eq!((&run["status"], &run["node_executions"]), (&json!("queued"), &json!([])));
     world.called("/slow", 1).await;
     world.post(&format!("/orchestration-runs/{}/cancel", id_of(&run)), Json::Null).await.ok();
     world.runtime.idle().await;
