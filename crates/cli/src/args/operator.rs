@@ -87,10 +87,10 @@ pub(crate) struct AgentStart {
     pub(crate) listen: Option<String>,
     /// Serve HTTPS on that address with this PEM certificate chain; it is reloaded when it changes
     #[arg(long, value_name = "FILE")]
-    pub(crate) tls_cert: Option<std::path::PathBuf>,
+    pub(crate) tls_cert: Option<PathBuf>,
     /// The certificate's PEM private key
     #[arg(long, value_name = "FILE")]
-    pub(crate) tls_key: Option<std::path::PathBuf>,
+    pub(crate) tls_key: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
@@ -103,7 +103,7 @@ pub(crate) struct Configure {
     pub(crate) token: Option<Secret<String>>,
     /// A PEM file of the certificate authorities to trust for this server, instead of the system's
     #[arg(long, value_name = "FILE")]
-    pub(crate) ca_cert: Option<std::path::PathBuf>,
+    pub(crate) ca_cert: Option<PathBuf>,
 }
 
 /// A credential of the command line.
