@@ -90,7 +90,7 @@ impl Builder<'_> {
             (Last::Nothing, _) => {}
             (Last::OwnLine, 0) => self.push(Piece::Space),
             (Last::Token, 0) if spot == Spot::Between && (may_be_blank || block != Block::Class) => {
-                self.same_line(block)
+                self.same_line(block);
             }
             _ => self.push(line(block, may_be_blank && newlines > 1)),
         }

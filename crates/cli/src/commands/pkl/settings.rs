@@ -257,13 +257,13 @@ mod tests {
             root_dir: Some("inner".to_owned()),
             http: Some(Http {
                 rewrites: Some(IndexMap::from([("a".to_owned(), "b".to_owned())])),
-                proxy: None,
+                ..Http::default()
             }),
             ..Settings::default()
         };
         let proxy = pkl_project::Proxy { address: Some("http://p".to_owned()), no_proxy: Vec::new() };
         let rewrites = IndexMap::from([("a".to_owned(), "c".to_owned())]);
-        let person = Said::by_http(Http { proxy: Some(proxy), rewrites: Some(rewrites) });
+        let person = Said::by_http(Http { proxy: Some(proxy), rewrites: Some(rewrites), headers: None });
         let flags = Said { timeout: Some(Duration::from_secs(1)), ..Said::default() };
         let said = flags.clone().or(Said::by_project(&settings, Path::new("/p"))).or(person.clone());
         assert_eq!(said.root.as_deref(), Some(Path::new("/p/inner")));
