@@ -85,7 +85,7 @@ impl Rig {
         };
         match (ours(&text, &surroundings), expected) {
             (Err(error), Err(words)) => {
-                assert!(error.contains(words) && !error.contains("canary"), "{text}: {error}")
+                assert!(error.contains(words) && !error.contains("canary"), "{text}: {error}");
             }
             (found, _) => assert_eq!(found.as_deref().map_err(String::as_str), expected, "{text}"),
         }

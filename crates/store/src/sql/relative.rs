@@ -172,7 +172,7 @@ mod tests {
     fn an_inserted_record_and_other_numbers_leave_nearly_all_chunks_alone() {
         let list = |labels: Vec<usize>, at: usize| {
             let record = |(step, label)| json!({ "at": at, "step": step + at, "on": { "label": format!("r{label}") } });
-            relative(&Value::from_iter(labels.into_iter().enumerate().map(record)).to_string(), NAME).0
+            relative(&labels.into_iter().enumerate().map(record).collect::<Value>().to_string(), NAME).0
         };
         let before = list((0..20_000).collect(), 7);
         let after = list((0..20_000).filter(|label| *label != 5_000).collect(), 900);

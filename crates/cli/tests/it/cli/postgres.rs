@@ -103,7 +103,8 @@ fn one_agent_runs_each_periodic_job_and_hands_it_over_when_it_stops() {
 fn a_string_of_parameters_is_completed_from_variables_and_never_names_a_file() {
     let Some(server) = TestPostgres::shared() else { return };
     let home = Home::new();
-    let address = format!("{} password=canary", server.fresh_database().replace("user=postgres", ""));
+    let address =
+        format!("{} password=canary-password", server.fresh_database().replace("user=postgres", ""));
     let run = |url: &str, user| {
         home.run_with(&["list-projects"], &[("FORMWORK_DATABASE_URL", url), ("PGUSER", user)])
     };
@@ -114,5 +115,5 @@ fn a_string_of_parameters_is_completed_from_variables_and_never_names_a_file() {
     assert!(quoted.stderr.contains("looks like a connection string"), "{}", quoted.stderr);
     assert!(!(unknown.stderr + &quoted.stderr).contains("canary"));
     assert!(!home.data().join("formwork.db").exists());
-    assert_eq!(crate::common::canary::in_files(&["canary"], home.path()), Vec::<String>::new());
+    assert_eq!(crate::common::canary::in_files(&["canary-password"], home.path()), Vec::<String>::new());
 }
