@@ -220,5 +220,6 @@ fn lists_come_in_pages() {
         ids.dedup();
         assert_eq!(ids.len(), usize::try_from(total).expect("small"), "{list}: every item is on one page");
     }
-    home.run(&["list-memories", "--limit", "1000"]).exits(1);
+    assert_eq!(home.json(&["list-memories", "--limit", "1000"])["limit"], 100);
+    home.run(&["list-memories", "--limit", "0"]).exits(1);
 }
