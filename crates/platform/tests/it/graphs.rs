@@ -225,7 +225,7 @@ fn an_expression_may_stand_anywhere_in_a_workflow() {
         ("states", Expr::array(vec![state, reference("X")])),
         ("transitions", Expr::array(vec![transition])),
     ]);
-    assert_eq!(check("workflow", &workflow), Vec::<String>::new());
+    assert_eq!(crate::world::check_rules("workflow", &workflow), Vec::<String>::new());
 }
 
 #[tokio::test]

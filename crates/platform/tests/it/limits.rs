@@ -229,7 +229,7 @@ fn the_rules_of_an_ingestion_rule() {
         ]
     ));
     let open = object(vec![("content_type_glob", reference("G")), ("tool_id", reference("T"))]);
-    assert_eq!(check("ingestion_rule", &open), Vec::<String>::new());
+    assert_eq!(crate::world::check_rules("ingestion_rule", &open), Vec::<String>::new());
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
 //! Every message of the static checks, and that an expression may stand anywhere.
 
-use crate::world::check;
+use crate::world::{check, check_rules};
 use formwork_model::{Catalog, Expr, ExprLeaf, Json, Part, Ref, TypeName};
 use formwork_platform::Platform;
 use serde_json::json;
@@ -325,10 +325,10 @@ fn an_expression_may_stand_anywhere_in_a_tool() {
         ("pipeline", object(vec![("steps", Expr::array(vec![step, unknown_id, refers]))])),
         ("parameters", plain(json!({ "properties": { "maybe": {} } }))),
     ]);
-    assert_eq!(check("tool", &tool), Vec::<String>::new());
+    assert_eq!(check_rules("tool", &tool), Vec::<String>::new());
     assert!(check("tool", &object(vec![("type", reference("T"))])).is_empty());
     let whole = object(vec![("type", plain(json!("pipeline"))), ("pipeline", reference("P"))]);
-    assert!(check("tool", &whole).is_empty());
+    assert!(check_rules("tool", &whole).is_empty());
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tasks: how they move through the states of their workflow, and what is left of it.
 
-use crate::world::{World, check, id_of, list_of, refusal, wire};
+use crate::world::{World, check_rules, id_of, list_of, refusal, wire};
 use formwork_model::{Expr, Json, WireCode};
 use formwork_platform::PlatformError;
 use serde_json::json;
@@ -156,7 +156,7 @@ fn what_would_take_long_or_grow_is_refused_of_a_workflow() {
     let with = |guard: Json| {
         let mut declared = machine();
         declared["transitions"][0]["guard"] = guard;
-        check("workflow", &Expr::from(declared))
+        check_rules("workflow", &Expr::from(declared))
     };
     let reduce = json!({ "reduce": [{ "var": "payload.a" }, { "var": "current" }, 0] });
     assert_eq!(with(reduce), ["p.transitions[0].guard: Transition 'send' guard cannot use 'reduce'."]);
@@ -181,7 +181,7 @@ fn what_would_take_long_or_grow_is_refused_of_a_workflow() {
     let schema = |schema: Json| {
         let mut declared = machine();
         declared["payload_schema"] = schema;
-        check("workflow", &Expr::from(declared))
+        check_rules("workflow", &Expr::from(declared))
     };
     assert_eq!(
         schema(json!({ "properties": { "a": { "$ref": "#" } } })),
@@ -292,7 +292,7 @@ async fn a_guard_reads_the_task_the_transition_and_the_principal() {
 
 #[test]
 fn a_guard_that_reads_what_is_never_there_is_rejected() {
-    let found = |guard: Json| check("workflow", &Expr::from(guarded(guard)));
+    let found = |guard: Json| check_rules("workflow", &Expr::from(guarded(guard)));
     let root = "reads 'amount', but a guard can only read: task, transition, principal, payload, actor";
     for (guard, problem) in [
         (json!({ "<": [{ "var": "amount" }, { "var": ["amount", 0] }] }), root),

@@ -339,6 +339,13 @@ pub(crate) fn check(type_name: &str, properties: &Expr) -> Vec<String> {
     found.iter().map(line).collect()
 }
 
+/// The same, without the warnings about settings that do not run.
+pub(crate) fn check_rules(type_name: &str, properties: &Expr) -> Vec<String> {
+    let mut found = check(type_name, properties);
+    found.retain(|line| !line.contains("(warning): Formwork does not run "));
+    found
+}
+
 pub(crate) fn native(id: &str) -> NativeId {
     NativeId::from(id)
 }
