@@ -110,7 +110,7 @@ async fn a_plan_warns_of_each_setting_that_will_not_run() {
     };
     let on_enter = json!({ "dispatch": { "kind": "agent", "agent_id": { "ref": "Stops" } } });
     let resources = json!({
-        "P": { "type": "ai_provider", "properties": { "name": "p", "provider": "bedrock" } },
+        "P": { "type": "ai_provider", "properties": { "name": "p", "provider": "bedrock", "default_model": "m" } },
         "Endless": agent(json!([])),
         "Stops": agent(json!([{ "type": "hasToolCall", "tool_name": "done" }])),
         "R": { "type": "ingestion_rule", "properties": { "content_type_glob": "image/*", "agent_id": { "ref": "Stops" } } },
