@@ -162,7 +162,8 @@ async fn a_call_that_can_not_end_does_nothing_in_time() {
     assert!(started.elapsed() < Duration::from_secs(4));
     holder.batch_execute("ROLLBACK").await.unwrap();
     assert_eq!(fixture.ask("SELECT coalesce(to_regclass('app.child')::text, '')").await, "");
-    let late = fixture.try_create(SCHEMA, json!({ "database": "x", "name": "s" }), &context(0)).await;
+    let late =
+        fixture.try_create(SCHEMA, json!({ "database": fixture.database, "name": "s" }), &context(0)).await;
     assert!(matches!(late, Err(PluginError::Unavailable { .. })), "{late:?}");
 }
 
