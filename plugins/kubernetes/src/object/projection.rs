@@ -136,10 +136,11 @@ impl Projection {
             // What admission added has no manager.
             let Some((key, selector)) = selectors.iter().find(|(_, it)| it.selects(item)) else { continue };
             let mut position = selector.position(prior);
-            // An item in the place of a missing one is that item with an edited key, such as a port's number.
+            // An item like a missing one, and in its place, is that item with an edited key, such as a port's number.
             let is_foreign = position.is_none() && !guide.child(key, None).is_wanted();
-            if is_foreign && matches!(selector, Selector::Keys(_)) {
-                position = Some(shown.len()).filter(|index| *index < prior.len() && !is_left(*index));
+            if is_foreign && let Selector::Keys(keys) = selector {
+                let is_like = prior.get(shown.len()).is_some_and(|it| differs_only_in(keys, it, item));
+                position = Some(shown.len()).filter(|index| is_like && !is_left(*index));
             }
             let mut child = guide.child(key, position.map(|index| &prior[index]));
             if !child.is_wanted() {
@@ -154,6 +155,12 @@ impl Projection {
         }
         shown
     }
+}
+
+/// Whether a live item has all scalar members of a prior one, apart from its keys.
+fn differs_only_in(keys: &Map<String, Json>, prior: &Json, live: &Json) -> bool {
+    let mut members = prior.as_object().into_iter().flatten();
+    members.all(|(name, it)| keys.contains_key(name) || it.is_object() || it.is_array() || live[name] == *it)
 }
 
 fn is_zero(value: &Json) -> bool {

@@ -69,7 +69,7 @@ async fn a_change_to_a_declared_field_is_drift_and_an_addition_is_not(fixture: &
     let declared =
         fixture.deployment("a", json!({"env": [{"name": "A", "value": ""}, {"name": "B", "value": "1"}]}));
     let mut made = fixture.create(&declared).await;
-    fixture.kubectl("set env deployment/a OTHER=1");
+    fixture.kubectl("set env deployment/a OTHER=2");
     fixture.kubectl("label deployment/a team=other");
     assert_eq!(fixture.read(&made).await, made.answer);
 
