@@ -361,7 +361,7 @@ pub fn scrubbed() -> insta::Settings {
     settings.add_filter(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d+Z", "[time]");
     settings.add_filter(r"\b\d+\.\ds\b", "[seconds]");
     // A step shows its duration only if it was slow, which depends on the machine.
-    settings.add_filter(r"(?m)^(✓ .*)  \[seconds\]$", "${1}");
+    settings.add_filter(r"(?m)^([✓✗] .*)  \[seconds\]", "${1}");
     settings.add_filter(r"/\S*\.tmp\w+", "[home]");
     settings.set_prepend_module_to_snapshot(false);
     settings.set_omit_expression(true);
