@@ -17,6 +17,8 @@ use std::sync::Arc;
 pub struct Lineage {
     /// Policies that narrow the caller, each as a ceiling of its own.
     pub policy_ids: Vec<String>,
+    /// The `boundary_policy` of each agent whose built-in tool started the work, each also a ceiling.
+    pub boundaries: Vec<Json>,
     /// The trigger whose firing this is part of.
     pub trigger_id: Option<String>,
     /// The orchestration run that this is part of.
@@ -181,6 +183,9 @@ impl Runtime {
             // A policy that is gone allows nothing.
             let document = self.reader.object(id).await?.as_ref().and_then(policy_document);
             narrow(&mut principal, id, document.as_ref());
+        }
+        for boundary in &stored.lineage.boundaries {
+            narrow(&mut principal, "boundary_policy", Some(boundary));
         }
         Ok(Caller { principal, lineage: stored.lineage.clone(), tool_context: BTreeMap::new() })
     }

@@ -177,6 +177,9 @@ pub(super) async fn call(
     arguments.shift_remove("stream");
     if action == GENERATE {
         arguments.insert("wait".to_owned(), json!(true));
+    } else if !scope.boundary.is_null() {
+        // A run goes on with a stored caller, which must not regain what the boundary denies.
+        caller.lineage.boundaries.push(scope.boundary.clone());
     }
     let inner = Inner {
         principal: caller.principal.clone(),

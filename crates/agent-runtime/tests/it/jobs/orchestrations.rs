@@ -161,3 +161,25 @@ async fn a_bad_request_starts_nothing() {
     }
     assert_eq!(world.get("/orchestration-runs").await["total"], 0);
 }
+
+#[tokio::test]
+async fn a_run_that_an_agent_starts_stays_within_its_boundary() {
+    let world = World::new().await;
+    let nodes = json!([{ "id": "call", "type": "tool", "tool_id": world.tool_at("/t").await }]);
+    let presets = json!({ "orchestration_id": world.pipeline(nodes).await, "wait": true });
+    let tool =
+        json!({ "name": "go", "type": "builtin", "actions": ["start-run"], "preset_parameters": presets });
+    let bindings = json!([{ "tool_id": world.create("/tools", tool).await }]);
+    world.provider.respond(|seen| match &seen.tool_results()[..] {
+        [] => Reply::call("go_start-run", json!({})),
+        [run, ..] => Reply::text(run["status"].as_str().unwrap_or_default().to_owned()),
+    });
+    for (actions, status) in [
+        (json!(["orchestrations:StartRun"]), "failed"),
+        (json!(["orchestrations:StartRun", "tools:CallTool"]), "succeeded"),
+    ] {
+        let boundary = json!({ "statement": [{ "effect": "Allow", "action": actions }] });
+        let agent = world.agent(json!({ "tool_bindings": bindings, "boundary_policy": boundary })).await;
+        assert_eq!(world.ask(&agent, "Go").await.ok()["output"]["content"], status);
+    }
+}
