@@ -20,7 +20,7 @@ use formwork_model::{
     ActorId, Failure, NativeId, OperationId, OperationStatus, Plan, ProjectId, Row, RowId, RowRef,
     SecretSlots, StackId, StepId, TargetName, TargetRev, Timestamp, TypeName,
 };
-use formwork_store_core::{Finish, LeaseGuard, ObjectWrite, StoreError, Unit};
+use formwork_store_core::{Finish, ObjectWrite, StoreError, Unit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
@@ -59,9 +59,7 @@ pub(crate) struct Parts {
     pub(crate) operation: Operation,
     pub(crate) slots: SecretSlots,
     pub(crate) keeping: Keeping,
-    pub(crate) guard: LeaseGuard,
-    /// When the lease was asked for.
-    pub(crate) asked_at: Timestamp,
+    pub(crate) lease: Lease,
     pub(crate) beginning: Beginning,
 }
 
@@ -119,8 +117,7 @@ impl From<LeaseEnd> for Stop {
 impl Driver {
     /// A driver that has not begun.
     pub(crate) fn new(shared: &Arc<Shared>, parts: Parts) -> Self {
-        let Parts { id, project, actor, trace, plan, operation, slots, keeping, guard, asked_at, beginning } =
-            parts;
+        let Parts { id, project, actor, trace, plan, operation, slots, keeping, lease, beginning } = parts;
         let options = &shared.options;
         let calls = Arc::new(Calls {
             operation: id,
@@ -139,13 +136,6 @@ impl Driver {
             store: Arc::clone(&shared.store),
             closed: AtomicBool::new(false),
         });
-        let lease = Lease::keep(
-            guard,
-            Arc::clone(&shared.store),
-            Arc::clone(&shared.clock),
-            options.lease_millis,
-            asked_at,
-        );
         let work = Work::new(
             Arc::clone(&calls),
             Arc::clone(&plan),

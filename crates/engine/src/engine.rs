@@ -3,6 +3,7 @@
 use crate::decisions;
 use crate::discover::{DiscoverRequest, Discoveries};
 use crate::driver::{Beginning, Caller, Driver, Parts};
+use crate::lease::Lease;
 use crate::observe::Observer;
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
@@ -359,8 +360,7 @@ async fn begin(
         operation,
         slots: secrets,
         keeping,
-        guard,
-        asked_at,
+        lease: Lease::keep(&shared, guard, asked_at),
         beginning: Beginning::Start,
     };
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))

@@ -7,6 +7,7 @@
 
 use crate::Clock;
 use crate::outage::OUTAGE;
+use crate::shared::Shared;
 use formwork_model::Timestamp;
 use formwork_store_core::{LeaseGuard, Store, StoreError};
 use std::sync::Arc;
@@ -42,13 +43,9 @@ struct Extension {
 
 impl Lease {
     /// Keeps a lease alive that was asked for at `asked_at`.
-    pub(crate) fn keep(
-        guard: LeaseGuard,
-        store: Arc<dyn Store>,
-        clock: Arc<dyn Clock>,
-        ttl_millis: u64,
-        asked_at: Timestamp,
-    ) -> Self {
+    pub(crate) fn keep(shared: &Shared, guard: LeaseGuard, asked_at: Timestamp) -> Self {
+        let (store, clock) = (Arc::clone(&shared.store), Arc::clone(&shared.clock));
+        let ttl_millis = shared.options.lease_millis;
         let expires_at = Arc::new(AtomicI64::new(asked_at.plus(ttl_millis).0));
         let (extensions, requests) = mpsc::channel(1);
         let (end, ended) = oneshot::channel();

@@ -1,6 +1,7 @@
 //! An operation from what the store has of it.
 
 use crate::driver::{Beginning, Caller, Driver, Parts};
+use crate::lease::Lease;
 use crate::shared::Shared;
 use crate::slots::{Keeping, SlotError, open_all};
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
@@ -56,6 +57,8 @@ pub(crate) async fn load(
     asked_at: Timestamp,
     caller: Caller,
 ) -> Result<(Driver, Arc<Plan>), LoadError> {
+    // Reading a large plan may take longer than the lease lasts.
+    let lease = Lease::keep(shared, guard, asked_at);
     let unreadable = |source| LoadError::Unreadable { operation: id.clone(), source };
     let stored = |error| match error {
         StoreError::Unreadable { .. } | StoreError::Newer { .. } => unreadable(Unreadable::Record(error)),
@@ -95,8 +98,7 @@ pub(crate) async fn load(
         operation,
         slots,
         keeping,
-        guard,
-        asked_at,
+        lease,
         beginning: Beginning::Resume { caller },
     };
     Ok((Driver::new(shared, parts), plan))

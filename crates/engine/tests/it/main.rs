@@ -5,4 +5,5 @@ mod discover;
 mod faults;
 mod operations;
 mod sigkill;
+mod slow_recovery;
 mod targets;
