@@ -44,61 +44,39 @@ impl Deployer {
         desired: &Desired,
         resources: impl Iterator<Item = &'r ResourceDesired> + Send,
     ) -> Result<Diagnostics, ControlError> {
-        let mut questions = Vec::new();
-        let mut calls = Vec::new();
-        for resource in resources {
-            let Some((question, call)) = self.question(resource) else { continue };
-            questions.push(question);
-            calls.push(call);
-        }
+        let asked: Vec<_> = resources.filter_map(|it| Some((it, self.validator(it)?))).collect();
         let mut all = Diagnostics::default();
-        if questions.is_empty() {
+        if asked.is_empty() {
             return Ok(all);
         }
-        let slot = Arc::new(self.handler_limits.enter(&p.owner)?);
-        let mut answers: Vec<Answer> = Vec::with_capacity(calls.len());
-        for Call { plugin, request } in calls {
-            let slot = Arc::clone(&slot);
-            answers.push(Box::pin(async move { slot.call(plugin.validate(request)).await }));
+        let slot = self.handler_limits.enter(&p.owner)?;
+        let mut answers: Vec<Answer<'_>> = Vec::with_capacity(asked.len());
+        for (resource, (plugin, schema)) in asked {
+            let slot = &slot;
+            // A request copies the properties, so it is made only when its turn has come.
+            answers.push(Box::pin(async move {
+                let (validation, request) = Validation::of(resource, schema);
+                validation.diagnostics(slot.call(plugin.validate(request)).await, &desired.source_map)
+            }));
         }
         // In the order of the declaration, whoever answers first.
         let mut answers = stream::iter(answers).buffered(PARALLEL);
-        let mut questions = questions.iter();
-        while let (Some(answer), Some(question)) = (answers.next().await, questions.next()) {
-            all.extend(question.diagnostics(answer, &desired.source_map)?);
+        while let Some(found) = answers.next().await {
+            all.extend(found?);
         }
         all.locate(|diagnostic| desired.source_map.place(&diagnostic.path));
         Ok(all)
     }
 
-    /// What there is to ask about a resource, and whom; `None` if nobody is asked.
-    fn question<'r>(&self, resource: &'r ResourceDesired) -> Option<(Validation<'r>, Call)> {
-        let rules = self.catalog.get(&resource.type_name)?;
-        if !rules.capabilities().validate {
-            return None;
-        }
-        let plugin = self.registry.plugin(&resource.type_name)?;
-        let (redactor, secret_paths) = secrets_of(&resource.properties, rules.schema());
-        let (properties, left_out) = Known::of(&resource.properties).without_unknown();
-        let request = ValidateRequest {
-            resource_type: resource.type_name.clone(),
-            label: resource.label.clone(),
-            properties,
-            secret_paths,
-        };
-        let schema = Arc::clone(rules.schema());
-        Some((Validation { resource, schema, left_out, redactor }, Call { plugin, request }))
+    /// The plugin that validates a resource, and its type's schema; `None` if nobody is asked.
+    fn validator(&self, resource: &ResourceDesired) -> Option<(Arc<dyn ResourcePlugin>, Arc<Schema>)> {
+        let rules = self.catalog.get(&resource.type_name).filter(|rules| rules.capabilities().validate)?;
+        Some((self.registry.plugin(&resource.type_name)?, Arc::clone(rules.schema())))
     }
 }
 
-/// A call to a handler that is yet to be made.
-struct Call {
-    plugin: Arc<dyn ResourcePlugin>,
-    request: ValidateRequest,
-}
-
-/// What a handler will say.
-type Answer = Pin<Box<dyn Future<Output = Result<Vec<PropertyProblem>, PluginError>> + Send>>;
+/// What a handler will find.
+type Answer<'a> = Pin<Box<dyn Future<Output = Result<Vec<Diagnostic>, ControlError>> + Send + 'a>>;
 
 /// What is needed to turn the response to a `validate` call into diagnostics.
 struct Validation<'r> {
@@ -109,7 +87,19 @@ struct Validation<'r> {
     redactor: Redactor,
 }
 
-impl Validation<'_> {
+impl<'r> Validation<'r> {
+    fn of(resource: &'r ResourceDesired, schema: Arc<Schema>) -> (Self, ValidateRequest) {
+        let (redactor, secret_paths) = secrets_of(&resource.properties, &schema);
+        let (properties, left_out) = Known::of(&resource.properties).without_unknown();
+        let request = ValidateRequest {
+            resource_type: resource.type_name.clone(),
+            label: resource.label.clone(),
+            properties,
+            secret_paths,
+        };
+        (Self { resource, schema, left_out, redactor }, request)
+    }
+
     fn diagnostics(
         &self,
         answer: Result<Vec<PropertyProblem>, PluginError>,
