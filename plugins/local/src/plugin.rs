@@ -18,6 +18,7 @@ use formwork_plugin::{
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::SystemTime;
+use tokio::sync::Semaphore;
 
 /// The prefix of the plugin's types.
 pub const NAMESPACE: &str = "LOCAL";
@@ -39,6 +40,9 @@ static TYPES: [(&str, &dyn LocalType); 7] = [
 /// How many objects, by their ids, can be changed side by side.
 const LOCKS: usize = 64;
 
+/// How many calls use the disk at once. Each has a thread, and more threads only contend for their directory's lock.
+const THREADS: usize = 16;
+
 /// How long a call goes on once it is cut off, in milliseconds: the process ends with its host, and each write is a few
 /// system calls.
 const ORPHAN_MILLIS: u64 = 2_000;
@@ -51,6 +55,7 @@ type Clock = Arc<dyn Fn() -> SystemTime + Send + Sync>;
 pub struct LocalPlugin {
     clock: Clock,
     changing: Arc<[Mutex<()>; LOCKS]>,
+    threads: Arc<Semaphore>,
 }
 
 impl Default for LocalPlugin {
@@ -67,7 +72,11 @@ impl LocalPlugin {
 
     /// The plugin by another clock: certificates begin when it says, and are due by it.
     pub fn with_clock(clock: impl Fn() -> SystemTime + Send + Sync + 'static) -> Self {
-        Self { clock: Arc::new(clock), changing: Arc::new(std::array::from_fn(|_| Mutex::new(()))) }
+        Self {
+            clock: Arc::new(clock),
+            changing: Arc::new(std::array::from_fn(|_| Mutex::new(()))),
+            threads: Arc::new(Semaphore::new(THREADS)),
+        }
     }
 
     /// Does something with a type at a target, where it may wait for the disk.
@@ -77,9 +86,11 @@ impl LocalPlugin {
         target_config: Secret<Json>,
         act: impl FnOnce(&'static dyn LocalType, &Site) -> Result<T, Fault> + Send + 'static,
     ) -> Result<Result<T, Fault>, PluginError> {
+        let turn = Arc::clone(&self.threads).acquire_owned().await;
         let now = (self.clock)();
         let found = type_of(type_name);
         let acting = tokio::task::spawn_blocking(move || {
+            let _turn = turn;
             let site = Site { root: root_of(target_config.expose())?, now };
             act(found?, &site)
         });

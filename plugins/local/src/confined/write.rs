@@ -65,8 +65,14 @@ impl<'a> Unfinished<'a> {
     }
 
     /// Gives it a name that nothing has.
-    fn appear(self, name: &str) -> Result<(), Fault> {
+    fn appear(mut self, name: &str) -> Result<(), Fault> {
         let descriptor = &self.directory.descriptor;
+        if rustix::fs::renameat_with(descriptor, &self.name, descriptor, name, RenameFlags::NOREPLACE).is_ok()
+        {
+            self.is_renamed = true;
+            return self.directory.flush();
+        }
+        // Not every file system can rename without replacing. Any other failure recurs.
         match rustix::fs::linkat(descriptor, &self.name, descriptor, name, AtFlags::empty()) {
             Ok(()) => {
                 let directory = self.directory;
