@@ -12,6 +12,7 @@ use super::shapes::PropertyKey;
 use crate::ir;
 use crate::mutants::mutant;
 use crate::value::{CheckId, ClassId, EnvId, FunctionId, ItemsId, ModuleId, ObjectId, ShapeId, Value};
+use crate::vm::types::AppliedId;
 
 /// What is known of a member's value.
 #[derive(Clone, Copy, Debug)]
@@ -271,8 +272,14 @@ pub(crate) struct Function<'ir> {
 /// What a function does.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum FunctionKind<'ir> {
-    /// `(params) -> body`
-    Lambda { lambda: &'ir ir::Lambda, this: Value, owner: ObjectId, env: Option<EnvId> },
+    /// `(params) -> body`; `alias` has the type arguments of the alias in whose constraint it is written.
+    Lambda {
+        lambda: &'ir ir::Lambda,
+        this: Value,
+        owner: ObjectId,
+        env: Option<EnvId>,
+        alias: Option<AppliedId>,
+    },
     /// `(function) { body }`: applies the function and amends what it returns.
     Amended {
         base: FunctionId,

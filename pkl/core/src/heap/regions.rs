@@ -2,8 +2,10 @@
 //! come to do so only by being written to: so each write to an object is noted, and so is each value that the
 //! machine keeps in a table of its own.
 
+use rustc_hash::FxHashMap;
+
 use super::{Heap, collections, maps, strings};
-use crate::value::{ObjectId, Value};
+use crate::value::{ListId, ObjectId, Value};
 
 /// The state of a heap when a region began.
 pub(crate) struct Region {
@@ -111,6 +113,47 @@ impl Heap<'_> {
             }
             _ => None,
         }
+    }
+
+    /// The bytes that were taken since a region began.
+    #[inline]
+    pub(crate) fn made_in(&self, region: &Region) -> usize {
+        self.bytes - region.bytes
+    }
+
+    /// Frees all of the innermost region but a copy of one list, and leaves the region open. `None` if something older
+    /// refers into the region, or if the list has new items that are not strings.
+    #[cold]
+    pub(crate) fn keep_only(&mut self, region: &Region, list: ListId) -> Option<ListId> {
+        if self.written < region.objects {
+            return None;
+        }
+        let (mut items, mut texts) = (self.list(list).to_vec(), Vec::new());
+        // A string that is in the list many times is copied once.
+        let mut copies = FxHashMap::default();
+        for item in items.iter().filter(|item| region.holds(**item)) {
+            let Value::String(id) = *item else { return None };
+            copies.entry(id.index()).or_insert_with(|| {
+                texts.push(id);
+                texts.len() - 1
+            });
+        }
+        // Long strings can share a buffer, which their copies would not.
+        if texts.iter().map(|id| self.text(*id).len()).sum::<usize>() > self.made_in(region) {
+            return None;
+        }
+        let texts: Vec<String> = texts.into_iter().map(|id| self.text(id).to_owned()).collect();
+        self.release(region);
+        self.written = usize::MAX;
+        let texts: Vec<Value> = texts.into_iter().map(|text| self.string(text)).collect();
+        for item in &mut items {
+            if let Value::String(id) = *item
+                && let Some(&copy) = copies.get(&id.index())
+            {
+                *item = texts[copy];
+            }
+        }
+        Some(self.add_list(items))
     }
 
     fn release(&mut self, region: &Region) {

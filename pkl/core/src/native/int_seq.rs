@@ -35,12 +35,8 @@ fn with_step(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for number in vm.int_seq(this).iter() {
-        vm.tick()?;
-        result = vm.apply(args[1], &[result, Value::Int(number)])?;
-    }
-    Ok(result)
+    let rounds = vm.int_seq(this).iter();
+    vm.fold(args[0], rounds, |vm, result, number| vm.apply(args[1], &[result, Value::Int(number)]))
 }
 
 fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -159,21 +159,15 @@ fn contains(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for element in vm.elements(args::object(this))? {
-        vm.tick()?;
-        result = vm.apply(args[1], &[result, element])?;
-    }
-    Ok(result)
+    let rounds = vm.elements(args::object(this))?;
+    vm.fold(args[0], rounds, |vm, result, element| vm.apply(args[1], &[result, element]))
 }
 
 fn fold_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for (index, element) in vm.elements(args::object(this))?.into_iter().enumerate() {
-        vm.tick()?;
-        result = vm.apply(args[1], &[args::count(index), result, element])?;
-    }
-    Ok(result)
+    let rounds = vm.elements(args::object(this))?.into_iter().enumerate();
+    vm.fold(args[0], rounds, |vm, result, (index, element)| {
+        vm.apply(args[1], &[args::count(index), result, element])
+    })
 }
 
 fn join(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

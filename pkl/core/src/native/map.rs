@@ -109,12 +109,8 @@ fn filter(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for (key, value) in pairs(vm, this) {
-        vm.tick()?;
-        result = vm.apply(args[1], &[result, key, value])?;
-    }
-    Ok(result)
+    let rounds = pairs(vm, this);
+    vm.fold(args[0], rounds, |vm, result, (key, value)| vm.apply(args[1], &[result, key, value]))
 }
 
 fn map(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -72,12 +72,8 @@ fn get_or_null(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for (key, value) in vm.entries(args::object(this))? {
-        vm.tick()?;
-        result = vm.apply(args[1], &[result, key, value])?;
-    }
-    Ok(result)
+    let rounds = vm.entries(args::object(this))?;
+    vm.fold(args[0], rounds, |vm, result, (key, value)| vm.apply(args[1], &[result, key, value]))
 }
 
 fn every(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {

@@ -295,14 +295,14 @@ impl<'ir> Vm<'ir> {
     /// Applies a function.
     #[inline(always)]
     pub(crate) fn apply_function(&mut self, id: FunctionId, args: &[Value]) -> Result<Value> {
-        if let FunctionKind::Lambda { lambda, this, owner, env } = self.heap.function(id).kind
+        if let FunctionKind::Lambda { lambda, this, owner, env, alias } = self.heap.function(id).kind
             && let Some(LambdaCode { code, is_plain: true, .. }) = lambda.code.get()
             && lambda.arity == args.len()
         {
             self.enter()?;
             let base = self.stack.len();
             self.stack.extend(args.iter().copied());
-            let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+            let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias };
             let result = self.eval(code, code.root, &frame);
             self.stack.truncate(base);
             self.leave();
@@ -325,8 +325,8 @@ impl<'ir> Vm<'ir> {
         }
         self.enter()?;
         let result = match self.heap.function(id).kind {
-            FunctionKind::Lambda { lambda, this, owner, env } => {
-                self.run_lambda(lambda, this, owner, env, args)
+            FunctionKind::Lambda { lambda, this, owner, env, alias } => {
+                self.run_lambda(lambda, this, owner, env, alias, args)
             }
             rare => self.run_function(rare, args),
         };
@@ -340,8 +340,8 @@ impl<'ir> Vm<'ir> {
             FunctionKind::Identity(None) => Ok(args[0]),
             FunctionKind::Identity(Some(check)) => self.check_member(check, args[0]),
             FunctionKind::TypeDefault(check) => self.default_of_check(check),
-            FunctionKind::Lambda { lambda, this, owner, env } => {
-                self.run_lambda(lambda, this, owner, env, args)
+            FunctionKind::Lambda { lambda, this, owner, env, alias } => {
+                self.run_lambda(lambda, this, owner, env, alias, args)
             }
             FunctionKind::Amended { base: inner, body, this, owner, env, locals, arguments } => {
                 let mut parent = self.check_and_apply(inner, args)?;
@@ -404,6 +404,7 @@ impl<'ir> Vm<'ir> {
         this: Value,
         owner: ObjectId,
         env: Option<EnvId>,
+        alias: Option<super::types::AppliedId>,
         args: &[Value],
     ) -> Result<Value> {
         let LambdaCode { params, code, .. } = self.store.lambda_code(lambda);
@@ -412,7 +413,7 @@ impl<'ir> Vm<'ir> {
             self.stack.push(arg);
         }
         self.fill_frame(base, code.frame_size);
-        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias: None };
+        let frame = Frame { this, owner, env, base, key: Value::NULL, member: None, alias };
         let result =
             self.check_arguments(params, code, &frame).and_then(|()| self.eval(code, code.root, &frame));
         self.stack.truncate(base);

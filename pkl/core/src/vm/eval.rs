@@ -389,7 +389,8 @@ impl<'ir> Vm<'ir> {
             let values = &self.stack[frame.base..frame.base + lambda.visible as usize];
             Some(self.heap.add_env(frame.env, values))
         };
-        let kind = FunctionKind::Lambda { lambda, this: frame.this, owner: frame.owner, env };
+        let kind =
+            FunctionKind::Lambda { lambda, this: frame.this, owner: frame.owner, env, alias: frame.alias };
         self.heap.add_function(Function { arity: lambda.arity, kind })
     }
 

@@ -143,7 +143,10 @@ impl Vm<'_> {
 
     #[cold]
     fn out_of_room(&self) -> Failure {
-        let message = format!("The evaluation needs more than {} bytes of memory.", self.limits().memory);
+        let message = format!(
+            "The evaluation needs more than {} MiB of memory.",
+            self.limits().memory.div_ceil(1 << 20)
+        );
         Raised::new(ErrorCode::LimitExceeded, message)
     }
 

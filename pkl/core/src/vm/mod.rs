@@ -10,6 +10,7 @@ pub(crate) mod describe;
 mod equality;
 pub(crate) mod eval;
 mod expression;
+mod fold;
 pub(crate) mod force;
 mod generate;
 pub(crate) mod iterate;

@@ -48,18 +48,25 @@ impl<'ir> Vm<'ir> {
     }
 
     /// Whether only the members of a collection tell which of a union's types it has: a class is there twice with type
-    /// arguments. Nested unions and nullable types are looked into, aliases and constrained types are not.
+    /// arguments. Nested unions, nullable types and aliases are looked into, constrained types are not.
     fn is_ambiguous(&mut self, code: &'ir Code, members: &[TyIx], seen: &mut Vec<ClassId>) -> Result<bool> {
         for &member in members {
             let is_repeated = match &code.types[member as usize] {
                 Ty::Union { members, .. } => self.is_ambiguous(code, members, seen)?,
                 Ty::Nullable(inner) => self.is_ambiguous(code, &[*inner], seen)?,
-                Ty::Named { args, .. } if !args.is_empty() => {
-                    let Some(Resolved::Class(class)) = self.resolve_type(code, member)? else { continue };
-                    let is_repeated = seen.contains(&class);
-                    seen.push(class);
-                    is_repeated
-                }
+                Ty::Named { args, .. } => match self.resolve_type(code, member)? {
+                    Some(Resolved::Class(class)) if !args.is_empty() => {
+                        let is_repeated = seen.contains(&class);
+                        seen.push(class);
+                        is_repeated
+                    }
+                    Some(Resolved::Alias(alias)) => {
+                        self.check_stack()?;
+                        let target = self.store.alias_type(self.heap.alias(alias).ir);
+                        self.is_ambiguous(target, target.ty.as_slice(), seen)?
+                    }
+                    _ => false,
+                },
                 _ => false,
             };
             if is_repeated {

@@ -1,6 +1,7 @@
 //! The integration tests of this crate, linked as one program.
 
 mod ahead;
+mod aliases;
 mod command;
 mod corpus;
 mod depth;

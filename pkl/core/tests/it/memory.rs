@@ -39,3 +39,16 @@ fn changing_a_map_does_not_copy_it() {
     assert_eq!(x(&format!("{all}x = IntSeq(2, 3000).fold(all, (map, i) -> map.remove(i))")), "Map(1, 1)");
     assert_eq!(x(&format!("{all}x = IntSeq(1, 3000).fold(all, (map, i) -> map.put(i, -i))[3000]")), "-3000");
 }
+
+#[test]
+fn a_fold_frees_the_lists_of_its_earlier_rounds() {
+    let all = "all = IntSeq(1, 2000).toList()\n";
+    for (fold, last_two) in [
+        ("all.fold(all, (list, i) -> list.replace(i - 1, -i))", "List(-1999, -2000)"),
+        (r#"all.foldIndexed(all, (at, list, i) -> list.replace(at, "n\(i)"))"#, r#"List("n1999", "n2000")"#),
+        ("IntSeq(1, 2000).fold(List(), (list, i) -> List(i) + list)", "List(2, 1)"),
+        ("all.toListing().fold(List(0), (list, i) -> list.dropLast(1).add(i).add(-i))", "List(2000, -2000)"),
+    ] {
+        assert_eq!(x(&format!("{all}x = {fold}.takeLast(2)")), last_two, "{fold}");
+    }
+}

@@ -240,6 +240,12 @@ impl<'s> Lexer<'s> {
             self.skip_to_line_end();
             return TokenKind::Shebang;
         }
+        if self.peek_at(1) == Some(b'!') && self.bytes[..self.position].ends_with(b"\n") {
+            let start = self.position;
+            self.skip_to_line_end();
+            self.report(DiagnosticCode::InvalidCharacter, start, crate::parser::NO_MEMBER);
+            return TokenKind::Unknown;
+        }
         let length = self.bytes[self.position..].iter().take_while(|byte| **byte == b'#').count();
         if self.peek_at(length) == Some(b'"') {
             return self.string_start();

@@ -21,6 +21,10 @@ use rustc_hash::FxHashMap;
 use crate::ast::{Ast, Expr, ExprId, ExprKind, Module, Name, Type, TypeId, TypeKind};
 use crate::{Diagnostic, DiagnosticCode, Interner, MAX_DEPTH, Parsed, Span, Symbol, TokenKind};
 
+/// The error for something at the top of a module that begins no member.
+pub(crate) const NO_MEMBER: &str =
+    "Invalid token at position. Expected a class, typealias, method, or property.";
+
 /// Reads a module. Names go into `interner`.
 ///
 /// Never fails: what is wrong is in [`Parsed::diagnostics`], all of it in one run.

@@ -116,11 +116,7 @@ impl Parser<'_> {
                 self.fail(DiagnosticCode::DanglingDocComment, span, DANGLING_DOC_COMMENT);
             }
             _ if self.at_keyword() => self.keyword_as_name(),
-            _ => {
-                self.fail_here(
-                    "Invalid token at position. Expected a class, typealias, method, or property.",
-                );
-            }
+            _ => self.fail_here(super::NO_MEMBER),
         }
     }
 

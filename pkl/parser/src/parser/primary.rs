@@ -30,7 +30,7 @@ impl Parser<'_> {
             K::LeftParen => self.in_parens(ExprKind::Parenthesized),
             K::New => self.new_object(),
             K::If => self.if_expr(expected),
-            K::Let => self.let_expr(expected),
+            K::Let => self.let_expr(),
             K::Throw => self.keyword_call(ExprKind::Throw),
             K::Trace => self.keyword_call(ExprKind::Trace),
             K::Read => self.keyword_call(|uri| ExprKind::Read { kind: ReadKind::Read, uri }),
@@ -136,14 +136,14 @@ impl Parser<'_> {
         ExprKind::If { condition, then, otherwise }
     }
 
-    fn let_expr(&mut self, expected: Option<&str>) -> ExprKind {
+    fn let_expr(&mut self) -> ExprKind {
         self.bump();
         self.expect(TokenKind::LeftParen);
         let variable = self.parameter();
         self.expect(TokenKind::Assign);
         let value = self.expr(Some("`)`"));
         self.expect(TokenKind::RightParen);
-        let body = self.expr(expected);
+        let body = self.expr(None);
         ExprKind::Let { variable: self.ast.list([variable]), value, body }
     }
 

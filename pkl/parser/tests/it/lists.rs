@@ -3,7 +3,7 @@
 //!
 //! - `later: …`: an error about what a name means, which is no matter of syntax;
 //! - `crash`: no verdict;
-//! - `ours: …`: an error of ours where the official evaluator has none or crashes, or, with `ours: ok`,
+//! - `ours: …`: an error of ours where the official 0.30 has none, crashes or differs from 0.32, or, with `ours: ok`,
 //!   the other way round; also what Pkl has changed since the official evaluator's version.
 
 use std::fs;

@@ -19,33 +19,27 @@ fn fold(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
 }
 
 fn fold_from(vm: &mut Vm<'_>, this: Value, initial: Value, start: usize, operator: Value) -> Result<Value> {
-    let mut result = initial;
-    for position in start..items(vm, this).len() {
-        vm.tick()?;
+    let rounds = start..items(vm, this).len();
+    vm.fold(initial, rounds, |vm, result, position| {
         let item = items(vm, this)[position];
-        result = vm.apply(operator, &[result, item])?;
-    }
-    Ok(result)
+        vm.apply(operator, &[result, item])
+    })
 }
 
 fn fold_back(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for position in (0..items(vm, this).len()).rev() {
-        vm.tick()?;
+    let rounds = (0..items(vm, this).len()).rev();
+    vm.fold(args[0], rounds, |vm, result, position| {
         let item = items(vm, this)[position];
-        result = vm.apply(args[1], &[item, result])?;
-    }
-    Ok(result)
+        vm.apply(args[1], &[item, result])
+    })
 }
 
 fn fold_indexed(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
-    let mut result = args[0];
-    for position in 0..items(vm, this).len() {
-        vm.tick()?;
+    let rounds = 0..items(vm, this).len();
+    vm.fold(args[0], rounds, |vm, result, position| {
         let item = items(vm, this)[position];
-        result = vm.apply(args[1], &[args::count(position), result, item])?;
-    }
-    Ok(result)
+        vm.apply(args[1], &[args::count(position), result, item])
+    })
 }
 
 fn reduce(vm: &mut Vm<'_>, this: Value, args: &[Value]) -> Result<Value> {
