@@ -18,7 +18,6 @@ parameters:
     type: string
     no_echo: true
     use_previous_value: true
-    default: demo-token
     description: Bearer token of the ticket system
   TicketsUrl:
     type: string

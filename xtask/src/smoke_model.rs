@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (tickets, requests) = ticket_system()?;
     let parameters = json!({
         "ApiKey": "none", "Model": "local", "ModelUrl": format!("http://{model_address}/v1"),
-        "TicketsUrl": format!("http://{tickets}"),
+        "TicketsUrl": format!("http://{tickets}"), "TicketsToken": "demo-token",
     });
     let example = read("formation.yaml")?;
     let ask = |name: &str, settings: &str, question: &str| {

@@ -19,6 +19,7 @@ pub mod models;
 mod records;
 pub mod route;
 mod runtime;
+mod schema;
 pub mod tools;
 pub mod usage;
 

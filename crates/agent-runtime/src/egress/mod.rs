@@ -240,8 +240,8 @@ impl Egress {
             return Ok(self.client.pinned(host, addresses));
         }
         let message = format!(
-            "`{host}` is not a public address, so the request was not sent. To allow it, set \
-             {ALLOWED_HOSTS}={host}:{port} in the environment of the server."
+            "`{host}` is not a public address, so the request was not sent. To allow it, add \
+             {host}:{port} to {ALLOWED_HOSTS} in the environment of the server."
         );
         Err(Error::new(403, BLOCKED, message).with("host", host))
     }

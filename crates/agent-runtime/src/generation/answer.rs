@@ -2,7 +2,7 @@
 
 use crate::egress::json_or_text;
 use crate::{Error, Result};
-use formwork_json_schema::{Faults, JsonSchema, Verdict};
+use formwork_json_schema::JsonSchema;
 use formwork_model::{Json, WireCode};
 
 /// The JSON in a text, which may be inside a code fence or `<tool_call>` tags.
@@ -32,17 +32,10 @@ pub(super) fn read_schema(schema: &Json) -> Result<JsonSchema> {
 /// The object in an answer, if it follows the schema.
 pub(super) fn object(schema: &Json, text: &str) -> Result<Json> {
     let (schema, object) = (read_schema(schema)?, json_in(text));
-    let problem = match schema.judge(&object) {
-        _ if !object.is_object() => Some("it is not a JSON object".to_owned()),
-        Verdict::Fits => None,
-        Verdict::Unfit(Faults::Told(faults)) => {
-            let told = faults
-                .iter()
-                .take(3)
-                .map(|fault| format!("{} at `{}`", fault.masked(), fault.instance_path()));
-            Some(told.collect::<Vec<_>>().join("; "))
-        }
-        Verdict::Unfit(Faults::Untold) | Verdict::TooLarge => Some("it is too large".to_owned()),
+    let problem = if object.is_object() {
+        crate::schema::faults(&schema, &object)
+    } else {
+        Some("it is not a JSON object".to_owned())
     };
     let Some(problem) = problem else { return Ok(object) };
     let message = format!("The model's answer does not follow the `output_schema`: {problem}");

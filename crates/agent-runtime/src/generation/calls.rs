@@ -162,6 +162,7 @@ impl Run {
                 format!("There is no tool `{}`", call.tool_name),
             ));
         };
+        offer.check(&call.args)?;
         let (tool, action) = (offer.tool.as_deref(), offer.action.as_deref());
         let arguments = match tool {
             Some(tool) => tool.model_arguments(scope.caller, action, call.args.clone())?,

@@ -49,6 +49,7 @@ pub(super) struct Endpoint {
     url: Url,
     /// Whether the URL is the operator's, and not a deployed resource's.
     trusted: bool,
+    is_url_secret: bool,
     secret_id: Option<String>,
     max_tokens: Option<u64>,
     /// What the provider's own properties hold of secrets.
@@ -106,6 +107,7 @@ impl Endpoint {
             protocol,
             url,
             trusted: own.is_none() && kind == "ollama",
+            is_url_secret: own.is_some() && record.text("base_url").is_none(),
             secret_id: text("secret_id").map(str::to_owned),
             max_tokens: max_tokens.transpose()?,
             secrets: crate::tools::sealed_values(&record, opened.expose()),
@@ -230,7 +232,12 @@ impl Endpoint {
             _ if error.code == egress::TIMEOUT => Some("timeout"),
             _ => error.transient.then_some("provider_error"),
         };
-        let message = format!("The model `{}` of '{}' failed: {}", self.model, self.record.id, error.message);
+        // Only the origin: a login, a path or a query may hold a key.
+        let (model, origin) = (&self.model, self.url.origin().ascii_serialization());
+        let provider = self.record.text("name").unwrap_or(&self.record.id);
+        let place = if self.is_url_secret { String::new() } else { format!(" at {origin}") };
+        let message =
+            format!("The model `{model}` of the AI provider '{provider}'{place} failed: {}", error.message);
         let failure = Error { status: 502, code: FAILED.to_owned(), message, ..error };
         failure.with("ai_provider_id", self.record.id.as_str()).with("error_class", class)
     }

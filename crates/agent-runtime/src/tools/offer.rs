@@ -1,8 +1,9 @@
 //! An agent's tools as its model sees them.
 
 use super::{Scope, Tool, builtin, mcp};
-use crate::Result;
 use crate::models::{ToolSpec, items};
+use crate::{Error, Result};
+use formwork_json_schema::JsonSchema;
 use formwork_model::{Json, sha256_hex};
 use serde_json::json;
 use std::sync::Arc;
@@ -34,6 +35,22 @@ impl Offer {
             self.action.is_some() || tool.definition()["parameters"]["properties"].is_object()
         });
         is_declared && schema["properties"].as_object().is_some_and(serde_json::Map::is_empty)
+    }
+
+    /// Checks a model's or an approver's arguments against the tool's `parameters`, which guardrails rely on. The
+    /// actions of `builtin` and `mcp` tools check their own.
+    pub(crate) fn check(&self, arguments: &Json) -> Result<()> {
+        let Some(tool) = self.tool.as_ref().filter(|_| self.action.is_none()) else { return Ok(()) };
+        let Some(mut members) = arguments.as_object().cloned() else { return Ok(()) };
+        members.retain(|name, _| tool.definition()["preset_parameters"].get(name).is_none());
+        let schema = JsonSchema::read(&self.spec.parameters).ok();
+        match schema.and_then(|schema| crate::schema::faults(&schema, &members.into())) {
+            Some(faults) => Err(Error::invalid(format!(
+                "The arguments do not follow the `parameters` of `{}`, so it did not run: {faults}",
+                self.spec.name
+            ))),
+            None => Ok(()),
+        }
     }
 
     /// Adds the offers of a tool. An `mcp` tool's server is asked for its actions.

@@ -25,7 +25,7 @@ async fn stored(world: &World, session: &str, count: usize) -> Vec<Json> {
 
 #[tokio::test]
 async fn a_session_remembers_replies_and_tool_calls_and_names_itself_to_tools() {
-    let world = World::new().await;
+    let Some(world) = World::on_postgres().await else { return };
     let tool = json!({ "name": "look", "execute": { "url": format!("{}/look", world.provider.origin()) } });
     let tool = world.create("/tools", tool).await;
     let agent =

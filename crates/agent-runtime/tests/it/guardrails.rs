@@ -26,6 +26,23 @@ fn sent(world: &World) -> Json {
     world.provider.requests_to("/refund").iter().map(|seen| seen.body["amount"].clone()).collect()
 }
 
+#[tokio::test]
+async fn arguments_of_another_type_do_not_slip_past_a_guardrail() {
+    let world = World::new().await;
+    let (agent, tool) = refunds(&world, json!({})).await;
+    let schema =
+        json!({ "type": "object", "properties": { "amount": { "type": "number" } }, "required": ["amount"] });
+    world.send("PATCH", &format!("/tools/{tool}"), json!({ "parameters": schema })).await.ok();
+    for arguments in [json!({ "amount": true }), json!({ "amout": 5000 })] {
+        world.provider.script([Reply::call("refund", arguments)]);
+        let answer = world.ask(&agent, "Refund").await.ok();
+        assert!(answer.to_string().contains("do not follow the `parameters` of `refund`"), "{answer}");
+    }
+    world.provider.script([refund(5)]);
+    world.ask(&agent, "Refund").await.ok();
+    assert_eq!(sent(&world), json!([5]));
+}
+
 /// Makes an agent ask for an approval, and returns the approval's path.
 async fn pending(world: &World, agent: &str) -> String {
     world.provider.script([refund(500)]);

@@ -50,7 +50,7 @@ pub(crate) async fn key_with(world: &World, statements: Json) -> World {
 
 #[tokio::test]
 async fn text_search_needs_no_set_up_and_obeys_the_filters() {
-    let world = World::new().await;
+    let Some(world) = World::on_postgres().await else { return };
     let (memory, document) = stocked(&world).await;
     let query = "How do I get a refund?";
     assert_eq!(found(&world, json!({ "query": query, "memory_ids": [memory] })).await, [REFUNDS]);

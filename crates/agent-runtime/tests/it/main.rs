@@ -2,6 +2,7 @@
 
 mod actions;
 mod conversations;
+mod error_codes;
 mod generations;
 mod guardrails;
 mod jobs;

@@ -15,7 +15,7 @@ fn quota(scope: &str, metric: &str, limit: u32) -> Json {
 
 #[tokio::test]
 async fn a_call_costs_what_the_nearest_price_said_at_its_time() {
-    let world = World::new().await;
+    let Some(world) = World::on_postgres().await else { return };
     let provider = world.ai_provider().await;
     let agent = world.agent(json!({ "ai_provider_id": provider })).await;
     let cost = async || {

@@ -1,4 +1,4 @@
-//! A server with the runtime, a store in memory and a scripted provider.
+//! A server with the runtime, a store and a scripted provider.
 
 use axum::Router;
 use axum::body::Body;
@@ -8,7 +8,8 @@ use formwork_control::{Control, ControlOptions};
 use formwork_engine::{EngineOptions, SystemClock};
 use formwork_model::{InstanceKey, Json, Secret};
 use formwork_scripted_provider::Provider;
-use formwork_store::{MemOptions, MemStore, Store};
+use formwork_store::testing::TestPostgres;
+use formwork_store::{MemOptions, MemStore, PostgresOptions, PostgresStore, Store};
 use serde_json::json;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -60,6 +61,13 @@ impl Answer {
 impl World {
     pub(crate) async fn new() -> Self {
         Self::over(Arc::new(MemStore::new(MemOptions::default())), Arc::new(Provider::start()), &[]).await
+    }
+
+    /// `None` if PostgreSQL is not installed.
+    pub(crate) async fn on_postgres() -> Option<Self> {
+        let url = TestPostgres::shared()?.fresh_url();
+        let store = PostgresStore::open(&url, &PostgresOptions::default()).await.expect("it opens");
+        Some(Self::over(Arc::new(store), Arc::new(Provider::start()), &[]).await)
     }
 
     /// A process over a store, with these environment variables. It takes up no queued work until `runtime.serve()`.

@@ -26,6 +26,10 @@ fn for_people(error: CommandError) -> CommandError {
 }
 
 async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
+    if arguments.message.as_ref().is_some_and(|message| message.trim().is_empty()) {
+        let problem = "the message is empty; give a text, or leave it out to read standard input";
+        return Err(CommandError::Argument(problem.to_owned()));
+    }
     let id = agent_id(session.client(), arguments).await?;
     let mut talk = Talk {
         client: session.client().clone().with_timeout(None),

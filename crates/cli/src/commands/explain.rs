@@ -1,5 +1,6 @@
 //! `explain`: a page per error code, compiled in; the same pages are the reference of the docs.
 
+mod agent_errors;
 mod pages;
 
 use super::CommandError;
@@ -10,23 +11,28 @@ use formwork_model::{DiagnosticCode, OperationErrorCode, Suggest, WireCode};
 
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
     let Some(code) = &arguments.code else {
-        let line = |code| format!("{code:<34} {}\n", title(pages::page(code).unwrap_or_default()));
+        let line = |code| format!("{code:<34} {}\n", title(&page(code).unwrap_or_default()));
         json::print_text(&codes().map(line).collect::<String>())?;
         return Ok(Exit::Done);
     };
-    let Some(page) = pages::page(code) else {
+    let Some(page) = page(code) else {
         let near = Suggest::default().nearest(code, codes()).map(str::to_owned);
         return Err(CommandError::UnknownCode { code: code.clone(), near });
     };
-    json::print_text(page)?;
+    json::print_text(&page)?;
     Ok(Exit::Done)
 }
 
-/// All codes: of diagnostics, of the wire, of providers.
+fn page(code: &str) -> Option<String> {
+    pages::page(code).map(str::to_owned).or_else(|| agent_errors::page(code))
+}
+
+/// All codes: of diagnostics, of the wire, of providers, of the agent runtime.
 pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
     let diagnostics = DiagnosticCode::ALL.iter().map(|code| code.as_str());
     let wire = WireCode::ALL.iter().map(|code| code.as_str());
-    diagnostics.chain(wire).chain(OperationErrorCode::ALL.iter().map(|code| code.as_str()))
+    let providers = OperationErrorCode::ALL.iter().map(|code| code.as_str());
+    diagnostics.chain(wire).chain(providers).chain(agent_errors::codes())
 }
 
 /// The title of a page: what stands after the code in its first line.
@@ -42,7 +48,7 @@ mod tests {
     #[test]
     fn every_code_has_a_page_that_names_it() {
         for code in codes() {
-            let page = pages::page(code).unwrap_or_else(|| panic!("`{code}` has no page"));
+            let page = page(code).unwrap_or_else(|| panic!("`{code}` has no page"));
             assert!(
                 page.starts_with(&format!("# {code}: ")),
                 "the page of `{code}` does not begin with its name"

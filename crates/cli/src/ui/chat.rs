@@ -10,6 +10,8 @@ use std::io;
 
 /// How many characters of a call's arguments or result are shown.
 const LONGEST: usize = 200;
+/// The same for the message of a call that failed, which ends with what to do.
+const LONGEST_ERROR: usize = 1_000;
 
 /// One answer, as far as it has arrived.
 #[derive(Default)]
@@ -59,8 +61,12 @@ fn printable(text: &str) -> String {
 /// The line about a tool call, its result, or an answer that ended early.
 fn note(frame: &Value) -> Option<String> {
     let about = |arrow: &str, call: &Value, field: &str| {
-        let mut shown = call[field].to_string();
-        if let Some((end, _)) = shown.char_indices().nth(LONGEST) {
+        let error = &call["output"]["error"];
+        let (mut shown, longest) = match (error["code"].as_str(), error["message"].as_str()) {
+            (Some(code), Some(message)) => (format!("{code}: {message}"), LONGEST_ERROR),
+            _ => (call[field].to_string(), LONGEST),
+        };
+        if let Some((end, _)) = shown.char_indices().nth(longest) {
             shown.replace_range(end.., "…");
         }
         clean(&format!("{arrow} {} {shown}", call["tool_name"].as_str().unwrap_or_default()))
@@ -87,5 +93,13 @@ mod tests {
         assert_eq!(note(&call).as_deref(), Some("→ x␛ {\"a\":\"\u{fffd}\"}"));
         let long = json!({ "tool_result": { "tool_name": "x", "output": "é".repeat(300) } });
         assert_eq!(note(&long), Some(format!("← x \"{}…", "é".repeat(LONGEST - 1))));
+    }
+
+    #[test]
+    fn a_failed_call_shows_its_advice() {
+        let message = format!("{} Do this.", "a".repeat(LONGEST));
+        let output = json!({ "error": { "code": "DOWN", "message": message } });
+        let failed = json!({ "tool_result": { "tool_name": "x", "output": output } });
+        assert_eq!(note(&failed), Some(format!("← x DOWN: {message}")));
     }
 }

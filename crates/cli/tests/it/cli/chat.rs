@@ -12,11 +12,8 @@ fn deployed() -> (Home, Provider) {
     home.write("bot.yaml", EXAMPLE);
     let (model, tickets) =
         (format!("ModelUrl={}", provider.base_url()), format!("TicketsUrl={}", provider.origin()));
-    home.deploy(
-        "bot",
-        "bot.yaml",
-        &["--parameter", "ApiKey=sk-example", "--parameter", &model, "--parameter", &tickets],
-    );
+    let parameters = ["ApiKey=sk-example", "TicketsToken=demo-token", &model, &tickets];
+    home.deploy("bot", "bot.yaml", &parameters.map(|it| ["--parameter", it]).concat());
     (home, provider)
 }
 
@@ -57,6 +54,10 @@ fn a_cut_answer_and_an_unknown_agent_are_errors() {
     provider.script([Reply::text("Half of an answer").cut()]);
     let cut = home.run(&["chat", "Support Bot", "Hello"]).exits(1);
     assert!(cut.stdout.starts_with("Half") && cut.stderr.contains("AI_PROVIDER_ERROR"), "{}", cut.shown());
+    let place = format!("'Main provider' at {} failed", provider.origin());
+    assert!(cut.stderr.contains(&place), "{}", cut.shown());
+    assert!(home.run(&["chat", "Support Bot", " "]).stderr.contains("the message is empty"));
+    assert_eq!(provider.model_calls().len(), 1);
     let unknown = home.run(&["chat", "Nobody", "Hello"]).exits(1);
     assert!(unknown.stderr.contains("no agent is named `Nobody`"), "{}", unknown.shown());
 }

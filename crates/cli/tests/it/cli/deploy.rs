@@ -5,7 +5,7 @@ use crate::golden;
 use serde_json::{Value, json};
 
 const EXAMPLE: &str = include_str!("../../../../../examples/support-bot/formation.yaml");
-const KEY: [&str; 2] = ["--parameter", "ApiKey=sk-example"];
+const KEY: [&str; 4] = ["--parameter", "ApiKey=sk-example", "--parameter", "TicketsToken=token-example"];
 
 /// A memory with an entry, and a tool beside it.
 const SMALL: &str = "\

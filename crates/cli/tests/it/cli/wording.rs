@@ -133,6 +133,7 @@ fn what_stands_in_the_way_is_named_with_what_would_help() {
 fn a_code_is_explained() {
     let home = Home::new();
     golden!("explain unknown-property", home.run(&["explain", "unknown-property"]).ok().stdout);
+    golden!("explain an error of an agent", home.run(&["explain", "TOOL_EGRESS_BLOCKED"]).ok().stdout);
     let all = home.run(&["explain"]).ok().stdout;
     assert!(all.lines().count() > 50, "{all}");
     assert!(all.lines().any(|line| line.starts_with("OPERATION_IN_PROGRESS ")), "{all}");
