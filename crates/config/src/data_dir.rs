@@ -52,6 +52,11 @@ impl DataDir {
         self.0.join("formwork.db")
     }
 
+    /// The file that shows that the directory was used with a PostgreSQL ledger.
+    pub fn postgres_marker(&self) -> PathBuf {
+        self.0.join("postgres.marker")
+    }
+
     /// The plugins of the user, where `FORMWORK_PLUGIN_DIR` names no other directory.
     pub fn plugins(&self) -> PathBuf {
         self.0.join("plugins")

@@ -183,6 +183,16 @@ pub const FILES: &[FileEntry] = &[
         doc: "The SQLite database with the state, unless `FORMWORK_DATABASE_URL` is set.",
     },
     FileEntry {
+        path: "$FORMWORK_DATA_DIR/formwork.marker",
+        mode: Some(0o600),
+        doc: "How far `formwork.db` has got, so that an older or missing copy is noticed.",
+    },
+    FileEntry {
+        path: "$FORMWORK_DATA_DIR/postgres.marker",
+        mode: Some(0o600),
+        doc: "Shows that the directory was used with PostgreSQL, so that a missing `FORMWORK_DATABASE_URL` gives a warning.",
+    },
+    FileEntry {
         path: "$FORMWORK_DATA_DIR/agent.lock",
         mode: Some(0o600),
         doc: "The lock that the data directory's agent holds.",

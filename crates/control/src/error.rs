@@ -58,7 +58,7 @@ impl ControlError {
 
     /// Another operation holds the stack.
     pub(crate) fn held(holder: &LeaseHolder) -> Self {
-        let on = if is_forma_stack(&holder.stack) { "a stack of this" } else { "this formation" };
+        let on = if is_forma_stack(&holder.stack) { "one of the stacks" } else { "this formation" };
         Self::new(
             WireCode::OperationInProgress,
             format!("Operation '{}' is in progress on {on}. Wait for it or cancel it.", holder.operation),

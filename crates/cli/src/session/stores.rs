@@ -1,11 +1,13 @@
 //! The store that the settings name.
 
 use super::SessionError;
-use formwork_config::{Database, Settings};
+use formwork_config::{Database, Settings, name};
 use formwork_model::InstanceKey;
 use formwork_store::{
     MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store,
 };
+use std::fs::File;
+use std::os::unix::fs::OpenOptionsExt as _;
 use std::sync::Arc;
 
 /// Opens the store that the settings name.
@@ -19,7 +21,16 @@ pub(super) async fn open(settings: &Settings) -> Result<Arc<dyn Store>, SessionE
             Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
         }
         Database::Postgres(url) => {
-            Arc::new(PostgresStore::open(url.expose(), &PostgresOptions::default()).await?)
+            let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
+            // Only a warning depends on it.
+            drop(
+                File::options()
+                    .append(true)
+                    .create(true)
+                    .mode(0o600)
+                    .open(settings.data_dir.postgres_marker()),
+            );
+            Arc::new(store)
         }
     })
 }
@@ -30,6 +41,16 @@ pub(super) async fn open(settings: &Settings) -> Result<Arc<dyn Store>, SessionE
 /// It is one.
 pub(crate) fn check_files(settings: &Settings) -> Result<(), SessionError> {
     let Database::Sqlite(path) = &settings.database else { return Ok(()) };
+    let marker = settings.data_dir.postgres_marker();
+    if *path == settings.data_dir.database() && marker.exists() {
+        crate::ui::say(format_args!(
+            "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
+             Set the variable, or delete `{}` to use SQLite",
+            name::DATABASE_URL,
+            path.display(),
+            marker.display()
+        ));
+    }
     Ok(SqliteStore::check_files(path, settings.data_dir.instance_key().exists())?)
 }
 

@@ -35,13 +35,12 @@ pub struct Vitals {
 }
 
 impl Control {
-    /// Makes one small read of the store.
+    /// Makes one small read of the store. Returns whether this process still has the store's instance key.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn probe_store(&self) -> Result<(), ControlError> {
-        self.reader.object(self.default_project.get().map_or("", |project| project.as_str())).await?;
-        Ok(())
+    pub async fn probe_store(&self) -> Result<bool, ControlError> {
+        Ok(crate::key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id()))
     }
 
     /// The state of the instance. It covers all projects, so the permission is checked in the operator's own

@@ -62,7 +62,8 @@ async fn health() -> Answer {
 async fn ready(State(app): State<App>) -> Answer {
     let reason = match tokio::time::timeout(PROBE, app.control.probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
-        Ok(Ok(())) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
+        Ok(Ok(false)) => "The instance key was rotated; restart the server with the new key",
+        Ok(Ok(true)) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
         Ok(Err(error)) => {
             tracing::warn!(error = &error as &dyn std::error::Error, "not ready");
             "The store cannot be read"

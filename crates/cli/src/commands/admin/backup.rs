@@ -14,8 +14,11 @@ use std::path::Path;
 const STANDARD: &str = "-";
 
 pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<(), OperatorError> {
-    if !as_is {
-        stores::check_files(settings)?;
+    match stores::check_files(settings) {
+        Err(problem) if as_is => {
+            print(&format!("warning: {problem}. The backup will lack recent changes, and may be empty."));
+        }
+        checked => checked?,
     }
     let failed = OperatorError::ledger(format!("back up {}", place(settings)));
     let mut ledger = open(settings, Access::Read).map_err(&failed)?;

@@ -5,6 +5,8 @@ use formwork_store::testing::TestPostgres;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 use std::fs;
+use std::io::Write as _;
+use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
 const SECRET: &str = "Kq7CaNaRyOfThEbAcKuP2xVb";
@@ -171,6 +173,39 @@ fn a_bad_backup_or_a_missing_key_is_rejected_before_anything_is_written() {
 }
 
 #[test]
+fn a_data_directory_that_loses_its_database_url_warns() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let mut home = home_on(Some(server));
+    home.run(&["create-secret", "--name", "s", "--value", "v"]).ok();
+    home.set("FORMWORK_DATABASE_URL", "");
+    let warns =
+        || home.run(&["create-memory", "--name", "m"]).ok().stderr.contains("was used with PostgreSQL");
+    assert!(warns());
+    fs::remove_file(home.data().join("postgres.marker")).expect("the marker");
+    assert!(!warns());
+}
+
+#[test]
+fn an_agent_that_missed_a_rotation_is_not_ready() {
+    let Some(server) = TestPostgres::shared() else { return };
+    let (mut rotating, mut missed, url) = (Home::new(), Home::new(), server.fresh_url());
+    for home in [&mut rotating, &mut missed] {
+        home.set("FORMWORK_DATABASE_URL", url.clone());
+        home.set("FORMWORK_INSTANCE_KEY", "ab".repeat(32));
+    }
+    let _agent = missed.agent();
+    let readiness = || {
+        let mut socket = UnixStream::connect(missed.data().join("agent.sock")).expect("it listens");
+        socket.write_all(b"GET /ready HTTP/1.1\r\nhost: agent\r\nconnection: close\r\n\r\n").expect("sent");
+        std::io::read_to_string(socket).expect("an answer")
+    };
+    assert!(readiness().starts_with("HTTP/1.1 200"));
+    rotating.run(&["admin", "rotate-key", "--new-key-file", "new.key"]).ok();
+    let answer = readiness();
+    assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("key was rotated"), "{answer}");
+}
+
+#[test]
 fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
     let (home, copy) = (Home::new(), Home::new());
     let agent = home.agent();
@@ -184,7 +219,8 @@ fn a_partial_or_outdated_copy_of_the_data_directory_is_not_opened() {
     }
     assert_fails(copy.run(&["list-secrets"]), "is missing its write-ahead log");
     assert_fails(copy.run(&["admin", "backup", "b"]), "is missing its write-ahead log");
-    copy.run(&["admin", "backup", "--as-is", "b"]).ok();
+    let partial = copy.run(&["admin", "backup", "--as-is", "b"]).ok();
+    assert!(partial.stderr.contains("The backup will lack recent changes"), "{}", partial.shown());
     agent.kill();
 
     let (ledger, earlier) = (home.data().join("formwork.db"), home.path().join("earlier.db"));
