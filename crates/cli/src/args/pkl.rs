@@ -230,8 +230,8 @@ pub(crate) struct PklHost {
     #[arg(long)]
     pub(crate) no_cache: bool,
     /// Accepted for the official CLI's scripts; failures are shown without diagrams either way
-    #[arg(long = "power-assertions", alias = "no-power-assertions", hide = true)]
-    pub(crate) _power_assertions: bool,
+    #[arg(long = "power-assertions", alias = "no-power-assertions", hide = true, action = clap::ArgAction::Count)]
+    pub(crate) _power_assertions: u8,
     /// Trust only the certificate authorities in this file or directory (repeatable)
     #[arg(long, value_name = "PATH")]
     pub(crate) ca_certificates: Vec<PathBuf>,
