@@ -43,7 +43,6 @@ mod slots;
 mod supervisor;
 mod targets;
 mod type_limits;
-mod weight;
 mod work;
 
 pub use discover::{DiscoverRequest, Discovered, Discoveries, Reachability, Undiscovered};

@@ -34,9 +34,7 @@ pub(crate) struct Work {
     under_way: HashMap<Id, (TaskKind, AbortHandle)>,
     /// How many of them only wait.
     idle: usize,
-    /// The further places that those with large values take.
-    extra: usize,
-    /// The places of permits that were given out and whose calls have not begun.
+    /// Permits that were given out and whose calls have not begun.
     granted: usize,
     lanes: BTreeMap<String, Lane>,
     /// Types whose plugin was waited for in vain.
@@ -137,7 +135,6 @@ impl Work {
             tasks: JoinSet::new(),
             under_way: HashMap::new(),
             idle: 0,
-            extra: 0,
             granted: 0,
             lanes: BTreeMap::new(),
             given_up: BTreeSet::new(),
@@ -312,11 +309,7 @@ impl Work {
     }
 
     fn has_room(&self) -> bool {
-        self.calling() + self.extra + self.granted < self.concurrency
-    }
-
-    fn extra_places(&self, step: StepId) -> usize {
-        self.plan.step(step).map_or(0, crate::weight::extra_places)
+        self.calling() + self.granted < self.concurrency
     }
 
     fn calling(&self) -> usize {
@@ -351,7 +344,7 @@ impl Work {
     fn begin(&mut self, turn: Turn) {
         match turn {
             Turn::Permit(PermitRequest { step, kind, .. }) => {
-                self.granted += 1 + self.extra_places(step);
+                self.granted += 1;
                 self.ready.push_back(Input::PermitGranted { step, kind });
             }
             Turn::Read { mut call, place, places, whose, asked_at } => {
@@ -394,9 +387,6 @@ impl Work {
     fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = Done> + Send + 'static) {
         let abort = self.tasks.spawn(task);
         self.idle += usize::from(matches!(task_kind, TaskKind::Wait));
-        if let TaskKind::Call(call) = task_kind {
-            self.extra += self.extra_places(call.step);
-        }
         self.under_way.insert(abort.id(), (task_kind, abort));
     }
 
@@ -407,9 +397,6 @@ impl Work {
         };
         let task_kind = self.under_way.remove(&id).map(|(task_kind, _)| task_kind);
         self.idle -= usize::from(matches!(task_kind, Some(TaskKind::Wait)));
-        if let Some(TaskKind::Call(call)) = task_kind {
-            self.extra -= self.extra_places(call.step);
-        }
         match done {
             Ok((_, Done::Input(input))) => self.ready.push_back(input),
             Ok((_, Done::Answered(call, (answer, note)))) => {

@@ -160,20 +160,6 @@ async fn a_second_operation_on_a_stack_is_told_who_holds_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn calls_with_large_values_run_a_few_at_a_time() {
-    for (bytes, at_once) in [(1 << 10, 8), (1 << 20, 4), (5 << 20, 1)] {
-        let (world, mut plan) = (World::new(), PlanMaker::create());
-        for label in ["a", "b", "c", "d", "e", "f", "g", "h"] {
-            world.provider.next(Operation::Create, label, How::Slow(Duration::from_secs(1)));
-            let properties = serde_json::json!({ "name": label, "text": "x".repeat(bytes) });
-            plan = plan.creates_as("T", label, properties.into(), &[]);
-        }
-        assert_eq!(run(&world.engine(), "op", plan.plan(), Vec::new()).await, succeeded());
-        assert_eq!(world.provider.most_under_way(), at_once, "{bytes} bytes");
-    }
-}
-
-#[tokio::test(start_paused = true)]
 async fn waiting_says_what_is_under_way() {
     let world = World::new();
     let engine = world.engine();
