@@ -22,18 +22,18 @@ fn what_the_server_rejects_fails_the_plan() {
     let port = deployment("", "", "image = \"web:1\"\nports { new { containerPort = 70000 } }");
     let typo = r#"new CustomResource.CustomResource {
   label = "lease"; apiVersion = "coordination.k8s.io/v1"; kind = "Lease"
-  metadata { name = "a"; namespace = "NS" }
+  metadata { name = "a"; namespace = "<NS>" }
   spec { holderIdentty = "a" }
 }"#;
     let namespace =
-        r#"local ns = new Namespace.Namespace { label = "ns"; metadata { name = "NS-new" } }; ns"#;
-    let in_new = |name| format!("{namespace}\n{}", port.replace("namespace = \"NS\"", name));
+        r#"local ns = new Namespace.Namespace { label = "ns"; metadata { name = "<NS>-new" } }; ns"#;
+    let in_new = |name| format!("{namespace}\n{}", port.replace("namespace = \"<NS>\"", name));
     for (resource, line, words) in [
         (in_new("namespace = ns.res.name"), "70000", "must be between 1 and 65535"),
-        (in_new("namespace = \"NS-new\""), "70000", "must be between 1 and 65535"),
+        (in_new("namespace = \"<NS>-new\""), "70000", "must be between 1 and 65535"),
         (port.clone(), "70000", "must be between 1 and 65535"),
         (typo.to_owned(), "holderIdentty", "field not declared in schema"),
-        (config_map("lost", "").replace("NS", "nowhere"), "nowhere", "namespaces \"nowhere\" not found"),
+        (config_map("lost", "").replace("<NS>", "nowhere"), "nowhere", "namespaces \"nowhere\" not found"),
     ] {
         project.declare(&format!("{valid}\n{resource}"));
         assert_one_error(&project.apply(), &project.line_of(line), words);

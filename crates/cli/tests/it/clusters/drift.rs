@@ -39,7 +39,7 @@ fn is_stored(path: &Path, text: &str) -> bool {
 fn string_data_stays_secret_and_loses_removed_keys(project: &Project) {
     let secret = |members: &str| {
         project.declare(&format!(
-            r#"new Secret.Secret {{ label = "a"; metadata {{ name = "a"; namespace = "NS" }}; stringData {{ {members} }} }}"#
+            r#"new Secret.Secret {{ label = "a"; metadata {{ name = "a"; namespace = "<NS>" }}; stringData {{ {members} }} }}"#
         ));
     };
     secret(r#"["user"] = "canary-user"; ["password"] = "canary-password""#);
@@ -66,7 +66,7 @@ fn an_adopted_secret_loses_a_removed_key(project: &Project) {
     for members in [r#"["keep"] = "one"; ["old"] = "two""#, r#"["keep"] = "one""#] {
         project.declare(&format!(
             r#"new Secret.Secret {{
-              label = "a"; formwork {{ importId = "NS/a" }}; metadata {{ name = "a"; namespace = "NS" }}; stringData {{ {members} }}
+              label = "a"; formwork {{ importId = "<NS>/a" }}; metadata {{ name = "a"; namespace = "<NS>" }}; stringData {{ {members} }}
             }}"#
         ));
         project.apply().ok();

@@ -20,16 +20,16 @@ fn a_definition_and_its_resource_take_one_apply_and_one_destroy(project: &Projec
         format!(
             r#"new CustomResource.CustomResource {{
   label = "widget"
-  apiVersion = "NS.example.com/v1"
+  apiVersion = "<NS>.example.com/v1"
   kind = "Widget"
-  metadata {{ name = "w"; namespace = "NS" }}
+  metadata {{ name = "w"; namespace = "<NS>" }}
   spec {{ {field} = 3 }}
 }}
 new CustomResourceDefinition.CustomResourceDefinition {{
   label = "widgets"
-  metadata {{ name = "widgets.NS.example.com" }}
+  metadata {{ name = "widgets.<NS>.example.com" }}
   spec {{
-    group = "NS.example.com"
+    group = "<NS>.example.com"
     scope = "Namespaced"
     names {{ kind = "Widget"; plural = "widgets" }}
     versions = List(new Dynamic {{
@@ -89,8 +89,8 @@ cluster
 
 fn a_namespace_and_its_contents_take_one_plan(project: &Project) {
     project.declare(
-        r#"new ConfigMap.ConfigMap { label = "by-name"; metadata { name = "a"; namespace = "NS-new" } }
-local ns = new Namespace.Namespace { label = "ns"; metadata { name = "NS-new" } }
+        r#"new ConfigMap.ConfigMap { label = "by-name"; metadata { name = "a"; namespace = "<NS>-new" } }
+local ns = new Namespace.Namespace { label = "ns"; metadata { name = "<NS>-new" } }
 ns
 for (n in IntSeq(1, 9)) {
   new ConfigMap.ConfigMap { label = "c\(n)"; metadata { name = "c\(n)"; namespace = ns.res.name }; data { ["n"] = "1" } }
@@ -116,7 +116,7 @@ fn a_changed_job_template_deletes_the_job_first_and_waits(project: &Project) {
         format!(
             r#"new Job.Job {{
   label = "job"
-  metadata {{ name = "job"; namespace = "NS" }}
+  metadata {{ name = "job"; namespace = "<NS>" }}
   spec {{ template {{ spec {{ restartPolicy = "Never"; containers {{ new k8s.Container {{ name = "a"; image = "{image}" }} }} }} }} }}
 }}"#
         )
@@ -171,7 +171,7 @@ volumeClaimTemplates {{ new {{
 
 fn a_held_namespace_names_its_finalizer(project: &Project) {
     project.declare(
-        r#"new Namespace.Namespace { label = "ns"; metadata { name = "NS-held"; annotations { ["formwork/timeout"] = "0s" } } }"#,
+        r#"new Namespace.Namespace { label = "ns"; metadata { name = "<NS>-held"; annotations { ["formwork/timeout"] = "0s" } } }"#,
     );
     project.apply().ok();
     let name = format!("{}-held", project.namespace);

@@ -75,7 +75,8 @@ impl Project {
         )
     }
 
-    /// Writes a forma with these targets and resources. `NS` stands for the namespace's name.
+    /// Writes a forma with these targets and resources. `<NS>` stands for the namespace's name: no random
+    /// token or certificate contains that.
     fn declare_all(&self, members: &str) {
         let mut lines = vec!["amends \"@formae/forma.pkl\"".to_owned()];
         let imports = ["@formae/formae", "@local/fs", "@local/target"].map(str::to_owned);
@@ -83,7 +84,7 @@ impl Project {
         let modules = used.map(|module| format!("@k8s/v1.{}/{module}", self.minor));
         lines.extend(imports.into_iter().chain(modules).map(|module| format!("import \"{module}.pkl\"")));
         lines.push(format!("forma {{\nnew formae.Stack {{ label = \"s\" }}\n{members}\n}}\n"));
-        self.home.write("main.pkl", lines.join("\n").replace("NS", &self.namespace));
+        self.home.write("main.pkl", lines.join("\n").replace("<NS>", &self.namespace));
     }
 
     /// `main.pkl:N` for the first line that has a text.
@@ -120,7 +121,7 @@ impl Project {
 /// The ConfigMap `name` with more members.
 fn config_map(name: &str, members: &str) -> String {
     format!(
-        r#"new ConfigMap.ConfigMap {{ label = "{name}"; metadata {{ name = "{name}"; namespace = "NS" }}
+        r#"new ConfigMap.ConfigMap {{ label = "{name}"; metadata {{ name = "{name}"; namespace = "<NS>" }}
   {members}
 }}"#
     )
@@ -131,7 +132,7 @@ fn deployment(resource: &str, spec: &str, container: &str) -> String {
     format!(
         r#"new Deployment.Deployment {{
   label = "web"
-  metadata {{ name = "web"; namespace = "NS" }}
+  metadata {{ name = "web"; namespace = "<NS>" }}
   {resource}
   spec {{
     {spec}
