@@ -4,10 +4,10 @@ use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
 use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
-use formwork_model::{Failure, Inputs, Json, NativeId, Timestamp};
+use formwork_model::{Failure, NativeId, Step, Timestamp};
 
 /// The bytes of a step's inputs for which it takes one more slot.
-const BYTES_PER_SLOT: usize = 64 << 10;
+const BYTES_PER_SLOT: usize = 32 << 10;
 
 /// What a step, or its undo, is at right now.
 #[derive(Debug)]
@@ -82,8 +82,7 @@ impl Operation {
 
     /// How many slots a step takes. Its values are copied several times while it runs, so large ones take more.
     fn slots_of(&self, key: Key) -> usize {
-        let inputs = self.step(key.step).and_then(|step| step.inputs.as_ref());
-        1 + inputs.map_or(0, input_bytes) / BYTES_PER_SLOT
+        1 + self.step(key.step).map_or(0, Step::input_bytes) / BYTES_PER_SLOT
     }
 
     pub(crate) fn state(&self, key: Key) -> Option<&State> {
@@ -130,24 +129,5 @@ impl Operation {
             (State::Doubt, Some(Phase::Doubtful { resolve_at })) => WaitsFor::Resolution(*resolve_at),
             _ => WaitsFor::Read,
         }
-    }
-}
-
-/// The bytes of the strings in a step's inputs.
-fn input_bytes(inputs: &Inputs) -> usize {
-    match inputs {
-        Inputs::Plain(value) => string_bytes(value),
-        Inputs::Leaf(_) => 0,
-        Inputs::Array(items) => items.iter().map(input_bytes).sum(),
-        Inputs::Object(members) => members.values().map(input_bytes).sum(),
-    }
-}
-
-fn string_bytes(value: &Json) -> usize {
-    match value {
-        Json::String(text) => text.len(),
-        Json::Array(items) => items.iter().map(string_bytes).sum(),
-        Json::Object(members) => members.values().map(string_bytes).sum(),
-        _ => 0,
     }
 }

@@ -105,7 +105,7 @@ impl Operation {
     /// Whether an object has changed since the plan only to become what its step would send.
     pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &Prepared, seen: &Stored) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
-        let applies = step.inputs.is_some() && self.abilities(&step.type_name).plans;
+        let applies = step.has_inputs() && self.abilities(&step.type_name).plans;
         object.zip(step.before.as_ref()).is_some_and(|(object, planned)| {
             applies && moved_only_as_declared(&object.sent, planned, seen, &prepared.sent)
         })

@@ -224,7 +224,7 @@ impl Operation {
 
     /// The step's inputs with their references resolved.
     pub(crate) fn prepare(&self, step: &Step) -> Result<Prepared, Failure> {
-        let Some(inputs) = &step.inputs else {
+        let Some(inputs) = step.whole_inputs() else {
             return Ok(Prepared { sent: Stored::empty_object(), ..Prepared::default() });
         };
         let pinned = self.pinned(&step.type_name).ok_or_else(|| not_pinned(step))?;
@@ -238,7 +238,7 @@ impl Operation {
             after: step.after.as_ref(),
         };
         resolver
-            .resolve(self.with_null_outputs(inputs).as_ref().unwrap_or(inputs))
+            .resolve(self.with_null_outputs(&inputs).as_ref().unwrap_or(&inputs))
             .map_err(|unresolved| unresolved.failure())
     }
 
@@ -420,7 +420,7 @@ fn to_confirm(step: &Step, row: &Row, capabilities: &TypeCapabilities) -> Option
 pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Box<Object>> {
     let mut object = row.current.clone()?;
     object.deletion_policy = step.deletion_policy;
-    if step.inputs.is_some() {
+    if step.has_inputs() {
         object.sent = prepared.sent.clone();
     }
     let seen = prepared.observed.clone().or_else(|| object.observed.as_ref().map(|(seen, _)| seen.clone()));

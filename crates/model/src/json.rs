@@ -19,6 +19,16 @@ pub fn same(left: &Json, right: &Json) -> bool {
     }
 }
 
+/// The bytes of all strings in a value, without its keys.
+pub fn string_bytes(value: &Json) -> usize {
+    match value {
+        Json::String(text) => text.len(),
+        Json::Array(items) => items.iter().map(string_bytes).sum(),
+        Json::Object(members) => members.values().map(string_bytes).sum(),
+        _ => 0,
+    }
+}
+
 fn same_number(a: &serde_json::Number, b: &serde_json::Number) -> bool {
     if let (Some(a), Some(b)) = (integer(a), integer(b)) {
         return a == b;

@@ -27,6 +27,7 @@ mod reference;
 mod row;
 mod schema;
 mod source;
+mod step_inputs;
 mod suggest;
 mod tree;
 mod types;
@@ -51,7 +52,7 @@ pub use ids::{
     PlanHash, ProjectId, RowId, SlotId, StackId, StackKey, StepId, TargetName, Timestamp, TypeName,
 };
 pub use journal::{Attempt, Entry, IntentKind, JOURNAL_VERSION, JournalEntry, Outcome};
-pub use json::{Json, canonical, canonical_bytes, same, sha256_hex};
+pub use json::{Json, canonical, canonical_bytes, same, sha256_hex, string_bytes};
 pub use members::Members;
 pub use moves::MoveSource;
 pub use name::{NameProblem, name_problem};

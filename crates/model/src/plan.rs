@@ -31,6 +31,7 @@ pub struct Plan {
     /// The stacks it changes, in id order.
     pub stacks: Vec<PlannedStack>,
     /// The steps; a step's id is its index, and its dependencies have lower ids.
+    #[serde(serialize_with = "crate::step_inputs::serialize_whole")]
     pub steps: Vec<Step>,
     /// What the plan was made from, one per step that touches a row.
     pub bases: Vec<BaseRow>,
@@ -141,7 +142,7 @@ pub struct Step {
     /// What must still hold just before.
     #[serde(default)]
     pub guard: Guard,
-    /// What to send, for a create, update or replace.
+    /// What to send, for a create, update or replace. See [`omit_repeated_inputs`](Self::omit_repeated_inputs).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inputs: Option<Inputs>,
     /// What is there, as far as it is comparable, for display.

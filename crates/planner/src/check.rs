@@ -261,7 +261,7 @@ impl<'p> Checker<'p> {
             self.faults.push(PlanFault::Guard { step: step.id, action });
         }
         let sends = match step.action {
-            Action::Create | Action::Update | Action::Replace => step.inputs.is_some(),
+            Action::Create | Action::Update | Action::Replace => step.has_inputs(),
             Action::Record | Action::Read => true,
             _ => step.inputs.is_none(),
         };

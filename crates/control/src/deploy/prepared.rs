@@ -4,7 +4,7 @@ use super::Deployer;
 use crate::ControlError;
 use formwork_model::{
     Diagnostic, InputLeaf, InputPart, Json, Observation, Plan, PlanHash, Row, RowId, Secret, SecretSlots,
-    SlotId, WireCode,
+    SlotId, Step, WireCode,
 };
 use formwork_planner::PlanOutput;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,8 +69,9 @@ impl Deployer {
     async fn first_difference(&self, approved: PlanHash, planned: &Plan) -> Option<String> {
         let saved = self.reader.saved_plan(&approved).await.ok()??;
         let (old, new) = (&saved.plan.steps, &planned.steps);
-        let position = (0..old.len().max(new.len())).find(|index| old.get(*index) != new.get(*index))?;
-        let words = |step: Option<&formwork_model::Step>| {
+        let differs = |index: &usize| old.get(*index).map(Step::whole) != new.get(*index).map(Step::whole);
+        let position = (0..old.len().max(new.len())).find(differs)?;
+        let words = |step: Option<&Step>| {
             step.map_or_else(
                 || "nothing".to_owned(),
                 |step| format!("{} `{}`", step.action.name(), step.label),

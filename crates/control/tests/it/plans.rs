@@ -127,6 +127,32 @@ async fn a_plan_file_shows_the_policy_of_a_stack_without_resources() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_large_create_is_planned_with_one_copy_and_applied_whole() {
+    let large = json!("x".repeat(100_000));
+    let mut declared = forma("large", 1);
+    declared["Resources"][0]["Properties"]["value"] = large.clone();
+    for through_a_file in [false, true] {
+        let world = World::with(Cloud::default(), forma("app", 1)).await;
+        let request = world.request(declared.clone());
+        let (planned, text) = world.control.seal_forma_plan(&world.admin, &request).await.unwrap();
+        let [create] = &planned.plan.steps[..] else { panic!("one step") };
+        assert!(create.inputs.is_none() && create.has_inputs());
+        let applied = if through_a_file {
+            let file = ApplyPlanFile { project_id: None, text, simulate: false };
+            world.control.apply_plan_file(&world.admin, file, &formwork_control::Decisions::new()).await
+        } else {
+            world
+                .control
+                .apply_forma(&world.admin, ApplyForma { plan_hash: Some(planned.hash), ..request })
+                .await
+        };
+        world.succeeds(&applied.unwrap().operation.unwrap()).await;
+        assert_eq!(world.cloud().objects.values().filter(|object| object["value"] == large).count(), 1);
+        assert!(!plan(&world, declared.clone()).await.changes_anything());
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_shared_policy_alone_is_planned_applied_and_destroyed() {
     let world = World::with(Cloud::default(), forma("app", 1)).await;
     let alone =

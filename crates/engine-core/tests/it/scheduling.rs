@@ -21,6 +21,22 @@ fn calls_under_way_are_bounded() {
 }
 
 #[test]
+fn few_calls_with_large_values_are_under_way_at_once() {
+    let mut world = World::new();
+    for at in 0..8 {
+        let label = format!("r{at}");
+        let properties = serde_json::json!({ "name": label, "content": "x".repeat(1_000_000) });
+        let step = world.create(&label, &[]);
+        (step.inputs, step.after) = (Some(properties.clone().into()), Some(properties.into()));
+        step.omit_repeated_inputs();
+    }
+    let run = world.run(Provider::default());
+    assert_eq!((run.most_at_once, run.provider.log.len()), (3, 8));
+    let sent = run.row("r7").current.as_ref().and_then(|object| object.sent.as_plain());
+    assert_eq!(sent.and_then(|sent| sent["content"].as_str()).map(str::len), Some(1_000_000));
+}
+
+#[test]
 fn a_step_that_waits_for_its_next_attempt_holds_no_slot() {
     let mut world = World::new();
     world.limits.concurrency = 1;

@@ -94,6 +94,7 @@ impl<'a> Draft<'_, 'a> {
         step.before = before.cloned();
         step.after = Some(bag.to_planned());
         step.inputs = Some(inputs);
+        step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
         step.cause = about(self.world, case.resource(), why);
         self.settle(case, step, Identity::Changes, false);

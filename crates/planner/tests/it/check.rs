@@ -118,7 +118,7 @@ fn every_effect_is_guarded() {
 
 #[test]
 fn what_sends_has_inputs_and_nothing_else_has() {
-    let found = faults(|plan| plan.steps[0].inputs = None);
+    let found = faults(|plan| (plan.steps[0].inputs, plan.steps[0].after) = (None, None));
     assert_eq!(found, [PlanFault::Inputs { step: StepId(0), action: "create" }]);
     let found = faults(|plan| {
         let at = index(plan, "old", "delete");

@@ -49,7 +49,7 @@ impl World {
         if let Some(early) = step.after_steps.iter().find(|before| !succeeded(journal, **before)) {
             return Some(format!("it had to wait for {early}"));
         }
-        match (&effect.change, &step.inputs) {
+        match (&effect.change, &step.whole_inputs()) {
             (Change::Created(sent) | Change::Updated(sent), Some(inputs)) => {
                 self.other_value(run, inputs, sent, &mut Path::root())
             }

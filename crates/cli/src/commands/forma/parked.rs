@@ -3,7 +3,7 @@
 //! A request may have to be sent again, after a confirmation or a refusal. The resources may hold secrets, so they are
 //! encrypted under a key that only this process has, in a file that has no name.
 
-use formwork_model::{InstanceKey, Sealed, read_stored};
+use formwork_model::{InstanceKey, Sealed, read_stored, string_bytes};
 use serde_json::Value;
 use std::fs::File;
 use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
@@ -48,15 +48,6 @@ impl Parked {
         };
         forma[RESOURCES] = BufReader::new(&self.file).lines().map(read).collect::<io::Result<_>>()?;
         Ok(())
-    }
-}
-
-fn string_bytes(value: &Value) -> usize {
-    match value {
-        Value::String(text) => text.len(),
-        Value::Array(items) => items.iter().map(string_bytes).sum(),
-        Value::Object(members) => members.values().map(string_bytes).sum(),
-        _ => 0,
     }
 }
 
