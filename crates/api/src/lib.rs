@@ -14,6 +14,7 @@ mod forma;
 mod formation;
 mod inventory;
 pub mod json;
+mod large_answer;
 mod managed;
 mod operation;
 mod page;
@@ -52,6 +53,7 @@ pub use formation::{
 };
 pub use formwork_http::Proxies;
 pub use inventory::{InstalledPlugin, PluginSchema, Stats, TargetsReaped};
+pub use large_answer::LargeAnswer;
 pub use managed::{MANAGED_BY, ManagedBy, WARNING};
 pub use operation::{FormationEvent, FormationOperation, Operation, OperationPlan, PlannedStep, SavedPlan};
 pub use page::Page;

@@ -1,7 +1,7 @@
 //! One request and its answer.
 
 use super::{AnswerBody, ApiError, Client, ClientError, TransportError, encode};
-use crate::{ErrorBody, WARNING, json};
+use crate::{ErrorBody, LargeAnswer, WARNING, json};
 use bytes::{Bytes, BytesMut};
 use formwork_model::Json;
 use http_body_util::{BodyExt, Full};
@@ -171,8 +171,7 @@ impl Call<'_> {
                 (answered, _) => answered,
             }
         };
-        let (status, bytes, warning) = within(timeout, exchange).await?;
-        Ok(Answer { warning, ..understand(status, &bytes)? })
+        within(timeout, exchange).await
     }
 
     /// The same request, if it may be sent twice.
@@ -189,14 +188,17 @@ impl Call<'_> {
         })
     }
 
-    async fn exchange(self) -> Result<(u16, Bytes, Option<String>), ClientError> {
+    async fn exchange(self) -> Result<Answer, ClientError> {
         let (limit, endpoint) = (self.client.max_answer, self.client.authority.clone());
         let response = self.send().await?;
         let status = response.status().as_u16();
         let warning = response.headers().get(WARNING).and_then(|value| value.to_str().ok());
         let warning = warning.map(str::to_owned);
+        if let Some(large) = response.extensions().get::<LargeAnswer>() {
+            return Ok(Answer { status, body: Some(large.take()), warning });
+        }
         let bytes = collect(response.into_body(), limit, &endpoint).await?;
-        Ok((status, bytes, warning))
+        Ok(Answer { warning, ..understand(status, &bytes)? })
     }
 
     /// Sends it and decodes the answer.

@@ -32,6 +32,12 @@ pub trait Locate: Send + Sync + 'static {
     /// # Errors
     /// There is none: [`TransportError::Locate`].
     fn locate(&self) -> Located<'_>;
+
+    /// Whether the server that was last located is the only one from now on. A request is then sent once, and its
+    /// body is not kept in memory for another try.
+    fn is_final(&self) -> bool {
+        false
+    }
 }
 
 impl Client {
@@ -57,6 +63,9 @@ async fn send(
     let mut pause = FIRST_PAUSE;
     for _ in 1..TRIES {
         let client = locate.locate().await?;
+        if locate.is_final() {
+            return client.transport.oneshot(request).await;
+        }
         match client.transport.clone().oneshot(request.clone()).await {
             Err(TransportError::Connect { .. }) => {}
             Ok(response) if response.status() == StatusCode::SERVICE_UNAVAILABLE => {
@@ -141,6 +150,27 @@ mod tests {
         let (answer, asked) = answered(answering(StatusCode::SERVICE_UNAVAILABLE, BUSY), 2).await;
         let refused = answer.expect_err("busy");
         assert_eq!((refused.api().expect("an answer").body.message.as_str(), asked), ("it is busy", 1));
+    }
+
+    #[tokio::test]
+    async fn the_final_server_gets_the_only_copy_of_a_body() {
+        struct Only(Client);
+        impl Locate for Only {
+            fn locate(&self) -> Located<'_> {
+                Box::pin(async { Ok(self.0.clone()) })
+            }
+
+            fn is_final(&self) -> bool {
+                true
+            }
+        }
+        let server = Client::in_process(service_fn(|request: Request<Full<Bytes>>| async {
+            let body = request.into_body().collect().await?.to_bytes();
+            Ok::<_, Infallible>(Response::new(Full::new(Bytes::from(body.is_unique().to_string()))))
+        }));
+        let client = Client::located(Arc::new(Only(server)));
+        let answer = client.request(HttpMethod::Post, "/things", &[], Some(&"a body".into())).await;
+        assert_eq!(answer.expect("an answer").body, Some(true.into()));
     }
 
     #[tokio::test(start_paused = true)]

@@ -134,4 +134,8 @@ impl Locate for Requests {
             found.map_err(|error| TransportError::Locate { source: error.into() })
         })
     }
+
+    fn is_final(&self) -> bool {
+        self.0.host().is_some()
+    }
 }

@@ -1,6 +1,6 @@
 //! `/commands`, `/extract`, `/admin/discover`: the routes of the forma workflow.
 
-use super::{Answer, Reading, command_form, detached, json};
+use super::{Answer, Reading, command_form, detached, json, large_answer};
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
 use crate::guard::Caller;
@@ -406,7 +406,7 @@ fn answer(command_id: Option<String>, planned: control::PlannedForma, plan_file:
         drift,
         plan_file,
     });
-    json(status, &answer)
+    large_answer::of(status, answer)
 }
 
 pub(super) fn asked(query: &Query) -> control::InventoryQuery {

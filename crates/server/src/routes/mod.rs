@@ -8,6 +8,7 @@ pub(crate) mod files;
 pub(crate) mod formae;
 pub(crate) mod formations;
 pub(crate) mod inventory;
+mod large_answer;
 mod marks;
 pub(crate) mod operations;
 pub(crate) mod orchestrations;
