@@ -17,7 +17,7 @@ use std::process::ExitCode;
 /// A plan is very many small values, made and dropped at once: the system's allocator spends as much
 /// time on them as all else takes.
 #[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+static ALLOCATOR: formwork_allocator::Allocator = formwork_allocator::Allocator;
 
 fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {

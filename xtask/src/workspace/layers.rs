@@ -10,7 +10,8 @@ const ALLOWED: &[(&str, &str)] = &[
     ("cli", "agent-runtime server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
         platform engine store provider-install diagnostics pkl-http http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
-        pkl-project pkl-format pkl-core pkl-parser telemetry"),
+        pkl-project pkl-format pkl-core pkl-parser telemetry allocator"),
+    ("allocator", ""),
     ("telemetry", "server config control engine http plugin"),
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),
