@@ -3,7 +3,7 @@
 use crate::confined::Root;
 use crate::fault::Fault;
 use crate::fields::Extent;
-use formwork_model::{ClientToken, Json, TypeCapabilities};
+use formwork_model::{ClientToken, Json, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use std::collections::BTreeMap;
 use std::time::SystemTime;
@@ -42,6 +42,11 @@ pub(crate) struct Page<'a> {
 pub(crate) trait LocalType: Send + Sync {
     /// How the engine may treat it.
     fn capabilities(&self) -> TypeCapabilities;
+
+    /// The optional parts of the protocol that it supports.
+    fn abilities(&self) -> TypeAbilities {
+        TypeAbilities::default()
+    }
 
     /// What is wrong with declared properties.
     fn problems(&self, properties: &Json, extent: Extent) -> Vec<PropertyProblem>;

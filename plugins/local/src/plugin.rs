@@ -9,7 +9,7 @@ use crate::random::{IdMaker, PasswordMaker};
 use crate::target::{root_of, scope_of};
 use crate::tls::{CertificateMaker, PrivateKeyMaker};
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, Secret, TypeName, WireCode};
+use formwork_model::{Json, NativeId, Secret, TypeAbilities, TypeName, WireCode};
 use formwork_plugin::{
     CallContext, CallLimits, CreateRequest, DeleteRequest, FilterCondition, LabelConfig, ListRequest,
     ListResult, MatchFilter, Operation, PluginError, PluginType, ProgressResult, PropertyProblem,
@@ -141,6 +141,10 @@ impl ResourcePlugin for LocalPlugin {
             capabilities: found.capabilities(),
         };
         TYPES.iter().map(described).collect()
+    }
+
+    fn abilities(&self, resource_type: &TypeName) -> TypeAbilities {
+        type_of(resource_type).map(LocalType::abilities).unwrap_or_default()
     }
 
     async fn call_limits(&self, _: &TypeName) -> CallLimits {

@@ -167,7 +167,7 @@ pub(super) fn show(
     prior: Option<&Json>,
     shown: &mut Map<String, Json>,
 ) -> Result<(), Fault> {
-    if noted == Some(Spelling::Secret) {
+    if noted == Some(Spelling::Secret) || prior.is_some_and(was_secret) {
         return Ok(());
     }
     let Found { mut file, status } = found;
@@ -190,6 +190,15 @@ pub(super) fn show(
     };
     shown.insert(spelling.property().to_owned(), value.into());
     Ok(())
+}
+
+/// Whether properties are the answer for a secret file: it has the attributes, and nothing about the content. That
+/// keeps the secret if the file's record has been deleted.
+fn was_secret(prior: &Json) -> bool {
+    let has = |name: &str| prior.get(name).is_some();
+    ["mode", "owner", "group"].into_iter().all(has)
+        && !has("size")
+        && Spelling::known_to(Some(prior)).is_none()
 }
 
 fn digest_of(file: &mut File) -> Result<String, Fault> {

@@ -5,11 +5,12 @@ use super::located::{
     Needed, attributes, capabilities, gone, into_directory, location, page_of, path_of, present,
     show_attributes, show_location, unmoved,
 };
+use super::named_files::{self, NATIVE_IDS};
 use crate::confined::{Attributes, FilePath, Found, Kind, Status};
 use crate::fault::Fault;
 use crate::fields::{self, Extent, Fields};
 use crate::local_type::{LocalType, Object, Page, Site, View};
-use formwork_model::{ClientToken, Json, TypeCapabilities};
+use formwork_model::{ClientToken, Json, TypeAbilities, TypeCapabilities};
 use formwork_plugin::{ListResult, PropertyProblem};
 use serde_json::Map;
 
@@ -33,13 +34,18 @@ fn declared(fields: &mut Fields<'_>) -> Option<Declared> {
 }
 
 impl FileType {
-    fn find(site: &Site, id: &str) -> Result<Option<(FilePath, Found)>, Fault> {
+    pub(super) fn find(site: &Site, id: &str) -> Result<Option<(FilePath, Found)>, Fault> {
         let Some(path) = path_of(id).filter(|path| !path.is_root()) else { return Ok(None) };
         let found = present(site.root.parent_of(&path).and_then(|parent| parent.open_file(path.name())))?;
         Ok(found.map(|found| (path, found)))
     }
 
-    fn show(site: &Site, path: &FilePath, found: Found, prior: Option<&Json>) -> Result<Json, Fault> {
+    pub(super) fn show(
+        site: &Site,
+        path: &FilePath,
+        found: Found,
+        prior: Option<&Json>,
+    ) -> Result<Json, Fault> {
         let mut shown = Map::new();
         show_location(path, &mut shown);
         show_attributes(found.status, &mut shown);
@@ -70,6 +76,10 @@ impl LocalType for FileType {
         capabilities(&["content", "contentBase64", "mode", "owner", "group", "size", "sha256"])
     }
 
+    fn abilities(&self) -> TypeAbilities {
+        TypeAbilities::default().with_reads_by_list()
+    }
+
     fn problems(&self, properties: &Json, extent: Extent) -> Vec<PropertyProblem> {
         fields::problems(properties, extent, declared)
     }
@@ -80,7 +90,12 @@ impl LocalType for FileType {
         attributes.mode.get_or_insert(if is_secret { SECRET_MODE } else { MODE });
         let parent = into_directory(site.root.parent_of(&path))?;
         if let Some(status) = parent.status(path.name())? {
-            let what = if status.kind == Kind::File { "a file" } else { "something" };
+            let what = match status.kind {
+                Kind::File => "a file",
+                Kind::Directory => "a directory",
+                Kind::Symlink => "a symbolic link",
+                Kind::Other => "a special file",
+            };
             return Err(Fault::exists(format!("{what} already exists at `{path}`")));
         }
         Spellings::new(&site.root)
@@ -117,6 +132,9 @@ impl LocalType for FileType {
     }
 
     fn list(&self, site: &Site, page: Page<'_>) -> Result<ListResult, Fault> {
-        page_of(site, Kind::File, page)
+        match page.parameters.get(NATIVE_IDS) {
+            Some(ids) => named_files::page(site, ids, page),
+            None => page_of(site, Kind::File, page),
+        }
     }
 }

@@ -4,6 +4,7 @@ mod content;
 mod directory;
 mod file;
 mod located;
+mod named_files;
 mod symlink;
 
 pub(crate) use directory::DirectoryType;

@@ -95,6 +95,17 @@ async fn a_file_is_updated_in_place_and_keeps_what_is_not_declared() {
 }
 
 #[tokio::test]
+async fn a_secret_file_stays_secret_to_its_owner_when_the_records_are_lost() {
+    let site = Site::new();
+    let (_, secret) = site.made(FILE, json!({ "path": "s", "secretContent": "hush" })).await;
+    let (_, clear) = site.made(FILE, json!({ "path": "c", "content": "clear" })).await;
+    fs::remove_dir_all(site.path(".formwork")).unwrap();
+    for (id, made) in [("s", secret), ("c", clear)] {
+        assert_eq!(shown(site.read_as(FILE, id, true, Some(made.clone())).await), made);
+    }
+}
+
+#[tokio::test]
 async fn secret_content_is_in_the_file_and_in_no_answer() {
     let site = Site::new();
     let hush = "correct horse battery staple";

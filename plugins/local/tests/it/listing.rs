@@ -89,12 +89,52 @@ async fn a_list_says_what_is_wrong_with_its_parameters() {
         (FILE, "parent", json!("a")),
         (FILE, "directory", json!("../a")),
         (FILE, "directory", json!(1)),
+        (FILE, "$nativeIds", json!("a")),
+        (FILE, "$nativeIds", json!([1])),
         (PASSWORD, "directory", json!(".")),
     ] {
         let refused = site.list(type_name, None, 10, &[(name, value)]).await.unwrap();
         assert_eq!(refused.error_code, Some(OperationErrorCode::InvalidRequest));
         assert!(refused.status_message.unwrap().contains(name));
     }
+}
+
+#[tokio::test]
+async fn a_list_of_named_files_shows_what_reads_do_and_leaves_out_the_rest() {
+    let site = Site::new();
+    for properties in [
+        json!({ "path": "text", "content": "a", "mode": "0600" }),
+        json!({ "path": "bytes", "contentBase64": "YQ==" }),
+        json!({ "path": "secret", "secretContent": "canary" }),
+        json!({ "path": "large", "content": "x".repeat(70_000) }),
+        json!({ "path": "unnamed", "content": "" }),
+    ] {
+        site.made(FILE, properties).await;
+    }
+    site.made(DIRECTORY, json!({ "path": "directory" })).await;
+    site.made(SYMLINK, json!({ "path": "link", "pointsTo": "text" })).await;
+    let ids = ["text", "gone", "../text", "large", "directory", "link", ".formwork/files", "secret", "bytes"];
+    let named = [("$nativeIds", json!(ids))];
+    assert_eq!(site.ids(FILE, &named).await, ["text", "secret", "bytes"]);
+    let page = site.list(FILE, None, 100, &named).await.unwrap();
+    assert_eq!(page.resource_properties.len(), 3);
+    for (id, listed) in &page.resource_properties {
+        assert_eq!(*listed, shown(site.read(FILE, id.as_str()).await));
+        assert!(!listed.to_string().contains("canary"));
+    }
+}
+
+#[tokio::test]
+async fn a_page_of_named_files_ends_after_a_megabyte() {
+    let site = Site::new();
+    let ids: Vec<String> = (0..20).map(|number| number.to_string()).collect();
+    for id in &ids {
+        fs::write(site.path(id), "x".repeat(64 << 10)).unwrap();
+    }
+    let named = [("$nativeIds", json!(ids))];
+    let first = site.list(FILE, None, 100, &named).await.unwrap();
+    let second = site.list(FILE, first.next_page_token.as_deref(), 100, &named).await.unwrap();
+    assert_eq!((first.native_ids.len(), second.native_ids.len(), second.next_page_token), (16, 4, None));
 }
 
 #[tokio::test]
