@@ -9,8 +9,18 @@ use std::path::Path;
 /// The largest file; the server takes no larger request.
 const LIMIT: u64 = 64 << 20;
 
-/// Writes a plan in place of what was there.
+/// Room for the other members of the request that carries a plan, in bytes.
+const ENVELOPE: usize = 4 << 10;
+
+/// Writes a plan in place of what was there, unless it is too large to be applied.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
+    let sent = serde_json::json!(text).to_string().len() + ENVELOPE;
+    if sent as u64 > LIMIT {
+        return Err(CommandError::Argument(format!(
+            "cannot save the plan: applying it would send {sent} bytes, and the limit is {LIMIT}. \
+             Apply the forma without `--plan-out`, or save a part of it with `--only`"
+        )));
+    }
     let failed = |source| CommandError::Write { path: path.to_owned(), source };
     let parent = match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
@@ -33,4 +43,18 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
         return Err(CommandError::NoFile { path: path.to_owned() });
     }
     request::read_text(path, LIMIT)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_plan_that_could_not_be_applied_is_not_saved() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let path = directory.path().join("plan");
+        // Half the limit as a file, and over it once it is escaped.
+        let error = write(&path, &"\"".repeat(32 << 20)).expect_err("too large");
+        assert!(error.to_string().contains("without `--plan-out`") && !path.exists(), "{error}");
+    }
 }
