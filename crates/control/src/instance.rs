@@ -1,13 +1,23 @@
 //! Which instance key a store belongs to: its name is kept there, so that a key that was lost or mixed
 //! up shows before anything is sealed under another one.
 
-use crate::ControlError;
+use crate::{Control, ControlError};
 use formwork_model::{InstanceKey, Json, WireCode};
 use formwork_secret::KeyId;
 use formwork_store_core::{DomainTx, InstanceRecord, NewObject, Reader, Store};
 
 const ID: &str = InstanceRecord::ID;
 const KEY_ID: &str = "key_id";
+
+impl Control {
+    /// Makes one small read of the store. Returns whether this process still has the store's instance key.
+    ///
+    /// # Errors
+    /// Faults of the store.
+    pub async fn probe_store(&self) -> Result<bool, ControlError> {
+        Ok(key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id()))
+    }
+}
 
 /// The public name of the key that a store belongs to; `None` for one that nobody has used yet.
 ///

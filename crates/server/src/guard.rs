@@ -7,7 +7,7 @@ use crate::router::App;
 use axum::extract::{FromRequestParts, Request, State};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, Uri};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use formwork_control::Principal;
@@ -17,6 +17,9 @@ use std::time::Duration;
 
 /// The most bytes of a bearer token.
 const MAX_TOKEN: usize = 4096;
+
+/// Why a server with a retired instance key is not ready.
+pub(crate) const KEY_ROTATED: &str = "The instance key was rotated; restart the server with the new key";
 
 /// How a route shares the server with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,6 +57,11 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
         };
+        if !request.method().is_safe()
+            && let Err(failure) = require_current_key(&app).await
+        {
+            return failure.into_response();
+        }
         if let Some(extension) = &app.options.extension
             && let Err(refusal) = extension.admit(&caller.0).await
         {
@@ -62,6 +70,14 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
         request.extensions_mut().insert(caller);
     }
     next.run(request).await
+}
+
+/// Fails on a server that was left running during a rotation: it would encrypt new secrets for the retired key.
+async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
+    if app.control.probe_store().await? {
+        return Ok(());
+    }
+    Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
 }
 
 /// Who bears the token of a request.

@@ -5,7 +5,7 @@ use crate::failure::ApiFailure;
 use crate::{ServerOptions, context, guard, monitor, peer};
 use axum::Router;
 use axum::extract::Request;
-use axum::http::{Method, StatusCode};
+use axum::http::{Method, StatusCode, Uri};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use formwork_control::Control;
 use formwork_model::WireCode;
@@ -65,8 +65,13 @@ pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
     router.with_state(app)
 }
 
-async fn no_such_route() -> ApiFailure {
-    ApiFailure::new(WireCode::ResourceNotFound, "There is no such route.")
+async fn no_such_route(uri: Uri) -> ApiFailure {
+    let message = if uri.path().starts_with("/api/v1/api/v1/") {
+        "There is no such route: the path has `/api/v1` twice. Remove it from the server's URL."
+    } else {
+        "There is no such route."
+    };
+    ApiFailure::new(WireCode::ResourceNotFound, message)
 }
 
 async fn no_such_method() -> ApiFailure {

@@ -67,6 +67,8 @@ pub(crate) fn write(path: &Path, key: &InstanceKey) -> io::Result<()> {
 
 /// A temporary file beside a path, which only its owner can read.
 pub(crate) fn draft_for(path: &Path) -> io::Result<NamedTempFile> {
+    // The error for a missing directory would name the temporary file.
+    directory_of(path).metadata()?;
     NamedTempFile::with_prefix_in(".formwork-", directory_of(path))
 }
 

@@ -35,7 +35,7 @@ impl JobLeases {
 
 impl Control {
     /// Takes or renews the leases of periodic jobs, and releases the owner's other leases. Returns the jobs that the
-    /// owner has for the next `ttl_millis`.
+    /// owner has for the next `ttl_millis`: none, if the instance key was rotated since this process started.
     ///
     /// # Errors
     /// Faults of the store.
@@ -45,6 +45,7 @@ impl Control {
         wanted: BTreeSet<String>,
         ttl_millis: u64,
     ) -> Result<BTreeSet<String>, ControlError> {
+        let wanted = if self.probe_store().await? { wanted } else { BTreeSet::new() };
         let claimant = owner.clone();
         let job = Box::new(move |tx: &mut dyn DomainTx| {
             let (now, found) = (tx.now()?, tx.get(ID)?.map(|record| record.doc));

@@ -1,4 +1,4 @@
-//! The state of the whole instance, for its metrics and its readiness probe.
+//! The state of the whole instance, for its metrics.
 
 use crate::access::actors::system_principal;
 use crate::access::authorise::{AccessRequest, forbidden};
@@ -35,14 +35,6 @@ pub struct Vitals {
 }
 
 impl Control {
-    /// Makes one small read of the store. Returns whether this process still has the store's instance key.
-    ///
-    /// # Errors
-    /// Faults of the store.
-    pub async fn probe_store(&self) -> Result<bool, ControlError> {
-        Ok(crate::key_of_store(&*self.reader).await?.is_none_or(|id| id == self.key.id()))
-    }
-
     /// The state of the instance. It covers all projects, so the permission is checked in the operator's own
     /// project, the default one.
     ///

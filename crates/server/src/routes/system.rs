@@ -3,7 +3,7 @@
 use super::{Answer, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
-use crate::guard::Caller;
+use crate::guard::{Caller, KEY_ROTATED};
 use crate::openapi::openapi_document_with;
 use crate::router::App;
 use axum::extract::State;
@@ -62,7 +62,7 @@ async fn health() -> Answer {
 async fn ready(State(app): State<App>) -> Answer {
     let reason = match tokio::time::timeout(PROBE, app.control.probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
-        Ok(Ok(false)) => "The instance key was rotated; restart the server with the new key",
+        Ok(Ok(false)) => KEY_ROTATED,
         Ok(Ok(true)) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
         Ok(Err(error)) => {
             tracing::warn!(error = &error as &dyn std::error::Error, "not ready");

@@ -102,3 +102,9 @@ async fn every_documented_route_exists_and_every_route_is_documented() {
             .join("\n")
     );
 }
+
+#[tokio::test]
+async fn a_path_with_the_base_twice_says_so() {
+    let reply = World::new().await.get("/api/v1/api/v1/projects").await;
+    assert!(reply.status == 404 && reply.text.contains("has `/api/v1` twice"), "{}", reply.text);
+}

@@ -23,12 +23,8 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
     let failed = OperatorError::ledger(format!("back up {}", place(settings)));
     let mut ledger = open(settings, Access::Read).map_err(&failed)?;
     let report = |summary: &BackupSummary, to: &str| {
-        let key = format!("The instance key is not in the backup. It is in {}", keys::place(settings));
-        format!(
-            "Backed up {} to {to}.\n{}\n{key}; keep a copy apart from the backup.",
-            place(settings),
-            described(summary)
-        )
+        let key = key_note(settings, summary.header.key_id.as_deref());
+        format!("Backed up {} to {to}.\n{}\n{key}", place(settings), described(summary))
     };
     if path == Path::new(STANDARD) {
         if io::stdout().is_terminal() {
@@ -37,6 +33,9 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
         let summary = ledger.backup(io::stdout().lock()).map_err(failed)?;
         print(&report(&summary, "standard output"));
         return Ok(());
+    }
+    if path.is_dir() {
+        return Err(OperatorError::Directory { path: path.to_owned() });
     }
     if !may_replace(path) {
         return Err(OperatorError::Occupied { path: path.to_owned() });
@@ -47,6 +46,21 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
     keys::publish(draft, path).map_err(unwritable)?;
     print(&report(&summary, &format!("`{}`", path.display())));
     Ok(())
+}
+
+/// Says where the key of a backup is. This machine may lack it, or may have missed a rotation.
+fn key_note(settings: &Settings, needed: Option<&str>) -> String {
+    let own = keys::configured(settings).ok().flatten().map(|key| key.id().to_string());
+    let place = keys::place(settings);
+    match needed.filter(|needed| own.as_deref() != Some(needed)) {
+        None => format!(
+            "The instance key is not in the backup. It is in {place}; keep a copy apart from the backup."
+        ),
+        Some(needed) => format!(
+            "warning: a restore needs the instance key {needed}, which is not in the backup and not in {place}. \
+             Copy it from a server that has it."
+        ),
+    }
 }
 
 /// Whether a path is free, or has an empty file or an earlier backup. A slip must not overwrite the ledger or its key.

@@ -20,6 +20,8 @@ pub(crate) enum OperatorError {
     File { doing: &'static str, path: PathBuf, source: io::Error },
     #[error("`{}` exists and is not a backup, so it is not overwritten", path.display())]
     Occupied { path: PathBuf },
+    #[error("`{}` is a directory, and a backup is one file", path.display())]
+    Directory { path: PathBuf },
     #[error("a backup is binary, and is not written to a terminal")]
     Terminal,
     #[error("the backup needs the instance key {id}, {problem}; nothing was restored")]
@@ -50,6 +52,12 @@ impl OperatorError {
                 "stop the agent with `formwork agent stop`, or wait for the running command"
             }
             Self::Occupied { .. } => "choose another name, or delete the file",
+            Self::Directory { path } => {
+                return Some(format!(
+                    "name a file in it, such as `{}`",
+                    path.join("formwork.backup").display()
+                ));
+            }
             Self::Terminal => "name a file, or redirect the output",
             Self::BackupKey { .. } => {
                 "restore into a new data directory, and pass the key with `--key-file FILE` or in `FORMWORK_INSTANCE_KEY`"

@@ -152,6 +152,7 @@ fn a_bad_backup_or_a_missing_key_is_rejected_before_anything_is_written() {
     shown += &home.run(&["admin", "verify", "ledger.backup"]).ok().shown();
     let key = path_in(&home.data(), "instance.key");
     assert_fails(home.run(&["admin", "backup", &key]), "is not a backup, so it is not overwritten");
+    assert_fails(home.run(&["admin", "backup", "."]), "name a file in it, such as `./formwork.backup`");
     let remote = [("FORMWORK_URL", "http://127.0.0.1:9")];
     assert_fails(
         home.run_with(&["admin", "backup", "ledger.backup"], &remote),
@@ -186,7 +187,7 @@ fn a_data_directory_that_loses_its_database_url_warns() {
 }
 
 #[test]
-fn an_agent_that_missed_a_rotation_is_not_ready() {
+fn an_agent_that_missed_a_rotation_is_not_ready_and_rejects_writes() {
     let Some(server) = TestPostgres::shared() else { return };
     let (mut rotating, mut missed, url) = (Home::new(), Home::new(), server.fresh_url());
     for home in [&mut rotating, &mut missed] {
@@ -203,6 +204,10 @@ fn an_agent_that_missed_a_rotation_is_not_ready() {
     rotating.run(&["admin", "rotate-key", "--new-key-file", "new.key"]).ok();
     let answer = readiness();
     assert!(answer.starts_with("HTTP/1.1 503") && answer.contains("key was rotated"), "{answer}");
+    assert_fails(missed.run(&["create-secret", "--name", "late", "--value", "v"]), "key was rotated");
+    assert!(!missed.run(&["list-secrets"]).ok().stdout.contains("late"));
+    let backup = missed.run(&["admin", "backup", "ledger.backup"]).ok().stderr;
+    assert!(backup.contains("warning: a restore needs the instance key"), "{backup}");
 }
 
 #[test]
@@ -311,6 +316,21 @@ forma {
   new fs.File { label = "large"; path = "large"; content = "0123456789".repeat(50000) }
 }
 "#;
+
+#[test]
+fn a_plan_of_many_files_finds_each_changed_one() {
+    let home = Home::new();
+    home.run(&["project", "init", ".", "--include", "local"]).ok();
+    home.write("main.pkl", FORMA.replace("CHANGED", "0"));
+    home.run(&["apply", "--yes"]).ok();
+    assert_eq!(fs::read_to_string(home.path().join("large")).expect("created"), "0123456789".repeat(50_000));
+    home.run(&["plan", "--detailed-exitcode"]).ok();
+    home.write("f7", "odd");
+    home.write("large", "short");
+    fs::remove_file(home.path().join("f300")).expect("removed");
+    let plan = home.run(&["plan"]).ok().stdout;
+    assert!(plan.contains("1 to create · 2 to update · 298 unchanged"), "{plan:.500}");
+}
 
 #[test]
 fn the_ledger_grows_with_what_changes_and_pruning_shrinks_it() {
