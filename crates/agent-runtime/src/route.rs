@@ -207,6 +207,10 @@ impl Served {
 }
 
 impl Extension for Served {
+    fn name(&self) -> &'static str {
+        "agents"
+    }
+
     fn routes(&self) -> &'static [RouteSpec] {
         specs()
     }

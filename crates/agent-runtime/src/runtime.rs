@@ -6,7 +6,7 @@ use formwork_control::{Control, PlatformDirectory};
 use formwork_identity::Authenticator;
 use formwork_model::{InstanceKey, OwnerId, Secret, Timestamp};
 use formwork_platform::Platform;
-use formwork_server::{ServerOptions, Shutdown};
+use formwork_server::{Extensions, ServerOptions, Shutdown};
 use formwork_store_core::{Clock as _, Reader, Store, SystemClock};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -115,7 +115,10 @@ impl Runtime {
 
     /// The options of a server that serves the runtime's routes too, for as long as the runtime lives.
     pub fn server_options(&self) -> ServerOptions {
-        ServerOptions { extension: Some(Arc::new(Served(self.this.clone()))), ..ServerOptions::default() }
+        let extensions = Extensions::default()
+            .with(Arc::new(Served(self.this.clone())))
+            .expect("the runtime's fixed routes fit the server's");
+        ServerOptions { extensions, ..ServerOptions::default() }
     }
 
     /// The whole API, for built-in tools. A request through it is not the data directory owner's.

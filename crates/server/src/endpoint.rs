@@ -8,11 +8,14 @@ use axum::routing::MethodRouter;
 use formwork_model::Json;
 
 /// One route: what the router serves and what the OpenAPI document says of it.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Endpoint {
     pub(crate) method: Method,
     /// Below `/api/v1`, unless `unversioned`.
     pub(crate) path: String,
-    unversioned: bool,
+    pub(crate) unversioned: bool,
+    /// Whether the OpenAPI document lists it.
+    pub(crate) documented: bool,
     pub(crate) operation_id: String,
     pub(crate) tag: &'static str,
     pub(crate) summary: String,
@@ -140,6 +143,7 @@ impl Endpoint {
             method,
             path: path.into(),
             unversioned: false,
+            documented: true,
             operation_id: operation_id.into(),
             tag: "",
             summary: summary.into(),

@@ -1,5 +1,5 @@
-//! Routes that a crate above the server adds. They pass the same guard and limits as the others and are in the same
-//! OpenAPI document.
+//! Routes that a crate above the server adds. They pass the same guard and limits as the others and, except for
+//! files, are in the same OpenAPI document.
 
 use crate::endpoint::{Endpoint, Parameter};
 use crate::failure::ApiFailure;
@@ -10,7 +10,7 @@ use crate::{body, context};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{FromRequestParts, Path, Request, State};
-use axum::http::{HeaderMap, Method, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, header};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, on};
@@ -27,14 +27,25 @@ use tower::ServiceExt as _;
 
 /// Serves more routes.
 pub trait Extension: Send + Sync + std::fmt::Debug {
+    /// Returns its name, for error messages.
+    fn name(&self) -> &'static str;
+
     /// Its routes. One with the method and path of a route of the server replaces that route.
     fn routes(&self) -> &'static [RouteSpec];
 
     /// Asked before every authenticated request, whichever route it is for.
-    fn admit<'a>(&'a self, principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>>;
+    fn admit<'a>(&'a self, _principal: &'a Principal) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Adds what only it knows to an object that the server's own routes have read.
-    fn complete<'a>(&'a self, type_name: &'a str, shown: &'a mut Json) -> BoxFuture<'a, Result<(), Refusal>>;
+    fn complete<'a>(
+        &'a self,
+        _type_name: &'a str,
+        _shown: &'a mut Json,
+    ) -> BoxFuture<'a, Result<(), Refusal>> {
+        Box::pin(async { Ok(()) })
+    }
 
     /// Answers a request for the route at this index of [`routes`](Self::routes).
     fn answer(&self, route: usize, call: Call) -> BoxFuture<'static, Result<Reply, Refusal>>;
@@ -45,7 +56,7 @@ pub trait Extension: Send + Sync + std::fmt::Debug {
 pub struct RouteSpec {
     /// The method.
     pub method: Method,
-    /// The path below `/api/v1`, with its parameters in braces.
+    /// The path, with its parameters in braces. It is below `/api/v1` unless its admission says otherwise.
     pub path: &'static str,
     /// The operation's id (`callTool`). The command is the same in kebab-case.
     pub operation_id: &'static str,
@@ -76,6 +87,26 @@ pub enum Admission {
     Patient,
     /// It is outside `/api/v1` and takes no token. The handler gets the body unparsed and must authenticate it.
     Stranger,
+    /// A `GET` outside `/api/v1` that requires a token and returns a file. Its path may end in `{*name}`. It is not
+    /// in the OpenAPI document.
+    File,
+    /// Like [`File`](Self::File), but anyone may read it without a token. The handler must have no effect.
+    PublicFile,
+}
+
+impl Admission {
+    /// Returns whether the route is below `/api/v1`.
+    pub fn is_versioned(self) -> bool {
+        matches!(self, Self::Prompt | Self::Patient)
+    }
+
+    pub(crate) fn is_public(self) -> bool {
+        matches!(self, Self::Stranger | Self::PublicFile)
+    }
+
+    pub(crate) fn is_file(self) -> bool {
+        matches!(self, Self::File | Self::PublicFile)
+    }
 }
 
 /// What a handler passes to the handlers that it calls through [`dispatch`].
@@ -84,7 +115,7 @@ pub struct Carried(pub Arc<dyn Any + Send + Sync>);
 
 /// A request for an added route.
 pub struct Call {
-    /// Who asks; `None` only for [`Admission::Stranger`].
+    /// Who asks; `None` only for [`Admission::Stranger`] and [`Admission::PublicFile`].
     pub principal: Option<Principal>,
     /// The values of the path's parameters, in order.
     pub path: Vec<String>,
@@ -108,6 +139,19 @@ pub enum Reply {
     Empty,
     /// Server-sent events: each item is the `data` of one.
     Events(BoxStream<'static, String>),
+    /// A file, with the status 200.
+    File(File),
+}
+
+/// A file that an added route returns.
+#[derive(Clone, Debug)]
+pub struct File {
+    /// The media type.
+    pub content_type: HeaderValue,
+    /// The policy that replaces the server's, which lets a page load nothing.
+    pub content_security_policy: Option<HeaderValue>,
+    /// The bytes.
+    pub content: Bytes,
 }
 
 /// An error answer, with a code that need not be a [`WireCode`].
@@ -123,31 +167,37 @@ pub struct Refusal {
     pub meta: Option<Json>,
 }
 
-/// Puts the added routes into a table.
-pub(crate) fn extend(table: &mut Vec<Endpoint>, routes: &[RouteSpec]) {
+/// Puts the routes of the extension at this position into a table.
+pub(crate) fn extend(table: &mut Vec<Endpoint>, position: usize, routes: &[RouteSpec]) {
     for (index, spec) in routes.iter().enumerate() {
-        let added = endpoint(index, spec);
-        table.retain(|known| known.method != added.method || !same_path(&known.path, &added.path));
+        let added = endpoint(position, index, spec);
+        table.retain(|known| {
+            known.method != added.method
+                || known.unversioned != added.unversioned
+                || !same_path(&known.path, &added.path)
+        });
         table.push(added);
     }
 }
 
-fn same_path(one: &str, other: &str) -> bool {
+pub(crate) fn same_path(one: &str, other: &str) -> bool {
     fn segments(path: &str) -> impl Iterator<Item = Option<&str>> {
         path.split('/').map(|segment| (!segment.starts_with('{')).then_some(segment))
     }
     segments(one).eq(segments(other))
 }
 
-fn endpoint(index: usize, spec: &RouteSpec) -> Endpoint {
+fn endpoint(position: usize, index: usize, spec: &RouteSpec) -> Endpoint {
     let filter = MethodFilter::try_from(spec.method.clone()).unwrap_or(MethodFilter::POST);
-    let handler = on(filter, move |State(app): State<App>, request: Request| answer(app, index, request));
+    let handler =
+        on(filter, move |State(app): State<App>, request: Request| answer(app, position, index, request));
     let mut endpoint =
         Endpoint::new(spec.method.clone(), spec.path, spec.operation_id, spec.summary, handler)
             .tag(spec.tag)
             .query(spec.query.iter().copied())
             .refuses(&spec.errors);
     endpoint.permission = spec.permission.map(str::to_owned);
+    endpoint.documented = !spec.admission.is_file();
     endpoint.success.clone_from(&spec.answers);
     if let Some(schema) = &spec.body {
         endpoint.body_optional = required(schema).is_empty();
@@ -156,7 +206,8 @@ fn endpoint(index: usize, spec: &RouteSpec) -> Endpoint {
     match spec.admission {
         Admission::Prompt => endpoint,
         Admission::Patient => endpoint.patient(),
-        Admission::Stranger => endpoint.unversioned().open(),
+        Admission::File => endpoint.unversioned(),
+        Admission::Stranger | Admission::PublicFile => endpoint.unversioned().open(),
     }
 }
 
@@ -164,8 +215,9 @@ fn required(schema: &Json) -> Vec<&str> {
     schema["required"].as_array().into_iter().flatten().filter_map(Json::as_str).collect()
 }
 
-async fn answer(app: App, index: usize, request: Request) -> Result<Response, ApiFailure> {
-    let extension = app.options.extension.clone().ok_or_else(|| ApiFailure::internal("no extension"))?;
+async fn answer(app: App, position: usize, index: usize, request: Request) -> Result<Response, ApiFailure> {
+    let extension =
+        app.options.extensions.at(position).ok_or_else(|| ApiFailure::internal("no extension"))?;
     let call = read(&app, &extension.routes()[index], request).await?;
     // In a task of its own, so that a client that goes away does not stop it half-way.
     let done = tokio::spawn(context::carried(extension.answer(index, call))).await;
@@ -174,6 +226,13 @@ async fn answer(app: App, index: usize, request: Request) -> Result<Response, Ap
             Ok((StatusCode::from_u16(status).unwrap_or(StatusCode::OK), axum::Json(body)).into_response())
         }
         Reply::Empty => Ok(StatusCode::NO_CONTENT.into_response()),
+        Reply::File(file) => {
+            let mut headers = HeaderMap::from_iter([(header::CONTENT_TYPE, file.content_type)]);
+            if let Some(policy) = file.content_security_policy {
+                headers.insert(header::CONTENT_SECURITY_POLICY, policy);
+            }
+            Ok((headers, file.content).into_response())
+        }
         Reply::Events(events) => {
             let place = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
             let events = events.map(move |data| {

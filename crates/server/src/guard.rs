@@ -4,7 +4,7 @@ use crate::context;
 use crate::failure::ApiFailure;
 use crate::query::Query;
 use crate::router::App;
-use axum::extract::{FromRequestParts, Request, State};
+use axum::extract::{FromRequestParts, MatchedPath, Request, State};
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, StatusCode, Uri};
@@ -45,14 +45,21 @@ impl<S: Sync> FromRequestParts<S> for Caller {
     }
 }
 
-/// Demands a valid bearer token of everything below `/api`, unknown routes included, but for the
-/// open routes; and of `/metrics`.
-pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
+/// Returns whether a request needs a token: every route does unless it is declared open, and so does every unknown
+/// path below `/api`.
+fn needs_token(app: &App, request: &Request) -> bool {
     let path = request.uri().path();
-    let is_open = app.open.iter().any(|(method, known)| request.method() == method && path == known);
+    let route = request.extensions().get::<MatchedPath>().map_or(path, MatchedPath::as_str);
+    let is_open = app.open.iter().any(|(method, known)| request.method() == method && route == known);
+    !is_open
+        && (path == "/api" || path.starts_with("/api/") || app.guarded.iter().any(|known| route == known))
+}
+
+/// Authenticates a request that needs a token, and asks each extension to admit the caller.
+pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, next: Next) -> Response {
     // Only `dispatch` in this process can give a request its caller beforehand.
     let is_known = request.extensions().get::<Caller>().is_some();
-    if !is_open && !is_known && (matches!(path, "/api" | "/metrics") || path.starts_with("/api/")) {
+    if !is_known && needs_token(&app, &request) {
         let caller = match caller(&app, request.headers()).await {
             Ok(caller) => caller,
             Err(failure) => return failure.into_response(),
@@ -62,10 +69,10 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
         {
             return failure.into_response();
         }
-        if let Some(extension) = &app.options.extension
-            && let Err(refusal) = extension.admit(&caller.0).await
-        {
-            return ApiFailure::from(refusal).into_response();
+        for extension in app.options.extensions.iter() {
+            if let Err(refusal) = extension.admit(&caller.0).await {
+                return ApiFailure::from(refusal).into_response();
+            }
         }
         request.extensions_mut().insert(caller);
     }

@@ -10,6 +10,7 @@ mod body;
 mod context;
 mod endpoint;
 mod extension;
+mod extensions;
 mod failure;
 mod forwarded;
 mod guard;
@@ -30,7 +31,8 @@ mod tls;
 mod views;
 
 pub use endpoint::{EndpointInfo, Parameter, endpoints};
-pub use extension::{Admission, Call, Carried, Extension, Inner, Refusal, Reply, RouteSpec, dispatch};
+pub use extension::{Admission, Call, Carried, Extension, File, Inner, Refusal, Reply, RouteSpec, dispatch};
+pub use extensions::{Extensions, RouteError};
 pub use monitor::{OpenRequest, RequestMonitor};
 pub use openapi::{openapi_document, openapi_document_with};
 pub use options::{SchemaSource, ServerOptions};

@@ -15,11 +15,16 @@ pub fn openapi_document() -> Json {
 /// The document of a server with these added routes.
 pub fn openapi_document_with(added: &[crate::RouteSpec]) -> Json {
     let mut table = table();
-    crate::extension::extend(&mut table, added);
+    crate::extension::extend(&mut table, 0, added);
+    document_of(&table)
+}
+
+/// Builds the document of a table of routes.
+pub(crate) fn document_of(table: &[Endpoint]) -> Json {
     let mut paths = Map::new();
-    for endpoint in table {
+    for endpoint in table.iter().filter(|endpoint| endpoint.documented) {
         let path = paths.entry(endpoint.full_path()).or_insert_with(|| json!({}));
-        path[endpoint.method.as_str().to_ascii_lowercase()] = operation(&endpoint);
+        path[endpoint.method.as_str().to_ascii_lowercase()] = operation(endpoint);
     }
     json!({
         "openapi": "3.1.0",

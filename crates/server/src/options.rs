@@ -1,6 +1,6 @@
 //! The bounds of the edge.
 
-use crate::{Extension, RequestMonitor, RouteSpec, Shutdown};
+use crate::{Extensions, RequestMonitor, Shutdown};
 use formwork_api::PluginSchema;
 use ipnet::IpNet;
 use std::sync::Arc;
@@ -54,14 +54,8 @@ pub struct ServerOptions {
     pub trusted_proxies: Vec<IpNet>,
     /// Ends event streams when the server stops.
     pub shutdown: Shutdown,
-    /// Serves more routes.
-    pub extension: Option<Arc<dyn Extension>>,
-}
-
-impl ServerOptions {
-    pub(crate) fn added_routes(&self) -> &'static [RouteSpec] {
-        self.extension.as_ref().map(|extension| extension.routes()).unwrap_or_default()
-    }
+    /// The extensions, which serve more routes.
+    pub extensions: Extensions,
 }
 
 impl Default for ServerOptions {
@@ -84,7 +78,7 @@ impl Default for ServerOptions {
             schemas: None,
             trusted_proxies: Vec::new(),
             shutdown: Shutdown::new(),
-            extension: None,
+            extensions: Extensions::default(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! From the table of routes to a router.
 
-use crate::endpoint::table;
+use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::{ServerOptions, context, guard, monitor, peer};
 use axum::Router;
@@ -23,6 +23,8 @@ pub(crate) struct App {
     pub(crate) streams: Arc<Semaphore>,
     /// The routes for whoever has no credential yet.
     pub(crate) open: Arc<[(Method, String)]>,
+    /// The paths outside `/api` that have a route that requires a token.
+    pub(crate) guarded: Arc<[String]>,
 }
 
 /// The whole API for clients in the same process, which act for the data directory's owner.
@@ -32,11 +34,12 @@ pub fn local_router(control: Arc<Control>, options: ServerOptions) -> Router {
 
 /// The whole API for sockets. A request of which no socket says where it comes from is nobody's.
 pub fn router(control: Arc<Control>, options: ServerOptions) -> Router {
-    let mut table = table();
-    crate::extension::extend(&mut table, options.added_routes());
+    let table = options.extensions.table();
+    let guarded = table.iter().filter(|endpoint| endpoint.unversioned && !endpoint.open);
     let open = table.iter().filter(|endpoint| endpoint.open);
     let app = App {
         open: open.map(|endpoint| (endpoint.method.clone(), endpoint.full_path())).collect(),
+        guarded: guarded.map(Endpoint::full_path).collect(),
         control,
         prompt: Arc::new(Semaphore::new(options.max_requests)),
         patient: Arc::new(Semaphore::new(options.max_waiting)),

@@ -36,7 +36,7 @@ pub(super) fn routes() -> impl Iterator<Item = (String, &'static RouteSpec)> {
     let specs = formwork_agent_runtime::route::specs();
     #[cfg(not(feature = "agents"))]
     let specs: &[RouteSpec] = &[];
-    let with_token = specs.iter().filter(|spec| spec.admission != Admission::Stranger);
+    let with_token = specs.iter().filter(|spec| spec.admission.is_versioned());
     with_token.map(|spec| (soat_names::ours(kebab(spec.operation_id)), spec))
 }
 

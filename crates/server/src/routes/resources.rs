@@ -292,8 +292,10 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: Ids) -> An
 }
 
 async fn complete(app: &App, route: &RestRoute, shown: &mut Json) -> Result<(), ApiFailure> {
-    let Some(extension) = &app.options.extension else { return Ok(()) };
-    Ok(extension.complete(route.type_name, shown).await?)
+    for extension in app.options.extensions.iter() {
+        extension.complete(route.type_name, shown).await?;
+    }
+    Ok(())
 }
 
 async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, request: Request) -> Answer {

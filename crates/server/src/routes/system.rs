@@ -4,7 +4,7 @@ use super::{Answer, json};
 use crate::endpoint::Endpoint;
 use crate::failure::ApiFailure;
 use crate::guard::{Caller, KEY_ROTATED};
-use crate::openapi::openapi_document_with;
+use crate::openapi::document_of;
 use crate::router::App;
 use axum::extract::State;
 use axum::http::{Method, StatusCode, header};
@@ -84,5 +84,5 @@ async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
 }
 
 async fn document(State(app): State<App>) -> Answer {
-    json(StatusCode::OK, &openapi_document_with(app.options.added_routes()))
+    json(StatusCode::OK, &document_of(&app.options.extensions.table()))
 }

@@ -6,6 +6,7 @@ mod beyond_crud;
 mod commands;
 mod drift;
 mod errors;
+mod extensions;
 mod following;
 mod formae_clients;
 mod formation_rules;
