@@ -1,6 +1,6 @@
 //! The one shape of errors.
 
-use formwork_model::{Failure, Json};
+use formwork_model::{ErrorCode, Failure, Json};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -25,8 +25,65 @@ pub struct ErrorDetail {
     pub meta: Option<Json>,
 }
 
+/// The member of `meta` that holds a code that refines `code`.
+const PRECISE_CODE: &str = "precise_code";
+
+impl ErrorDetail {
+    /// Builds the error for a code of the registry. If the code refines a released one, `code` is the released one
+    /// and `meta.precise_code` is this one. A `meta` that is not an object is then dropped.
+    pub fn registered(code: ErrorCode, message: impl Into<String>, mut meta: Option<Json>) -> Self {
+        if code.refines().is_some() {
+            let mut members = meta.filter(Json::is_object).unwrap_or_default();
+            members[PRECISE_CODE] = code.as_str().into();
+            meta = Some(members);
+        }
+        Self { code: code.sent_as().to_owned(), message: message.into(), meta }
+    }
+
+    /// Returns the error's code in the registry. It is `None` for a released code that nothing refines, and for a
+    /// code of a newer server.
+    pub fn registered_code(&self) -> Option<ErrorCode> {
+        let precise = self.meta.as_ref().and_then(|meta| ErrorCode::parse(meta[PRECISE_CODE].as_str()?));
+        precise.filter(|code| code.sent_as() == self.code).or_else(|| ErrorCode::parse(&self.code))
+    }
+
+    /// Returns the code to show to people: the precise one if this version knows it, or else `code`.
+    pub fn shown_code(&self) -> &str {
+        match self.registered_code() {
+            Some(code) => code.as_str(),
+            None => &self.code,
+        }
+    }
+}
+
 impl From<Failure> for ErrorDetail {
     fn from(failure: Failure) -> Self {
         Self { code: failure.code, message: failure.message, meta: failure.meta }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_precise_code_is_added_to_meta() {
+        let error = ErrorDetail::registered(ErrorCode::StateUnavailable, "m", Some(json!({ "a": 1 })));
+        let meta = json!({ "a": 1, "precise_code": "STATE_UNAVAILABLE" });
+        assert_eq!(json!(error), json!({ "code": "REQUEST_TIMEOUT", "message": "m", "meta": meta }));
+        assert_eq!(error.shown_code(), "STATE_UNAVAILABLE");
+        assert_eq!(ErrorDetail::registered(ErrorCode::HandlersBusy, "m", None).shown_code(), "HANDLERS_BUSY");
+    }
+
+    #[test]
+    fn the_codes_of_a_newer_server_parse() {
+        for (code, precise) in [("NEW", "NEWER"), ("FORBIDDEN", "NEWER"), ("FORBIDDEN", "STATE_UNAVAILABLE")]
+        {
+            let sent =
+                json!({ "error": { "code": code, "message": "m", "meta": { "precise_code": precise } } });
+            let ErrorBody { error } = serde_json::from_value(sent).expect("it parses");
+            assert_eq!((error.registered_code(), error.shown_code()), (None, code));
+        }
     }
 }

@@ -24,6 +24,7 @@ pub struct Validation {
 /// One thing that is wrong. `path` and `message` are always there; the rest lets a client draw the
 /// source, and each is there only where it is known.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(from = "SentDetail", into = "SentDetail")]
 pub struct Detail {
     /// Where in the value (`resources.Bot.properties.nmae`).
     pub path: String,
@@ -56,6 +57,86 @@ pub struct Detail {
     /// Other places that belong to it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub related: Vec<RelatedPlace>,
+}
+
+impl Detail {
+    /// Returns the member `precise_code`, which may name a code of a newer server. In this struct it is one of the
+    /// `notes`, as in a [`Diagnostic`].
+    pub fn precise_code(&self) -> Option<&str> {
+        self.notes.iter().find_map(|note| note.strip_prefix(Diagnostic::PRECISE_CODE_NOTE))
+    }
+}
+
+/// A [`Detail`] as it is sent, with the precise code in a member of its own.
+#[derive(Serialize, Deserialize)]
+struct SentDetail {
+    path: String,
+    message: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    code: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    precise_code: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    file: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    line: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    column: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    end_line: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    end_column: Option<u32>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    hint: Option<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    notes: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    related: Vec<RelatedPlace>,
+}
+
+impl From<Detail> for SentDetail {
+    fn from(mut detail: Detail) -> Self {
+        let precise_code = detail.precise_code().map(str::to_owned);
+        detail.notes.retain(|note| !note.starts_with(Diagnostic::PRECISE_CODE_NOTE));
+        let Detail { path, message, code, file, line, column, end_line, end_column, hint, notes, related } =
+            detail;
+        Self {
+            path,
+            message,
+            code,
+            precise_code,
+            file,
+            line,
+            column,
+            end_line,
+            end_column,
+            hint,
+            notes,
+            related,
+        }
+    }
+}
+
+impl From<SentDetail> for Detail {
+    fn from(mut sent: SentDetail) -> Self {
+        sent.notes
+            .extend(sent.precise_code.take().map(|code| format!("{}{code}", Diagnostic::PRECISE_CODE_NOTE)));
+        let SentDetail {
+            path,
+            message,
+            code,
+            file,
+            line,
+            column,
+            end_line,
+            end_column,
+            hint,
+            notes,
+            related,
+            ..
+        } = sent;
+        Self { path, message, code, file, line, column, end_line, end_column, hint, notes, related }
+    }
 }
 
 /// Another place that a [`Detail`] speaks of.
@@ -121,5 +202,30 @@ impl From<&Diagnostic> for Detail {
             notes: diagnostic.notes.clone(),
             related: related.collect(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use formwork_model::{DiagnosticCode, ErrorCode, Path};
+    use serde_json::json;
+
+    #[test]
+    fn a_precise_code_is_a_member_beside_the_released_code() {
+        let diagnostic = Diagnostic::error(DiagnosticCode::AmbiguousName, Path::of(["a"]), "elsewhere");
+        let mut expected = json!({ "path": "a", "message": "elsewhere", "code": "ambiguous-name" });
+        assert_eq!(json!(Detail::from(&diagnostic)), expected);
+        expected["precise_code"] = json!("wrong-cluster");
+        assert_eq!(json!(Detail::from(&diagnostic.refined(ErrorCode::WrongCluster))), expected);
+    }
+
+    #[test]
+    fn the_codes_of_a_newer_server_are_kept() {
+        let sent =
+            json!({ "path": "", "message": "m", "code": "new", "precise_code": "newer", "notes": ["n"] });
+        let detail: Detail = serde_json::from_value(sent.clone()).expect("it parses");
+        assert_eq!(detail.precise_code(), Some("newer"));
+        assert_eq!(json!(detail), sent);
     }
 }

@@ -1,6 +1,7 @@
 //! Exit codes and the last words of a command.
 
 use crate::ui;
+use formwork_model::ErrorCode;
 use std::process::ExitCode;
 
 /// How a command ends (cli reference, "Exit codes").
@@ -55,8 +56,13 @@ impl Exit {
             "UNAUTHORIZED" | "FORBIDDEN" | "API_KEY_PROJECT_SCOPE" => Self::Unauthorised,
             "OPERATION_IN_PROGRESS" => Self::Conflict,
             "DRIFTED" | "PLAN_OUTDATED" => Self::Drifted,
-            _ => Self::Failed,
+            _ => ErrorCode::parse(code).map_or(Self::Failed, Self::for_registered),
         }
+    }
+
+    fn for_registered(code: ErrorCode) -> Self {
+        let others = [Self::Usage, Self::Drifted, Self::Conflict, Self::Unauthorised];
+        others.into_iter().find(|exit| exit.number(false) == code.exit_code()).unwrap_or(Self::Failed)
     }
 }
 
@@ -82,4 +88,16 @@ pub(crate) fn usage(error: &clap::Error) -> ExitCode {
 pub(crate) fn report(error: &crate::commands::CommandError) -> ExitCode {
     ui::error::print(error);
     error.exit().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_exits_with_the_number_in_the_registry() {
+        for code in ErrorCode::ALL.iter().filter(|code| code.exit_code() != 0) {
+            assert_eq!(Exit::for_code(code.sent_as()).number(false), code.exit_code(), "{code}");
+        }
+    }
 }

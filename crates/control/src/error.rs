@@ -2,7 +2,7 @@
 
 use formwork_forma_model::is_forma_stack;
 use formwork_identity::IdentityError;
-use formwork_model::{Diagnostic, Diagnostics, Json, StepId, WireCode};
+use formwork_model::{Diagnostic, Diagnostics, ErrorCode, Json, ReleasedCode, StepId, WireCode};
 use formwork_platform::PlatformError;
 use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, Unavailable};
 
@@ -11,6 +11,8 @@ use formwork_store_core::{DomainError, DomainFailure, LeaseHolder, StoreError, U
 pub struct ControlError {
     /// The code.
     pub code: WireCode,
+    /// The code in the registry, if it has one. `code` is then the one that it refines, or `UNKNOWN`.
+    pub registered: Option<ErrorCode>,
     /// What to tell a person.
     pub message: String,
     /// Facts.
@@ -23,7 +25,23 @@ pub struct ControlError {
 impl ControlError {
     /// An error without facts.
     pub fn new(code: WireCode, message: impl Into<String>) -> Self {
-        Self { code, message: message.into(), meta: None, diagnostics: Vec::new(), source: None }
+        Self {
+            code,
+            registered: None,
+            message: message.into(),
+            meta: None,
+            diagnostics: Vec::new(),
+            source: None,
+        }
+    }
+
+    /// An error with a code of the registry.
+    pub(crate) fn of(code: ErrorCode, message: impl Into<String>) -> Self {
+        let released = match code.refines() {
+            Some(ReleasedCode::Wire(released)) => released,
+            _ => WireCode::Unknown,
+        };
+        Self { registered: Some(code), ..Self::new(released, message) }
     }
 
     /// A request that is not of the required shape.
@@ -87,11 +105,14 @@ impl ControlError {
 
     pub(crate) fn may_land(step: StepId, plan: &formwork_model::Plan, millis: u64) -> Self {
         let label = plan.step(step).map_or("?", |step| step.label.as_str());
-        Self::validation(format!(
-            "It is too early to decide about '{label}': the call that may have created it can still take \
+        Self::of(
+            ErrorCode::DecisionTooEarly,
+            format!(
+                "It is too early to decide about '{label}': the call that may have created it can still take \
              effect. Check again and decide in {} s.",
-            millis.div_ceil(1000),
-        ))
+                millis.div_ceil(1000),
+            ),
+        )
     }
 
     pub(crate) fn not_adoptable(
@@ -108,7 +129,7 @@ impl ControlError {
         let error = if Unavailable::caused(&source) {
             let message = "The database that stores the state is unavailable. Try again later; a change that was \
                  requested may still take effect.";
-            Self::new(WireCode::RequestTimeout, message)
+            Self::of(ErrorCode::StateUnavailable, message)
                 .with_meta(serde_json::json!({ "unavailable": "database" }))
         } else {
             Self::new(WireCode::InternalError, message)

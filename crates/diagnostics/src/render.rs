@@ -30,7 +30,7 @@ pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -
         Severity::Error => "error",
         Severity::Warning => "warning",
     };
-    out.paint(style, &format!("{severity}[{}]", diagnostic.code));
+    out.paint(style, &format!("{severity}[{}]", diagnostic.shown_code()));
     out.paint(Style::Strong, &format!(": {}", clean(&headline(diagnostic))));
     out.text.push('\n');
     let hint = diagnostic.hint.as_deref().map(clean);
@@ -49,11 +49,11 @@ pub fn render_human(diagnostic: &Diagnostic, source: &SourceMap, color: Color) -
     if let Some(hint) = hint.filter(|_| !shown) {
         out.note(&format!("hint: {hint}"));
     }
-    for note in &diagnostic.notes {
+    for note in diagnostic.shown_notes() {
         let note = clean(note);
         out.note(if diagnostic.hint.is_some() { cut(&note) } else { note }.as_str());
     }
-    out.note(&format!("explain: formwork explain {}", diagnostic.code));
+    out.note(&format!("explain: formwork explain {}", diagnostic.shown_code()));
     out.text
 }
 

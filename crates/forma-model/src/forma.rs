@@ -7,8 +7,8 @@ use crate::Safeguards;
 use crate::conceal::blank;
 use crate::extract::{ConfigSchema, FieldHint, Schema, TerraformInstance};
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder, SourceFile,
-    SourceMap, Span, TargetName, TypeName,
+    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Label, NativeId, Path, Place, ReplaceOrder,
+    SourceFile, SourceMap, Span, TargetName, TypeName,
 };
 use indexmap::IndexMap;
 use std::borrow::Cow;
@@ -104,7 +104,8 @@ impl Forma {
         for (what, path) in stacks.chain(targets).chain(policies).chain(resources) {
             if let Some(before) = first.get(&what).copied() {
                 let message = format!("The {what} is declared more than once");
-                found.push((Diagnostic::error(DiagnosticCode::DuplicateKey, path.clone(), message), before));
+                let error = Diagnostic::error(DiagnosticCode::DuplicateKey, path.clone(), message);
+                found.push((error.refined(ErrorCode::DuplicateDeclaration), before));
             } else {
                 first.insert(what, path);
             }

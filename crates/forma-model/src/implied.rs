@@ -5,8 +5,8 @@ use crate::forma::{Forma, Resource, Target, TypeSchema};
 use crate::references;
 use crate::wire::MASK;
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored, Visibility,
-    mask, same,
+    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Path, RefTarget, Secret, Segment, Stored,
+    Visibility, mask, same,
 };
 use std::borrow::Cow;
 
@@ -158,6 +158,7 @@ impl Forma {
                 let path = base.join(&path);
                 let place = self.source_map.place(&path);
                 Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+                    .refined(ErrorCode::MaskedSecret)
                     .at(place)
                     .hint("give the real value, or apply the forma itself instead of the output of `eval`")
             }));

@@ -3,7 +3,9 @@
 use crate::document::looks_like_json;
 use crate::item::Item;
 use crate::{Limits, parse};
-use formwork_model::{Catalog, Diagnostic, DiagnosticCode, Diagnostics, Json, Kind, Path, SourceMap};
+use formwork_model::{
+    Catalog, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Kind, Path, SourceMap,
+};
 use std::collections::HashSet;
 
 /// Returns a warning for each unquoted number whose spelling is lost, unless a property's type already decides
@@ -70,7 +72,8 @@ impl Search<'_> {
             self.source.files.first().and_then(|it| it.text.get(span.start as usize..span.end as usize));
         let Some(lost) = written.and_then(loss).filter(|_| self.seen.insert(span.start)) else { return };
         let message = format!("This value is read as a decimal number, and loses its {lost}");
-        let warning = Diagnostic::warning(DiagnosticCode::WrongType, path.clone(), message);
+        let warning = Diagnostic::warning(DiagnosticCode::WrongType, path.clone(), message)
+            .refined(ErrorCode::LostDigits);
         let hint = format!("quote it to keep it as text, or remove the {lost}");
         self.found.push(warning.hint(hint).at(self.source.resolve(span)));
     }

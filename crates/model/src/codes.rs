@@ -1,4 +1,5 @@
-//! The two vocabularies of failure, and the one of providers.
+//! The two vocabularies of failure, and the one of providers. These enums are released and exhaustive: a new code
+//! goes into the [registry](crate::ErrorCode).
 
 use serde::{Deserialize, Serialize};
 use std::fmt;

@@ -1,6 +1,6 @@
 //! Errors as data: what, where, and what to do.
 
-use crate::{DiagnosticCode, Path, Place};
+use crate::{DiagnosticCode, ErrorCode, Path, Place};
 use serde::{Deserialize, Serialize};
 
 /// How bad it is.
@@ -30,7 +30,7 @@ pub struct Diagnostic {
     /// What would fix it ("did you mean `name`?"), shown under the place.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// Further facts (`allowed: a, b, c`), one line each.
+    /// Further facts (`allowed: a, b, c`), one line each. One of them may hold the [precise code](Self::refined).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
     /// Other places that belong to it: the edges of a cycle, a first definition.
@@ -48,6 +48,10 @@ pub struct Related {
 }
 
 impl Diagnostic {
+    /// The beginning of the note that holds a precise code. A field for it would break callers that construct this
+    /// struct.
+    pub const PRECISE_CODE_NOTE: &'static str = "precise code: ";
+
     /// An error.
     pub fn error(code: DiagnosticCode, path: Path, message: impl Into<String>) -> Self {
         Self::new(Severity::Error, code, path, message.into())
@@ -90,6 +94,28 @@ impl Diagnostic {
     pub fn note(mut self, note: impl Into<String>) -> Self {
         self.notes.push(note.into());
         self
+    }
+
+    /// Adds a precise code, which must refine the diagnostic's `code`.
+    #[must_use]
+    pub fn refined(self, code: ErrorCode) -> Self {
+        debug_assert_eq!(code.sent_as(), self.code.as_str(), "`{code}` refines another code");
+        self.note(format!("{}{code}", Self::PRECISE_CODE_NOTE))
+    }
+
+    /// Returns the precise code, if it has one that this version knows.
+    pub fn precise_code(&self) -> Option<ErrorCode> {
+        self.notes.iter().find_map(|note| ErrorCode::parse(note.strip_prefix(Self::PRECISE_CODE_NOTE)?))
+    }
+
+    /// Returns the code to show to people: the precise one, or else `code`.
+    pub fn shown_code(&self) -> &'static str {
+        self.precise_code().map_or(self.code.as_str(), ErrorCode::as_str)
+    }
+
+    /// Returns the notes to show to people: all but the one that holds the precise code.
+    pub fn shown_notes(&self) -> impl Iterator<Item = &str> {
+        self.notes.iter().map(String::as_str).filter(|note| !note.starts_with(Self::PRECISE_CODE_NOTE))
     }
 
     /// With another place.
@@ -209,6 +235,17 @@ mod tests {
         assert_eq!((found.warnings().count(), found.errors().count(), found.left_out()), (100, 100, 70));
         assert_eq!(found.error_count(), 120);
         assert_eq!(found.errors().last().map(|last| last.message.as_str()), Some("99"));
+    }
+
+    #[test]
+    fn a_precise_code_is_shown_and_the_released_one_stays() {
+        let plain =
+            Diagnostic::error(DiagnosticCode::AmbiguousName, Path::root(), "elsewhere").note("a fact");
+        let refined = plain.clone().refined(ErrorCode::WrongCluster);
+        assert_eq!((refined.code, refined.shown_code()), (DiagnosticCode::AmbiguousName, "wrong-cluster"));
+        assert_eq!(refined.shown_notes().collect::<Vec<_>>(), ["a fact"]);
+        let newer = plain.note("precise code: from-a-newer-server");
+        assert_eq!((newer.shown_code(), newer.shown_notes().count()), ("ambiguous-name", 1));
     }
 
     #[test]

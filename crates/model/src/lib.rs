@@ -24,6 +24,7 @@ mod operation;
 mod path;
 mod plan;
 mod reference;
+mod registry;
 mod row;
 mod schema;
 mod source;
@@ -63,6 +64,7 @@ pub use plan::{
     PlannedStack, RowRef, RowState, Step, Undo, fingerprint,
 };
 pub use reference::{Ref, RefPath, RefTarget, Visibility};
+pub use registry::{ErrorCode, ReleasedCode};
 pub use row::{Certainty, Lookup, Object, OpenIntent, Row, RowStatus, TargetRev, UniqueValue};
 pub use schema::{FieldHint, IndexBy, Kind, NestedHints, NestedKey, PropertySchema, Schema, UpdateMethod};
 pub use source::{Children, Place, SourceFile, SourceMap, SourceNode, Span};

@@ -1,11 +1,12 @@
 //! Errors as answers, in the one shape.
 
+use crate::status::{status_of_name, status_of_registered};
 use crate::{context, status_of};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
 use formwork_control::ControlError;
-use formwork_model::{Failure, Json, WireCode};
+use formwork_model::{ErrorCode, Failure, Json, WireCode};
 use serde_json::json;
 
 /// A request that is answered with an error.
@@ -21,6 +22,14 @@ impl ApiFailure {
     pub(crate) fn new(code: WireCode, message: impl Into<String>) -> Self {
         let body = ErrorDetail { code: code.as_str().to_owned(), message: message.into(), meta: None };
         Self { status: status_of(code), body: Box::new(body) }
+    }
+
+    /// An error with a code of the registry.
+    pub(crate) fn of(code: ErrorCode, message: String, meta: Option<Json>) -> Self {
+        Self {
+            status: status_of_registered(code),
+            body: Box::new(ErrorDetail::registered(code, message, meta)),
+        }
     }
 
     /// A request that HTTP itself has a status for.
@@ -82,8 +91,12 @@ impl From<ControlError> for ApiFailure {
         }
         let details = (!error.diagnostics.is_empty())
             .then(|| error.diagnostics.iter().map(Detail::from).collect::<Vec<_>>());
+        let meta = with_details(error.meta, details);
+        if let Some(code) = error.registered {
+            return Self::of(code, error.message, meta);
+        }
         let mut failure = Self::new(error.code, error.message);
-        failure.body.meta = with_details(error.meta, details);
+        failure.body.meta = meta;
         failure
     }
 }
@@ -109,7 +122,7 @@ fn with_details(meta: Option<Json>, details: Option<Vec<Detail>>) -> Option<Json
 impl From<Failure> for ApiFailure {
     /// Why an operation failed, as the answer of the request that waited for it.
     fn from(failure: Failure) -> Self {
-        let status = WireCode::parse(&failure.code).map_or(StatusCode::CONFLICT, status_of);
+        let status = status_of_name(&failure.code).unwrap_or(StatusCode::CONFLICT);
         Self { status, body: Box::new(failure.into()) }
     }
 }

@@ -251,6 +251,10 @@ fn schemas() -> Map<String, Json> {
     // Last, because adding a type adds the schemas that it refers to again.
     extend::<wire::PlanDetails>(&mut all, "PlanResult");
     extend::<wire::ChangeDetails>(&mut all, "PlanChange");
+    if let Some(detail) = all.get_mut("Detail") {
+        let description = "A code that is more precise than `code`; `formwork explain` describes each.";
+        detail["properties"]["precise_code"] = json!({ "type": "string", "description": description });
+    }
     let mut types = openapi_schemas();
     for route in rest_routes() {
         let Some(schemas) = types.shift_remove(route.type_name) else { continue };

@@ -1,7 +1,17 @@
 //! The HTTP status of each error code.
 
 use axum::http::StatusCode;
-use formwork_model::WireCode;
+use formwork_model::{ErrorCode, WireCode};
+
+/// Returns the HTTP status of a code of the registry.
+pub(crate) fn status_of_registered(code: ErrorCode) -> StatusCode {
+    StatusCode::from_u16(code.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR)
+}
+
+/// Returns the HTTP status of the released or registered code with this name.
+pub(crate) fn status_of_name(name: &str) -> Option<StatusCode> {
+    WireCode::parse(name).map(status_of).or_else(|| ErrorCode::parse(name).map(status_of_registered))
+}
 
 /// The HTTP status that an error of this code has.
 pub fn status_of(code: WireCode) -> StatusCode {
@@ -87,6 +97,17 @@ pub fn status_of(code: WireCode) -> StatusCode {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_code_has_the_status_of_the_one_that_it_refines() {
+        for code in ErrorCode::ALL {
+            assert_eq!(
+                status_of_name(code.sent_as()).map_or(code.status(), |it| it.as_u16()),
+                code.status(),
+                "{code}"
+            );
+        }
+    }
 
     #[test]
     fn every_code_has_its_status() {

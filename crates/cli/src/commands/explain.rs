@@ -7,7 +7,7 @@ use super::CommandError;
 use crate::args::Explain;
 use crate::exit::Exit;
 use crate::ui::json;
-use formwork_model::{DiagnosticCode, OperationErrorCode, Suggest, WireCode};
+use formwork_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};
 
 pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
     let Some(code) = &arguments.code else {
@@ -24,15 +24,17 @@ pub(crate) fn run(arguments: &Explain) -> Result<Exit, CommandError> {
 }
 
 fn page(code: &str) -> Option<String> {
-    pages::page(code).map(str::to_owned).or_else(|| agent_errors::page(code))
+    let embedded = pages::page(code).or_else(|| pages::registered_page(code));
+    embedded.map(str::to_owned).or_else(|| agent_errors::page(code))
 }
 
-/// All codes: of diagnostics, of the wire, of providers, of the agent runtime.
+/// All codes: of diagnostics, of the wire, of the registry, of providers, of the agent runtime.
 pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
     let diagnostics = DiagnosticCode::ALL.iter().map(|code| code.as_str());
     let wire = WireCode::ALL.iter().map(|code| code.as_str());
+    let registered = ErrorCode::ALL.iter().map(|code| code.as_str());
     let providers = OperationErrorCode::ALL.iter().map(|code| code.as_str());
-    diagnostics.chain(wire).chain(providers).chain(agent_errors::codes())
+    diagnostics.chain(wire).chain(registered).chain(providers).chain(agent_errors::codes())
 }
 
 /// The title of a page: what stands after the code in its first line.
@@ -54,6 +56,15 @@ mod tests {
                 "the page of `{code}` does not begin with its name"
             );
             assert!(page.lines().count() >= 5, "the page of `{code}` says too little");
+        }
+    }
+
+    #[test]
+    fn the_index_lists_every_registered_code_and_its_page_names_the_released_one() {
+        let index = include_str!("../../../../docs/reference/errors/README.md");
+        for code in ErrorCode::ALL {
+            assert!(index.contains(&format!("[`{code}`]({})", code.page())), "the index lacks `{code}`");
+            assert!(page(code.as_str()).is_some_and(|page| page.contains(code.sent_as())), "{code}");
         }
     }
 

@@ -95,7 +95,7 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
         let heading = "error".style(Styles::new().error);
         say(format_args!(
             "{heading}: {}: {}",
-            text::lines(&error.body.code),
+            text::lines(error.body.shown_code()),
             text::lines(&error.body.message)
         ));
     }

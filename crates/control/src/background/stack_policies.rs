@@ -14,8 +14,8 @@ use crate::forma::{DestroyForma, DestroySelector};
 use crate::query::Query;
 use crate::{Control, ControlError, Decisions, Principal, access};
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, Json, Matching, Mode, OnFailure, OperationId, OperationKind,
-    Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
+    Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Mode, OnFailure, OperationId,
+    OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -113,7 +113,7 @@ impl Control {
                 "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
                  Declare one, or apply the forma."
             );
-            return Err(ControlError::new(WireCode::Forbidden, message));
+            return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
         }
         // It is what the policy would do, but done for whoever asks.
         self.revert(p, &project, &stack).await

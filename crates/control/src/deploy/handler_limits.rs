@@ -5,7 +5,7 @@
 //! number of waiting requests.
 
 use crate::ControlError;
-use formwork_model::{ActorId, WireCode};
+use formwork_model::{ActorId, ErrorCode};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;
@@ -63,8 +63,8 @@ impl HandlerLimits {
             .entry(who.clone())
             .or_insert_with(|| Caller { share: Quota::new(CALLS_EACH, LOOKS_EACH), requests: 0 });
         if caller.requests >= REQUESTS_EACH {
-            return Err(ControlError::new(
-                WireCode::RateLimited,
+            return Err(ControlError::of(
+                ErrorCode::HandlersBusy,
                 format!(
                     "{REQUESTS_EACH} of your requests are already waiting for handlers. Try again later."
                 ),
@@ -116,6 +116,7 @@ impl Drop for RequestSlot {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use formwork_model::WireCode;
     use futures_util::future::join_all;
     use std::sync::atomic::{AtomicUsize, Ordering};
 

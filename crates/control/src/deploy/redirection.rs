@@ -7,7 +7,7 @@
 use super::scopes::{ScopeSource, Scopes, is_target_named};
 use super::{Deployer, PreparedPlan};
 use crate::ControlError;
-use formwork_model::{Action, Catalog as _, Diagnostic, DiagnosticCode, Path, Row, RowId, RowRef};
+use formwork_model::{Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Path, Row, RowId, RowRef};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What to do about a target that leads somewhere else.
@@ -39,12 +39,13 @@ impl Deployer {
                 target.label
             );
             let (code, path) = (DiagnosticCode::AmbiguousName, Path::root());
-            found.push(match policy {
+            let diagnostic = match policy {
                 OnRedirection::Warn => Diagnostic::warning(code, path, message),
                 OnRedirection::Reject => Diagnostic::error(code, path, message).hint(
                     "switch back, as with `kubectl config use-context`, or pass `--take-over` if it replaces the old one",
                 ),
-            });
+            };
+            found.push(diagnostic.refined(ErrorCode::WrongCluster));
         }
         if policy == OnRedirection::Reject && !found.is_empty() {
             return Err(ControlError::validation("Nothing was changed.").with_diagnostics(found));

@@ -10,9 +10,9 @@ use super::scopes::recorded;
 use crate::{ControlError, Principal};
 use formwork_engine::{Endpoint, Share};
 use formwork_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Observation, OperationKind, Path,
-    ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode, is_target_stack,
-    same,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Observation,
+    OperationKind, Path, ProjectId, ResourceDesired, Row, RowId, StackId, TARGET_TYPE, TargetName, WireCode,
+    is_target_stack, same,
 };
 use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possible_moves};
 use formwork_plugin::Scope;
@@ -381,7 +381,7 @@ impl Check<'_> {
             Diagnostic::error(DiagnosticCode::UnreadableResource, path, message).at(place).hint(hint);
         error.notes = notes;
         let mut found = Diagnostics::default();
-        found.push(error);
+        found.push(error.refined(ErrorCode::MoveNotVerified));
         ControlError::invalid_template(&found)
     }
 }

@@ -4,7 +4,8 @@ use super::{Deployer, PlanChange, PreparedPlan};
 use crate::{ControlError, Principal};
 use formwork_engine::ReviewPlan;
 use formwork_model::{
-    Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, Observation, Path, RowRef, Segment, Step,
+    Action, Condition, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Observation, Path, RowRef,
+    Segment, Step,
 };
 use formwork_plugin::PropertyProblem;
 
@@ -78,5 +79,7 @@ fn rejection(change: &PlanChange, problem: &PropertyProblem) -> Diagnostic {
     };
     let path = Path::of(["resources", &change.logical_id, "properties"]).join(&problem.path);
     let message = format!("Cannot {verb} `{}`: {}", change.logical_id, problem.message);
-    Diagnostic::error(DiagnosticCode::InvalidValue, path, message).at(place)
+    Diagnostic::error(DiagnosticCode::InvalidValue, path, message)
+        .refined(ErrorCode::ChangeRejected)
+        .at(place)
 }

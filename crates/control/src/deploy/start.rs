@@ -4,7 +4,7 @@ use super::decisions::decided_steps;
 use super::{Decisions, Deployer, PermittedPlan, PreparedPlan};
 use crate::{ControlError, Principal, ids};
 use formwork_engine::{BeginError, BeginRequest};
-use formwork_model::{OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, WireCode};
+use formwork_model::{ErrorCode, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, WireCode};
 use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 
 /// How often a plan is made before `PLAN_OUTDATED` is returned.
@@ -78,8 +78,8 @@ impl Deployer {
                 Err(ControlError::not_adoptable(step, &plan, failure.as_ref()))
             }
             Err(BeginError::Moved(step)) => Err(ControlError::moved(step, &plan)),
-            Err(BeginError::TooMany { running }) => Err(ControlError::new(
-                WireCode::OperationInProgress,
+            Err(BeginError::TooMany { running }) => Err(ControlError::of(
+                ErrorCode::TooManyOperations,
                 format!("{running} operations are already in progress, which is the limit. Try again later."),
             )),
             Err(BeginError::ShuttingDown) => Err(ControlError::new(

@@ -5,7 +5,7 @@ use super::settings::SettingChange;
 use super::stacks::NamedStack;
 use crate::{Control, ControlError};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, Json, Path, ProjectId, Timestamp};
+use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 
 /// Moments before 2000-01-01 are mistakes, in milliseconds since 1970.
 const EARLIEST: i64 = 946_684_800_000;
@@ -64,7 +64,8 @@ impl Control {
                 "The TTL of stack `{}` has already run out, so an agent will destroy the stack as soon as this is applied",
                 stack.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["Stacks"]), message);
+            let warning = Diagnostic::warning(DiagnosticCode::InvalidValue, Path::of(["Stacks"]), message)
+                .refined(ErrorCode::TtlExpired);
             Some(warning.at(change.place.clone()).hint("a TTL counts from the stack's creation: set a longer one"))
         });
         Ok(overdue.collect())

@@ -8,7 +8,7 @@ use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::redirection::OnRedirection;
 use crate::{ApplyForma, Control, ControlError};
 use formwork_forma_model::Forma;
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Mode, Path, Plan, WireCode};
+use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -106,9 +106,18 @@ impl Origin {
             let is_foreign =
                 self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b);
             if is_foreign && mode == Mode::Reconcile && !self.take_over {
-                errors.push(Diagnostic::error(code, path, message).at(place).hint(hint));
+                errors.push(
+                    Diagnostic::error(code, path, message)
+                        .refined(ErrorCode::StackAppliedElsewhere)
+                        .at(place)
+                        .hint(hint),
+                );
             } else {
-                warnings.push(Diagnostic::warning(code, path, message).at(place));
+                warnings.push(
+                    Diagnostic::warning(code, path, message)
+                        .refined(ErrorCode::StackAppliedElsewhere)
+                        .at(place),
+                );
             }
         }
         if errors.has_errors() {

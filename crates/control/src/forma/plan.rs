@@ -15,9 +15,9 @@ use crate::{
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
-    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Observation,
-    OnFailure, OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId, StackId, StackKey,
-    TARGET_STACK, is_target_stack, target_stack,
+    Action, Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode,
+    Observation, OnFailure, OperationKind, Part, Plan, PlanHash, ProjectId, Ref, RefTarget, Row, RowId,
+    StackId, StackKey, TARGET_STACK, is_target_stack, target_stack,
 };
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use formwork_store_core::ObjectWrite;
@@ -360,7 +360,8 @@ impl Control {
                 let message = format!("The stack `{}` does not exist", named.label);
                 let place = source.place(&named.path);
                 let path = named.path.clone();
-                found.push(Diagnostic::error(DiagnosticCode::UnknownReference, path, message).at(place));
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                found.push(diagnostic.refined(ErrorCode::UnknownStack).at(place));
             }
         }
         if request.mode == Mode::Patch {
@@ -369,7 +370,8 @@ impl Control {
                 let path = declared.map(|it| it.path.clone()).unwrap_or_default();
                 let place = source.place(&path);
                 let message = format!("The stack `{}` does not exist, so it can't be patched", stack.label);
-                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message);
+                let diagnostic = Diagnostic::error(DiagnosticCode::UnknownReference, path, message)
+                    .refined(ErrorCode::UnknownStack);
                 found.push(diagnostic.at(place).hint("apply it with `--mode reconcile` first"));
             }
         }

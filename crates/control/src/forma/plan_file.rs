@@ -14,8 +14,8 @@ use crate::access::stacks::{APPLY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
 use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_model::{
-    Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId, RowRef,
-    RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
+    ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
+    RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
     is_target_stack, read_stored, sha256_hex,
 };
 use formwork_secret::KeyId;
@@ -215,8 +215,8 @@ impl Control {
         let edited = || refused("it was damaged or edited; plan again");
         let instance: KeyId = serde_json::from_value(document["instance"].clone()).map_err(|_| edited())?;
         if instance != self.key.id() {
-            return Err(ControlError::new(
-                WireCode::SecretNotDecryptable,
+            return Err(ControlError::of(
+                ErrorCode::PlanFromAnotherInstance,
                 "The plan file was made by another instance: only the instance that made a plan can apply \
                  it. If the instance key was rotated, plan again.",
             ));

@@ -7,7 +7,8 @@ use crate::deploy::import_calls::Instances;
 use crate::{ApplyForma, Control, ControlError, Principal};
 use formwork_forma_model::Safeguards;
 use formwork_model::{
-    Desired, Diagnostic, DiagnosticCode, Diagnostics, ExprLeaf, Mode, Path, Row, Stored, is_target_stack,
+    Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row, Stored,
+    is_target_stack,
 };
 use formwork_planner::{Import, Imports};
 use formwork_secret::Redactor;
@@ -55,7 +56,8 @@ pub(super) fn inherit(
                 rows.len(),
                 own.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, own.path.clone(), message);
+            let warning = Diagnostic::warning(DiagnosticCode::ProtectedResource, own.path.clone(), message)
+                .refined(ErrorCode::SafeguardNotApplied);
             warnings.push(
                 warning.at(forma.source_map.place(&own.path)).hint("apply the stack with `--mode reconcile`"),
             );

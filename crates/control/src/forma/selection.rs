@@ -4,7 +4,7 @@ use super::address::{Address, find};
 use super::plan::each_ref;
 use crate::ControlError;
 use formwork_forma_model::{Forma, Resource};
-use formwork_model::{Desired, Diagnostic, DiagnosticCode, Expr, Mode, Path, RefTarget};
+use formwork_model::{Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Mode, Path, RefTarget};
 use std::collections::{BTreeSet, HashMap};
 
 /// The resources that some names mean, by index.
@@ -91,6 +91,7 @@ pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagn
         stack.mode = Mode::Patch;
     }
     let message = "This plan covers only the selected resources and what they depend on";
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message);
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::of(["Selection"]), message)
+        .refined(ErrorCode::PartialPlan);
     Ok(Some(warning.hint("apply without `--only` to bring the rest up to date")))
 }

@@ -7,8 +7,8 @@ use crate::{ApplyForma, Control, ControlError, Principal, access};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
-    Action, Desired, Diagnostic, DiagnosticCode, Json, Mode, Plan, ProjectId, Row, RowRef, StackId,
-    Timestamp, is_target_stack,
+    Action, Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Mode, Plan, ProjectId, Row, RowRef,
+    StackId, Timestamp, is_target_stack,
 };
 use formwork_store_core::{
     Link, ListQuery, NewObject, ObjectChange, ObjectWrite, Reader, StoreError, StoredObject, UniqueKey,
@@ -254,7 +254,8 @@ impl Control {
             let is_word =
                 label.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter));
             let query = if is_word { format!("stack:{label}") } else { format!("'stack:{label:?}'") };
-            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message);
+            let warning = Diagnostic::warning(DiagnosticCode::BlockedDeletion, stack.path.clone(), message)
+                .refined(ErrorCode::EmptyStack);
             let hint = format!("to delete the stack's resources, run `formwork destroy --query {query}`");
             warnings.push(warning.at(forma.source_map.place(&stack.path)).hint(hint));
         }

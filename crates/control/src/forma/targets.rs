@@ -5,8 +5,8 @@ use crate::deploy::target_replacement::changed_keys;
 use crate::{Control, ControlError};
 use formwork_forma_model::{Forma, Target};
 use formwork_model::{
-    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Path, Row, RowId, Stored,
-    TARGET_STACK, is_target_stack,
+    Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path, Row, RowId,
+    Stored, TARGET_STACK, is_target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,7 +73,8 @@ impl Control {
                  deleted there",
                 target.label
             );
-            let mut diagnostic = severity(DiagnosticCode::ImmutableProperty, target.path.clone(), message);
+            let mut diagnostic = severity(DiagnosticCode::ImmutableProperty, target.path.clone(), message)
+                .refined(ErrorCode::TargetMismatch);
             if origin.is_restricted() {
                 diagnostic =
                     diagnostic.hint("destroy with the values that were applied, or pass `--take-over`");

@@ -8,8 +8,8 @@ use formwork_forma_model::versions::VERSION_KEYS;
 use formwork_forma_model::{DesireRequest, Forma, Target, desired};
 use formwork_model::{
     Action, Catalog, CheckContext, ConfigKey, ConfigShape, Desired, Diagnostic, DiagnosticCode, Diagnostics,
-    Expr, Json, Kind, LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row, Step,
-    Suggest, is_target_stack, target_stack,
+    ErrorCode, Expr, Json, Kind, LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row,
+    Step, Suggest, is_target_stack, target_stack,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -253,7 +253,8 @@ fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
             DiagnosticCode::ConflictingProperties,
             resource.properties_path.join(path),
             message,
-        );
+        )
+        .refined(ErrorCode::DuplicateObject);
         found.push(twice.at(place(resource)).related(format!("`{}` has it here", other.label), place(other)));
     }
     found

@@ -5,7 +5,7 @@ use crate::access::projects::{Project, TYPE, all, missing};
 use crate::input::check_name;
 use crate::{Control, ControlError, Principal, access, ids};
 use formwork_iam::Srn;
-use formwork_model::{Catalog as _, Json, ProjectId, WireCode};
+use formwork_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
 use formwork_platform::ProjectChange;
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, UniqueKey};
 
@@ -157,8 +157,8 @@ impl Control {
         let permit = self.permit(p, &looking("projects:DeleteProject", id).for_admins(), id.as_str()).await?;
         let name = self.project(id).await?.name;
         if self.default_project.get() == Some(id) {
-            return Err(ControlError::new(
-                WireCode::Forbidden,
+            return Err(ControlError::of(
+                ErrorCode::DefaultProjectProtected,
                 "The default project cannot be deleted: it serves requests that name no project.",
             ));
         }

@@ -4,7 +4,7 @@ use crate::access::actions::{Access, Target, Verb};
 use crate::access::authorise::{Permit, forbidden};
 use crate::access::write_check::{CheckedObject, WriteCheck};
 use crate::{Control, ControlError, JsonMap, Principal, access};
-use formwork_model::{Json, ProjectId, TypeName, WireCode};
+use formwork_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
     RestParent, RestRoute, shown_properties,
@@ -464,7 +464,7 @@ impl Attempts {
         let message = format!(
             "Nothing was changed: other requests kept changing '{id}' at the same time. Try again later."
         );
-        ControlError::new(WireCode::RequestTimeout, message)
+        ControlError::of(ErrorCode::WriteContended, message)
     }
 }
 

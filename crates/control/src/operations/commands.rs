@@ -6,8 +6,8 @@ use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
 use crate::{Control, ControlError, Principal, access};
 use formwork_model::{
-    Action, Entry, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind, OperationRecord,
-    OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
+    Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
+    OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -277,7 +277,7 @@ impl Control {
         let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
         if record.status.is_final() {
             let message = format!("Command '{id}' is not in progress any more.");
-            return Err(ControlError::new(WireCode::ResourceNotFound, message));
+            return Err(ControlError::of(ErrorCode::CommandAlreadyEnded, message));
         }
         Ok(vec![record])
     }

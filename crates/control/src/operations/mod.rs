@@ -13,7 +13,7 @@ use formwork_engine::{CancelOutcome, Waiting};
 use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
 use formwork_model::{
-    Event, OperationId, OperationKind, OperationRecord, Plan, StackId, TARGET_STACK, WireCode,
+    ErrorCode, Event, OperationId, OperationKind, OperationRecord, Plan, StackId, TARGET_STACK,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -142,8 +142,8 @@ impl Control {
         match self.engine.cancel(id, force).await {
             // It may have ended meanwhile.
             CancelOutcome::NotRunning if self.operation_record(p, id).await?.status.is_final() => Ok(()),
-            CancelOutcome::NotRunning => Err(ControlError::new(
-                WireCode::OperationInProgress,
+            CancelOutcome::NotRunning => Err(ControlError::of(
+                ErrorCode::OperationRunsElsewhere,
                 format!("Operation '{id}' runs in another process; cancel it there."),
             )),
             CancelOutcome::Requested => Ok(()),

@@ -4,7 +4,9 @@ use super::{Configs, Narrowing, SchemaManifest, Speaker, VERSION_KEYS, VersionEr
 use crate::desire::properties_path;
 use crate::extract::Fields;
 use crate::{Forma, Resource, Schemas};
-use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Expr, Json, Path, Segment, TargetName};
+use formwork_model::{
+    Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Expr, Json, Path, Segment, TargetName,
+};
 use std::collections::BTreeMap;
 
 /// Reports the types and fields that the version of a resource's target lacks, and versions without a schema.
@@ -47,6 +49,7 @@ fn unknown(forma: &Forma, target: &TargetName, error: &VersionError) -> Diagnost
         Some(target.path.key("Config").key(key))
     });
     Diagnostic::error(DiagnosticCode::InvalidValue, path.unwrap_or_default(), error.to_string())
+        .refined(ErrorCode::UnknownApiVersion)
         .hint(error.hint())
 }
 
@@ -88,7 +91,8 @@ impl Known<'_> {
                 let (what, when) =
                     (field.as_deref().unwrap_or(type_name), in_words(&with, &api.manifest.versions));
                 let message = format!("`{what}` {when}; target `{}` uses {}", resource.target, api.version);
-                let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message);
+                let lacking = Diagnostic::error(DiagnosticCode::UnknownProperty, path, message)
+                    .refined(ErrorCode::NotInApiVersion);
                 found.push(lacking.hint("set the target to a version that has it, or leave it out"));
             }
         }

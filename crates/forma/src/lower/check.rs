@@ -4,8 +4,8 @@ use super::{Found, Walk};
 use crate::library::Drawn;
 use crate::{Forma, Named};
 use formwork_model::{
-    Diagnostic, DiagnosticCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, SourceNode,
-    Suggest,
+    Diagnostic, DiagnosticCode, ErrorCode, Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment,
+    SourceNode, Suggest,
 };
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -176,7 +176,8 @@ impl Walk<'_, '_, '_> {
             };
             if let Some(problem) = problem {
                 let path = resource.path.key("Alias");
-                self.push_at(Diagnostic::error(DiagnosticCode::ConflictingProperties, path, problem));
+                let error = Diagnostic::error(DiagnosticCode::ConflictingProperties, path, problem);
+                self.push_at(error.refined(ErrorCode::AliasConflict));
             }
             claimed.entry(claim).or_insert(resource);
         }

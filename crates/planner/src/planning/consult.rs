@@ -12,8 +12,8 @@ use super::resolve::{Keeping, Resolver, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_model::{
-    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, NativeId, Ownership, Path, Planned,
-    PlannedLeaf, RefPath, Segment, Stored, TargetName, TypeName,
+    Action, Certainty, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, NativeId, Ownership, Path,
+    Planned, PlannedLeaf, RefPath, Segment, Stored, TargetName, TypeName,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::sync::Arc;
@@ -337,7 +337,12 @@ impl<'w, 'a> Draft<'w, 'a> {
                     } else {
                         Diagnostic::warning(code, full, message)
                     };
-                    (diagnostic.at(place), Vec::new())
+                    let refined = match (is_failure, is_error) {
+                        (true, _) => diagnostic.refined(ErrorCode::CheckFailed),
+                        (false, false) => diagnostic.refined(ErrorCode::PluginWarning),
+                        (false, true) => diagnostic,
+                    };
+                    (refined.at(place), Vec::new())
                 });
                 if nodes.last() != Some(index) {
                     nodes.push(*index);

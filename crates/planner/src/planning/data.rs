@@ -9,7 +9,7 @@ use super::consult::{Asked, Values};
 use super::draft::{Draft, Identity};
 use super::resolve::Keeping;
 use crate::opinion::data_id;
-use formwork_model::{Action, Diagnostic, DiagnosticCode, Object, same};
+use formwork_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
 
 impl<'a> Draft<'_, 'a> {
     /// Decides a declared data source.
@@ -17,7 +17,8 @@ impl<'a> Draft<'_, 'a> {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
             let text = format!("`{}` is a managed resource, and cannot become a data source", resource.label);
-            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text);
+            let error = Diagnostic::error(DiagnosticCode::InvalidValue, resource.path.clone(), text)
+                .refined(ErrorCode::ManagedAsDataSource);
             self.found.push(
                 error.at(declaration_place(self.world, resource)).hint("give the data source another name"),
             );

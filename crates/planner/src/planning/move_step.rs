@@ -5,7 +5,7 @@ use super::cause::about;
 use super::draft::{Draft, Identity};
 use super::request_index::{Found, RequestIndex};
 use formwork_model::{
-    Action, BaseRow, Diagnostic, DiagnosticCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
+    Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
     TARGET_TYPE, TargetName, TargetRev,
 };
 use indexmap::IndexMap;
@@ -76,8 +76,12 @@ impl Draft<'_, '_> {
             let path = target.map(|it| it.path.clone()).unwrap_or_default();
             let place = target.and_then(|it| world.request.desired.source_map.place(&it.path));
             let hint = "if the new address is a copy, such as a restored snapshot, say so in its configuration (POSTGRES: `cloneName`)";
-            self.found
-                .push(Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message).at(place).hint(hint));
+            self.found.push(
+                Diagnostic::warning(DiagnosticCode::AmbiguousName, path, message)
+                    .refined(ErrorCode::SameScope)
+                    .at(place)
+                    .hint(hint),
+            );
         }
     }
 

@@ -2,7 +2,9 @@
 
 use super::cause::declaration_place;
 use super::draft::Draft;
-use formwork_model::{Action, Diagnostic, DiagnosticCode, Json, Matching, Path, RowRef, Step, StepId, Tree};
+use formwork_model::{
+    Action, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Path, RowRef, Step, StepId, Tree,
+};
 use rustc_hash::FxHashMap;
 
 /// What a row stands for, as far as a new one can take its place: the type, the target, and the identifier's value.
@@ -64,7 +66,8 @@ impl Draft<'_, '_> {
                 "`{}` is created, because its alias `{alias}` matches no resource, and `{}` is deleted",
                 resource.label, gone.label
             );
-            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message);
+            let warning = Diagnostic::warning(DiagnosticCode::LooksRenamed, resource.path.clone(), message)
+                .refined(ErrorCode::UnmatchedAlias);
             let hint = format!("if this is a rename, set `alias = \"{}\"`", gone.label);
             self.found.push(warning.at(declaration_place(self.world, resource)).hint(hint));
         }

@@ -16,6 +16,26 @@ macro_rules! pages {
     };
 }
 
+macro_rules! registered_pages {
+    ($(
+        $(#[$doc:meta])*
+        $variant:ident($name:literal, $status:literal, $exit:literal, $page:literal)
+        $(refines $kind:ident($released:path))?;
+    )+) => {
+        /// The page of a code of the registry.
+        pub(crate) fn registered_page(code: &str) -> Option<&'static str> {
+            match code {
+                $($name => Some(include_str!(concat!(
+                    env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/errors/", $page
+                ))),)+
+                _ => None,
+            }
+        }
+    };
+}
+
+formwork_model::with_error_codes!(registered_pages);
+
 pages! {
     "syntax-error"
     "input-too-large"

@@ -142,12 +142,15 @@ fn diagnostics(found: &Diagnostics, out: &mut String) {
         let _ = writeln!(
             out,
             "{:?} {} at {}: {}{place}",
-            diagnostic.severity, diagnostic.code, diagnostic.path, diagnostic.message
+            diagnostic.severity,
+            diagnostic.shown_code(),
+            diagnostic.path,
+            diagnostic.message
         );
         if let Some(hint) = &diagnostic.hint {
             let _ = writeln!(out, "  hint: {hint}");
         }
-        for note in &diagnostic.notes {
+        for note in diagnostic.shown_notes() {
             let _ = writeln!(out, "  {note}");
         }
         for related in &diagnostic.related {
