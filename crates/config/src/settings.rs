@@ -10,6 +10,10 @@ use std::time::Duration;
 
 /// How often is looked for what nobody declares where nothing is said.
 const DISCOVERY: Duration = Duration::from_secs(600);
+/// How often an agent checks whether background work is due.
+const TICK: Duration = Duration::from_secs(2);
+/// The variable with which tests shorten [`TICK`], in milliseconds. It is not for users, so the reference omits it.
+const TEST_TICK: &str = "FORMWORK_TEST_TICK_MS";
 
 /// The settings of one process.
 #[derive(Clone, Debug)]
@@ -38,6 +42,8 @@ pub struct Settings {
     pub sync: SyncIntervals,
     /// How often it looks for what nobody declares, as an agent; `None`: never.
     pub discovery: Option<Duration>,
+    /// How often it checks whether background work is due, as an agent.
+    pub tick: Duration,
     /// How much it logs.
     pub log: LogLevel,
     /// Whether it may use colour.
@@ -108,6 +114,7 @@ impl Settings {
             discovery: environment
                 .text(name::DISCOVERY_INTERVAL)?
                 .map_or(Ok(Some(DISCOVERY)), intervals::discovery)?,
+            tick: environment.text(TEST_TICK)?.map_or(Ok(TICK), parse_tick)?,
             log: environment.text(name::LOG)?.map_or(Ok(LogLevel::default()), parse_log)?,
             color: !environment.is_set(name::NO_COLOR),
             data_dir,
@@ -177,6 +184,14 @@ fn jwt_secret(environment: &Environment) -> Result<Option<Secret<String>>, Confi
         }
         secret => Ok(secret.map(|secret| Secret::new(secret.to_owned()))),
     }
+}
+
+fn parse_tick(text: &str) -> Result<Duration, ConfigError> {
+    text.parse().map(Duration::from_millis).map_err(|_| ConfigError::InvalidVariable {
+        name: TEST_TICK,
+        value: text.to_owned(),
+        expected: "a number of milliseconds",
+    })
 }
 
 fn parse_log(text: &str) -> Result<LogLevel, ConfigError> {

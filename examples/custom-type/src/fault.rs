@@ -39,6 +39,9 @@ pub enum Deed {
         /// How much later.
         millis: u64,
     },
+    /// Do what was asked for once a test calls `Service::release` with this name.
+    #[serde(skip)]
+    Hold(String),
     /// Never answer.
     Hang,
     /// Answer 200 with something that is not JSON.

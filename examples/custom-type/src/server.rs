@@ -67,6 +67,7 @@ struct Inner {
     channels: Channels,
     faults: Faults,
     seen: Vec<Seen>,
+    released: Vec<String>,
 }
 
 impl Service {
@@ -98,6 +99,11 @@ impl Service {
     /// Tells the handler to behave.
     pub fn behave(&self) {
         self.lock().faults.clear();
+    }
+
+    /// Lets the requests go on that are held under this name.
+    pub fn release(&self, name: &str) {
+        self.lock().released.push(name.to_owned());
     }
 
     /// Changes a channel behind everybody's back.
@@ -183,6 +189,12 @@ async fn misbehave(service: &Service, request: &Request, key: &str, fault: Fault
         }
         Deed::Delay { millis } => {
             tokio::time::sleep(Duration::from_millis(millis)).await;
+            respond(&service.act(request, key, None))
+        }
+        Deed::Hold(name) => {
+            while !service.lock().released.contains(&name) {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
             respond(&service.act(request, key, None))
         }
         Deed::Hang => std::future::pending().await,

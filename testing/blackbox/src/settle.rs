@@ -17,7 +17,7 @@ impl Play<'_, '_> {
     pub(crate) fn calm(&mut self) -> Result<(), Violation> {
         self.weather(Script::default())?;
         self.wait()?;
-        let until = Instant::now() + Duration::from_secs(5);
+        let until = Instant::now() + Duration::from_secs(60);
         while self.world.look()?.0.is_pending() && Instant::now() < until {
             sleep(Duration::from_millis(10));
         }

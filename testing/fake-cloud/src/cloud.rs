@@ -189,11 +189,11 @@ impl Cloud {
     ) -> Result<T, CloudError> {
         self.catch_up()?;
         self.state.kinds = self.read_file(TYPES)?;
-        let now = now();
+        let script: Script = self.read_file(SCRIPT)?;
+        let now = now().plus(script.ahead);
         while let Some((at, call, events)) = self.state.due(now) {
             self.append(at, events.into_iter().map(|event| (call, event)).collect())?;
         }
-        let script = self.read_file(SCRIPT)?;
         let mut events = Vec::new();
         let done = work(&self.state, &script, &mut events)?;
         if !events.is_empty() {

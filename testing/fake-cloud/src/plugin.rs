@@ -198,7 +198,7 @@ impl Call<'_> {
     fn take_effect<T>(&self, work: impl FnOnce(&State, Timestamp) -> Done<T>) -> Result<T, PluginError> {
         let number = self.number;
         let answer = self.with(|state, events| {
-            let (happened, answer) = work(state, now());
+            let (happened, answer) = work(state, now().plus(self.script.ahead));
             events.extend(happened.into_iter().map(|event| (number, event)));
             answer
         });

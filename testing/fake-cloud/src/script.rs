@@ -14,6 +14,9 @@ pub struct Script {
     /// By how many milliseconds reads lag behind, by type.
     #[serde(default)]
     pub lag: BTreeMap<String, u64>,
+    /// By how many milliseconds the cloud's clock is ahead, so that a test need not wait for delays and lag.
+    #[serde(default)]
+    pub ahead: u64,
 }
 
 /// Which calls go differently, and how.

@@ -14,6 +14,8 @@ use std::time::Duration;
 
 /// The pauses between attempts. There is one attempt more than there are pauses.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(2)];
+/// The variable with which tests replace each pause, in milliseconds.
+const TEST_PAUSE: &str = "FORMWORK_TEST_WEBHOOK_PAUSE_MS";
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How many characters of a response are stored.
 const KEPT: usize = 2000;
@@ -28,12 +30,16 @@ pub(super) async fn attempt(runtime: &Runtime, lease: &Lease, delivery: Record) 
         Ok((status, body)) => (Some(status), body, true),
         Err(error) => (None, error.to_string(), error.transient),
     };
+    let test_pause =
+        runtime.variable(TEST_PAUSE).and_then(|text| text.parse().ok()).map(Duration::from_millis);
     lease
         .write(runtime, move |tx, delivery| {
             let (now, made) = (tx.now()?, delivery.system("attempts").as_u64().unwrap_or(0));
             let succeeded = status_code.is_some_and(|status| (200..300).contains(&status));
             let pause = usize::try_from(made).ok().and_then(|made| PAUSES.get(made));
-            let next = pause.filter(|_| may_pass_later && !succeeded).map(|pause| after(now, *pause));
+            let next = pause
+                .filter(|_| may_pass_later && !succeeded)
+                .map(|pause| after(now, test_pause.unwrap_or(*pause)));
             match next {
                 Some(due) => queue::put(tx.raw, Kind::Delivery, &delivery.id, due)?,
                 None => queue::remove(tx.raw, &delivery.id)?,

@@ -12,8 +12,6 @@ use formwork_control::{
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// How often is looked whether anything is due.
-const TICK: Duration = Duration::from_secs(2);
 /// Targets that are out of reach are tried as often as objects are looked at, within these bounds.
 const SOONEST_REAP: Duration = Duration::from_secs(30);
 const LATEST_REAP: Duration = Duration::from_secs(300);
@@ -29,13 +27,13 @@ pub(super) async fn keep_up(control: &Control, settings: &Settings, jobs: &Jobs<
     };
     let discovering = async {
         if let Some(interval) = settings.discovery {
-            jobs.run("discovery", || discover(control, interval)).await;
+            jobs.run("discovery", || discover(control, interval, settings.tick)).await;
         }
     };
     tokio::join!(
         syncing,
         discovering,
-        jobs.run("policies", || act_on_policies(control)),
+        jobs.run("policies", || act_on_policies(control, settings.tick)),
         jobs.run("reaping", || reap(control, settings)),
         jobs.run("purge", || purge_regularly(control)),
         jobs.keep_leases(),
@@ -51,7 +49,7 @@ async fn sync(control: &Control, settings: &Settings) {
     let cadence = cadence(settings);
     let mut timers = SyncTimers::default();
     loop {
-        sleep(TICK).await;
+        sleep(settings.tick).await;
         match control.synchronize_due(&mut timers, &cadence).await {
             Ok(Some(seen)) => tell(&seen),
             Ok(None) => {}
@@ -60,10 +58,10 @@ async fn sync(control: &Control, settings: &Settings) {
     }
 }
 
-async fn discover(control: &Control, interval: Duration) {
+async fn discover(control: &Control, interval: Duration, tick: Duration) {
     let mut timers = DiscoveryTimers::default();
     loop {
-        sleep(TICK).await;
+        sleep(tick).await;
         match control.discover_due(&mut timers, millis(interval)).await {
             Ok(Some(all)) => {
                 tracing::info!(found = all.found.len(), "discovered");
@@ -77,14 +75,16 @@ async fn discover(control: &Control, interval: Duration) {
     }
 }
 
-async fn act_on_policies(control: &Control) {
+async fn act_on_policies(control: &Control, tick: Duration) {
     let mut timers = PolicyTimers::default();
     loop {
-        sleep(TICK).await;
+        sleep(tick).await;
         match control.act_on_policies(&mut timers).await {
             Ok(actions) => actions.into_iter().for_each(tell_action),
             Err(error) => warn(&error, "cannot check stack policies"),
         }
+        // Tests count these lines to know that a policy had its chance.
+        tracing::trace!("checked stack policies");
     }
 }
 

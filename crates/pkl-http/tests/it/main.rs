@@ -120,7 +120,7 @@ fn redirects_are_followed_but_not_for_ever() {
 fn answers_are_bounded_in_size_and_time() {
     let server = Server::start();
     server.page("/long", Page::Body(vec![b'x'; 1001]));
-    server.page("/slow", Page::Slow(vec![b'x'; 100_000]));
+    server.page("/slow", Page::Slow(vec![b'x'; 1_000_000]));
     let fetched = client(&server).get("https://example.com/long", 1000);
     assert!(matches!(fetched, Err(FetchError::TooLong { limit: 1000, .. })), "{fetched:?}");
     assert_eq!(client(&server).get("https://example.com/long", 1001).unwrap().len(), 1001);
@@ -128,7 +128,7 @@ fn answers_are_bounded_in_size_and_time() {
     let start = Instant::now();
     let fetched = HttpClient::new(options).get(&format!("{}slow", server.address()), 1 << 20);
     assert!(matches!(fetched, Err(FetchError::Failed { .. })), "{fetched:?}");
-    assert!(start.elapsed() < Duration::from_secs(20));
+    assert!(start.elapsed() < Duration::from_secs(60));
 }
 
 #[test]

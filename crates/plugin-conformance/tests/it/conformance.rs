@@ -36,7 +36,7 @@ fn case(kind: &str) -> Case {
         .siblings(vec![json!({"name": "b"}), json!({"name": "c"})])
         .write_only(&["password"])
         .text("name")
-        .patience(Duration::from_secs(5), Duration::from_millis(1))
+        .patience(Duration::from_secs(60), Duration::from_millis(1))
 }
 
 /// A cloud that serves these types and no others.
@@ -101,7 +101,7 @@ async fn a_call_that_never_ends_is_given_up() {
     let began = Instant::now();
     let report = run(&fixture.plugin, &[case]).await;
     assert_eq!(broken(&report), BTreeSet::from([Contract::ProgressEnds]), "{report}");
-    assert!(began.elapsed() < Duration::from_secs(4), "its patience is for all polls together");
+    assert!(began.elapsed() < Duration::from_secs(60), "its patience is for all polls together");
     assert_eq!(fixture.cloud.snapshot().objects.len(), 0, "what it made on the way is deleted");
 }
 

@@ -144,7 +144,7 @@ async fn streams_end_when_the_server_stops_and_are_bounded_in_number_and_time() 
 
 /// The next piece of a stream; `None` at its end.
 async fn next_text(body: &mut Body) -> Option<String> {
-    let frame = tokio::time::timeout(Duration::from_secs(10), body.frame()).await.expect("not silent");
+    let frame = tokio::time::timeout(Duration::from_secs(120), body.frame()).await.expect("not silent");
     let bytes = frame?.expect("whole").into_data().expect("data");
     Some(String::from_utf8(bytes.to_vec()).expect("text"))
 }

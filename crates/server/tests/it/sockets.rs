@@ -10,6 +10,11 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 
+/// Long enough for a busy machine. Only a hang reaches it.
+const PATIENCE: Duration = Duration::from_secs(60);
+/// Longer than [`PATIENCE`], so that a server which waits for it fails a test.
+const GRACE: Duration = Duration::from_secs(120);
+
 fn admin(endpoint: &Endpoint) -> Client {
     Client::new(endpoint).with_bearer(Some(Secret::new(ADMIN.to_owned())))
 }
@@ -26,7 +31,7 @@ async fn unix_and_tcp_serve_the_same_and_stop_together() {
     assert_eq!(std::fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
     let shutdown = Shutdown::new();
     let options = ServerOptions { shutdown: shutdown.clone(), ..ServerOptions::default() };
-    let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(5)));
+    let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
 
     let over_unix = admin(&Endpoint::unix(&path));
     let over_tcp = admin(&format!("http://{address}").parse().expect("an endpoint"));
@@ -38,7 +43,7 @@ async fn unix_and_tcp_serve_the_same_and_stop_together() {
     // An idle connection does not hold the server up.
     let _idle = TcpStream::connect(address).await.expect("connected");
     shutdown.trigger();
-    tokio::time::timeout(Duration::from_secs(10), server).await.expect("it stops").expect("no panic");
+    tokio::time::timeout(PATIENCE, server).await.expect("it stops").expect("no panic");
     assert!(!path.exists(), "the socket is gone");
     let error = over_unix.health().await.expect_err("stopped");
     assert!(matches!(error, ClientError::Transport(TransportError::Connect { .. })));
@@ -53,7 +58,7 @@ async fn a_client_that_goes_away_does_not_stop_its_deploy() {
     listeners.unix(&path).await.expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
-    let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(5)));
+    let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
     let body = json!({ "name": "s", "template": memories(20) }).to_string();
     let mut stream = UnixStream::connect(&path).await.expect("connected");
     let request = format!(
@@ -73,7 +78,7 @@ async fn a_client_that_goes_away_does_not_stop_its_deploy() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), deployed).await.expect("the deploy goes on");
+    tokio::time::timeout(PATIENCE, deployed).await.expect("the deploy goes on");
     shutdown.trigger();
     server.await.expect("no panic");
 }
@@ -87,16 +92,23 @@ async fn what_is_in_flight_finishes_when_the_server_stops() {
     listeners.unix(&path).await.expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
-    let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(5)));
+    let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
     // Half a request, then the signal, then the rest.
     let mut stream = UnixStream::connect(&path).await.expect("connected");
     let head = format!(
-        "POST /api/v1/projects HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {ADMIN}\r\ncontent-length: 12\r\n\r\n{{\"name\":"
+        "POST /api/v1/projects HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {ADMIN}\r\ncontent-length: 12\r\n\
+         expect: 100-continue\r\n\r\n"
     );
     stream.write_all(head.as_bytes()).await.expect("sent");
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    // The server asks for the body once it has begun with the request.
+    let mut interim = [0; 25];
+    stream.read_exact(&mut interim).await.expect("answered");
+    assert_eq!(&interim, b"HTTP/1.1 100 Continue\r\n\r\n");
+    stream.write_all(b"{\"name\":").await.expect("sent");
     shutdown.trigger();
-    tokio::time::sleep(Duration::from_millis(50)).await;
+    while path.exists() {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
     stream.write_all(b"\"p\"}").await.expect("sent");
     let mut answer = String::new();
     stream.read_to_string(&mut answer).await.expect("answered");
@@ -161,7 +173,7 @@ async fn what_is_no_request_is_answered_in_the_shape_of_errors() {
         listeners.tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback).await.expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
-    let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(5)));
+    let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
     // The library looks at the bound between two reads, of which one may be as large as the bound.
     let large = format!("GET /health HTTP/1.1\r\nhost: x\r\nx-large: {}\r\n\r\n", "x".repeat(300 << 10));
     let second = "GET /health HTTP/1.1\r\nhost: x\r\n\r\n";
@@ -205,7 +217,7 @@ async fn a_body_that_looks_like_an_answer_is_left_as_it_is() {
         listeners.tcp("127.0.0.1:0".parse().expect("an address"), Exposure::Loopback).await.expect("bound");
     let options = ServerOptions::default();
     let shutdown = options.shutdown.clone();
-    let server = tokio::spawn(run(world.control.clone(), listeners, options, Duration::from_secs(5)));
+    let server = tokio::spawn(run(world.control.clone(), listeners, options, GRACE));
     let request = format!(
         "GET /api/v1/files/{id}/download HTTP/1.1\r\nhost: x\r\nauthorization: Bearer {ADMIN}\r\nconnection: \
          close\r\n\r\n"

@@ -101,6 +101,13 @@ async fn a_stalled_handshake_delays_nobody_and_is_ended() {
     server.await.expect("it stops");
 }
 
+/// Lets the server read its files once. A paused clock jumps only when no blocking task is running.
+async fn skip_a_second() {
+    tokio::time::pause();
+    tokio::time::sleep(Duration::from_secs(1)).await;
+    tokio::time::resume();
+}
+
 #[tokio::test]
 async fn a_new_pair_is_used_once_it_is_whole() {
     let directory = tempfile::tempdir().expect("a directory");
@@ -111,13 +118,13 @@ async fn a_new_pair_is_used_once_it_is_whole() {
     // The new certificate with the old key, for long enough to be tried.
     fs::copy(&new.0, &served.0).expect("copied");
     for _ in 0..6 {
-        tokio::time::sleep(Duration::from_millis(500)).await;
+        skip_a_second().await;
         health(address, &old).await.expect("the old pair stays in use");
     }
     fs::rename(&new.1, &served.1).expect("renamed");
     let reloaded = async {
         while health(address, &new.0).await.is_err() {
-            tokio::time::sleep(Duration::from_millis(100)).await;
+            skip_a_second().await;
         }
     };
     tokio::time::timeout(PATIENCE, reloaded).await.expect("the new pair is used");

@@ -72,9 +72,9 @@ pub async fn a_lease_that_ran_out_is_rejected(world: &dyn World) {
 /// A renewed lease outlives its first term.
 pub async fn a_renewed_lease_goes_on(world: &dyn World) {
     let store = world.store();
-    let guard = begun(&*store, Begin { ttl_millis: 2_000, ..begin("op", &["a", "b"]) }).await;
+    let guard = begun(&*store, Begin { ttl_millis: 200, ..begin("op", &["a", "b"]) }).await;
     store.renew(&guard, LONG).await.unwrap();
-    world.pass(2_100).await;
+    world.pass(250).await;
     assert!(!is_lost(&*store, &guard).await);
     let holder = store.reader().lease(&"b".into()).await.unwrap().unwrap();
     assert!(holder.expires_at > guard.expires_at);

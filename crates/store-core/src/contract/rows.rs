@@ -125,10 +125,11 @@ pub async fn an_observation_passes_over_leased_rows(world: &dyn World) {
     let store = world.store();
     settle(&*store, "make", "a", vec![live("r", "a", &[])]).await;
     settle(&*store, "make too", "b", vec![live("s", "b", &[])]).await;
-    begun(&*store, crate::Begin { ttl_millis: 2_000, ..begin("op", &["a"]) }).await;
+    let guard = begun(&*store, begin("op", &["a"])).await;
     let both = || vec![seen("r", 0, "native-r"), seen("s", 0, "native-s")];
     assert_eq!(store.observe(both()).await.unwrap(), 1);
-    world.pass(2_100).await;
+    store.renew(&guard, 20).await.unwrap();
+    world.pass(50).await;
     assert_eq!(store.observe(both()).await.unwrap(), 2);
 }
 

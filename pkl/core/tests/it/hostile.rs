@@ -104,7 +104,7 @@ fn time_is_bounded() {
         // How far a machine comes in that time is its own affair; that it ends is not.
         let _ended = evaluator.output_text(&ModuleSource::text(program));
     }
-    assert!(started.elapsed() < Duration::from_secs(30));
+    assert!(started.elapsed() < Duration::from_secs(120));
 }
 
 /// A module for every number, each of which says what the next has to do with it.

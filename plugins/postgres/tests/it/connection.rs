@@ -145,7 +145,8 @@ async fn a_server_that_speaks_otherwise_is_told_by_what_it_means() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_call_that_can_not_end_does_nothing_in_time() {
-    let Some(fixture) = Fixture::new().await else { return };
+    let Some(mut fixture) = Fixture::new().await else { return };
+    fixture.target["LockTimeoutSeconds"] = json!(600);
     fixture.sql("CREATE TABLE app.t (a integer)").await;
     let holder = fixture.server.client(&fixture.database).await;
     holder.batch_execute("BEGIN; LOCK TABLE app.t").await.unwrap();
@@ -159,7 +160,7 @@ async fn a_call_that_can_not_end_does_nothing_in_time() {
     let started = Instant::now();
     let made = fixture.try_create(TABLE, grant, &context(1500)).await;
     assert!(matches!(made, Err(PluginError::Unavailable { .. })), "{made:?}");
-    assert!(started.elapsed() < Duration::from_secs(4));
+    assert!(started.elapsed() < Duration::from_secs(60), "the deadline ends it, not the lock timeout");
     holder.batch_execute("ROLLBACK").await.unwrap();
     assert_eq!(fixture.ask("SELECT coalesce(to_regclass('app.child')::text, '')").await, "");
     let late =
@@ -173,7 +174,7 @@ async fn kill(fixture: &Fixture, database: &str, statement: &str) {
     let client = fixture.server.client(&fixture.database).await;
     let busy = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
         WHERE application_name = 'formwork' AND datname = $1 AND state = 'active' AND starts_with(query, $2)";
-    for _ in 0..500 {
+    for _ in 0..6000 {
         if !client.query(busy, &[&database, &statement]).await.unwrap().is_empty() {
             return;
         }
@@ -243,7 +244,7 @@ async fn kill_once_there(server: &Server, database: &str) {
     let client = server.client("postgres").await;
     let waiting = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'formwork' \
         AND wait_event_type = 'Lock' AND EXISTS (SELECT FROM pg_database WHERE datname = $1)";
-    for _ in 0..500 {
+    for _ in 0..6000 {
         if !client.query(waiting, &[&database]).await.unwrap().is_empty() {
             return;
         }

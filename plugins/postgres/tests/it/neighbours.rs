@@ -70,7 +70,7 @@ impl Bouncer {
         keeper.args(["-c", r#""$0" "$1.ini" 2>"$1.log" </dev/null & read _; kill -KILL $!"#, program, &base]);
         keeper.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
         let bouncer = Self { keeper: fixture.server.as_its_user(&mut keeper).spawn().unwrap(), port };
-        for _ in 0..1500 {
+        for _ in 0..6000 {
             if tokio::net::UnixStream::connect(format!("{directory}/.s.PGSQL.{port}")).await.is_ok() {
                 fixture.target["Port"] = json!(port);
                 return Some(bouncer);

@@ -306,7 +306,7 @@ impl Fixture {
         let client = self.server.client(&self.database).await;
         let waiting = "SELECT count(*) FROM pg_stat_activity WHERE application_name = 'formwork' \
             AND datname = current_database() AND wait_event_type = 'Lock' AND starts_with(query, $1)";
-        for _ in 0..1500 {
+        for _ in 0..6000 {
             if client.query_one(waiting, &[&statement]).await.unwrap().get::<_, i64>(0) == count {
                 return;
             }

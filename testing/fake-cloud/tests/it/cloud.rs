@@ -16,6 +16,9 @@ use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+/// A delay that ends only when a script sets the clock ahead, in milliseconds.
+const HOUR: u64 = 3_600_000;
+
 struct Site {
     directory: tempfile::TempDir,
     plugin: FakeCloudProcess,
@@ -80,7 +83,7 @@ impl Site {
     fn rule(&self, rule: Rule) {
         self.script(&Script {
             rules: vec![Rule { id: "one".into(), times: 1, ..rule }],
-            lag: BTreeMap::new(),
+            ..Script::default()
         });
     }
 }
@@ -158,13 +161,13 @@ async fn a_token_stands_for_its_first_outcome_where_the_type_knows_tokens() {
 #[tokio::test]
 async fn what_is_accepted_happens_later_whoever_looks() {
     let site = Site::new();
-    site.rule(Rule { outcome: Outcome::Later { millis: 3_000 }, ..Rule::default() });
+    site.rule(Rule { outcome: Outcome::Later { millis: HOUR }, ..Rule::default() });
     let accepted = site.create(1, NAMED, json!({ "name": "a" })).await;
     assert_eq!(accepted.operation_status, OperationStatus::InProgress);
     let request_id = accepted.request_id.unwrap();
     assert!(site.cloud().look().unwrap().0.is_pending());
     assert_eq!(site.read(NAMED, "a").await, Err(OperationErrorCode::NotFound));
-    tokio::time::sleep(Duration::from_millis(3_100)).await;
+    site.script(&Script { ahead: HOUR, ..Script::default() });
     let status = || StatusRequest {
         resource_type: NAMED.into(),
         request_id: request_id.clone(),
@@ -179,7 +182,8 @@ async fn what_is_accepted_happens_later_whoever_looks() {
 #[tokio::test]
 async fn reads_and_lists_lag_behind_as_the_script_says() {
     let site = Site::new();
-    site.script(&Script { lag: BTreeMap::from([(NAMED.to_owned(), 3_000)]), ..Script::default() });
+    let lagging = Script { lag: BTreeMap::from([(NAMED.to_owned(), HOUR)]), ..Script::default() };
+    site.script(&lagging);
     site.create(1, NAMED, json!({ "name": "a" })).await;
     let listed = || async {
         let request = ListRequest {
@@ -193,7 +197,7 @@ async fn reads_and_lists_lag_behind_as_the_script_says() {
     };
     assert_eq!(site.read(NAMED, "a").await, Err(OperationErrorCode::NotFound));
     assert_eq!(listed().await, []);
-    tokio::time::sleep(Duration::from_millis(3_100)).await;
+    site.script(&Script { ahead: HOUR + 1, ..lagging });
     assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
     assert_eq!(listed().await, ["a".into()]);
 }
@@ -337,10 +341,10 @@ async fn a_delayed_write_answers_after_its_effect() {
 #[tokio::test]
 async fn a_delayed_write_takes_effect_although_its_caller_is_gone() {
     let site = Site::new();
-    site.rule(Rule { outcome: Outcome::Delayed { millis: 1_000 }, ..Rule::default() });
+    site.rule(Rule { outcome: Outcome::Delayed { millis: HOUR }, ..Rule::default() });
     let call = site.create(1, NAMED, json!({ "name": "a" }));
     assert!(tokio::time::timeout(Duration::ZERO, call).await.is_err());
-    tokio::time::sleep(Duration::from_millis(1_100)).await;
+    site.script(&Script { ahead: HOUR, ..Script::default() });
     assert_eq!(site.read(NAMED, "a").await, Ok(json!({ "name": "a" })));
 }
 

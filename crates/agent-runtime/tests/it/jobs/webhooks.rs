@@ -4,7 +4,9 @@ use super::{hmac_hex, id_of};
 use crate::world::World;
 use formwork_model::Json;
 use formwork_scripted_provider::{Provider, Reply};
+use formwork_store::{MemOptions, MemStore};
 use serde_json::json;
+use std::sync::Arc;
 
 impl World {
     /// Runs an orchestration that emits `shop.sold`.
@@ -49,7 +51,9 @@ async fn a_delivery_is_stored_with_its_cause_and_signed_both_ways() {
 
 #[tokio::test]
 async fn three_attempts_then_a_redelivery_and_no_redirect_is_followed() {
-    let world = World::new().await;
+    let store = Arc::new(MemStore::new(MemOptions::default()));
+    let short_pauses = [("FORMWORK_TEST_WEBHOOK_PAUSE_MS", "20")];
+    let world = World::over(store, Arc::new(Provider::start()), &short_pauses).await;
     world.provider.serve("/hook", |_| Reply::raw(302, "moved").header("location", "/elsewhere"));
     let webhook = world.webhook_at("/hook", &["shop.sold"]).await;
     world.take_up_work();

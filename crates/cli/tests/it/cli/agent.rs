@@ -58,19 +58,12 @@ fn a_socket_can_be_named_and_needs_the_token() {
 #[test]
 fn an_agent_may_listen_on_a_port_of_this_machine_alone() {
     let home = Home::new();
-    let port = std::net::TcpListener::bind("127.0.0.1:0")
-        .and_then(|it| it.local_addr())
-        .expect("a free port")
-        .port();
-    let refused = home.run(&["agent", "start", "--listen", &format!("0.0.0.0:{port}")]).exits(1);
+    let refused = home.run(&["agent", "start", "--listen", "0.0.0.0:0"]).exits(1);
     assert!(refused.stderr.contains("it can be reached from other machines"), "{}", refused.stderr);
-    let address = format!("127.0.0.1:{port}");
-    let _agent = home.agent_with(&["--listen", &address], &[]);
+    let _agent = home.agent_with(&["--listen", "127.0.0.1:0"], &[]);
     let token = std::fs::read_to_string(home.data().join("admin.token")).expect("the token file");
-    let ran = home.run_with(
-        &["list-memories"],
-        &[("SOAT_BASE_URL", &format!("http://{address}")), ("SOAT_TOKEN", token.trim())],
-    );
+    let ran = home
+        .run_with(&["list-memories"], &[("SOAT_BASE_URL", &home.agent_url()), ("SOAT_TOKEN", token.trim())]);
     assert_eq!(ran.ok().json()["total"], 0);
 }
 

@@ -143,6 +143,37 @@ impl Home {
         agent
     }
 
+    /// Starts an agent that checks for background work ten times a second, and logs each check.
+    pub fn ticking_agent(&self, environment: &[(&str, &str)]) -> Agent {
+        let ticking = [("FORMWORK_TEST_TICK_MS", "100"), ("FORMWORK_LOG", "trace")];
+        self.agent_with(&[], &[&ticking, environment].concat())
+    }
+
+    /// Waits for twenty more ticks of a ticking agent. They span two intervals of one second, however busy the machine is.
+    pub fn wait_for_ticks(&self) {
+        let ticks = || self.agent_log().matches("checked stack policies").count();
+        let goal = ticks() + 20;
+        wait_for("the agent's ticks", || ticks() > goal);
+    }
+
+    /// The standard error of all agents that this home has started.
+    pub fn agent_log(&self) -> String {
+        fs::read_to_string(self.path().join("agent.log")).unwrap_or_default()
+    }
+
+    /// Waits for the URL of an agent that listens on a TCP port.
+    pub fn agent_url(&self) -> String {
+        let mut url = None;
+        wait_for("the agent's URL", || {
+            let log = self.agent_log();
+            let lines = log.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
+            let mut places = lines.filter_map(|line| line.strip_prefix("agent: listening on "));
+            url = places.find(|place| place.starts_with("http")).map(str::to_owned);
+            url.is_some()
+        });
+        url.expect("found")
+    }
+
     /// Creates a formation and answers with it.
     pub fn deploy(&self, name: &str, template: &str, more: &[&str]) -> Value {
         let arguments = ["create-formation", "--name", name, "--template-file", template];

@@ -4,6 +4,7 @@ use crate::common::{finish, wait_for};
 use crate::handlers::world::{World, one};
 use formwork_example_handler::Deed;
 use serde_json::json;
+use std::io::{BufRead as _, BufReader};
 use std::process::Child;
 
 /// Begins a deploy of one channel, and waits until its handler has been asked for it.
@@ -22,16 +23,20 @@ fn deploying(world: &World, name: &str, deed: Deed) -> Child {
 
 #[test]
 fn a_deploy_goes_on_when_the_process_that_carried_it_out_is_told_to_leave() {
-    let world = World::new();
-    let host = deploying(&world, "h", Deed::Delay { millis: 500 });
-    let guest = deploying(&world, "g", Deed::Delay { millis: 2500 });
+    let world = World::patient();
+    let mut host = deploying(&world, "h", Deed::Hold("h".into()));
+    let guest = deploying(&world, "g", Deed::Hold("g".into()));
+    world.handler.release("h");
     wait_for("the first deploy to end", || {
         let all = world.home.json(&["list-formations"]);
         all["data"].as_array().is_some_and(|all| all.iter().any(|one| one["status"] == "active"))
     });
+    let mut said = BufReader::new(host.stderr.take().expect("it is piped")).lines().map_while(Result::ok);
+    assert!(said.any(|line| line.contains("this process is still running")), "it left at once");
     let pid = i32::try_from(host.id()).ok().and_then(rustix::process::Pid::from_raw).expect("a pid");
     rustix::process::kill_process(pid, rustix::process::Signal::INT)
         .expect("it waits for the other's deploy");
+    world.handler.release("g");
     finish(host).ok();
     finish(guest).ok();
     let all = world.home.json(&["list-formations"]);

@@ -29,6 +29,11 @@ impl World {
         Self::with(|_| {})
     }
 
+    /// A world whose handler may hold a request while other commands run.
+    pub(crate) fn patient() -> Self {
+        Self::with(|entry| entry["handler"]["timeout_seconds"] = json!(120))
+    }
+
     /// A world in which the registration is another one.
     pub(crate) fn with(change: impl FnOnce(&mut Value)) -> Self {
         let runtime = Runtime::new().expect("a runtime");

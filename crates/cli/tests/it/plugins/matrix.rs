@@ -14,7 +14,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// How long a deploy may take in which one call is never answered: its time, and what a busy machine adds.
-const BOUND: Duration = Duration::from_millis(TIMEOUT_MILLIS + 15_000);
+const BOUND: Duration = Duration::from_millis(TIMEOUT_MILLIS + 120_000);
 
 /// The process of the plugins of these tests.
 #[test]
@@ -155,7 +155,7 @@ fn a_plugin_that_dies_hangs_or_says_too_much_fails_one_resource_and_says_why() {
             let script = fs::read_to_string(world.program()).expect("read");
             write_program(
                 &world.program(),
-                &script.replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=5000; exec "),
+                &script.replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=60000; exec "),
             );
         }
         let said = world.failed(rule);

@@ -32,8 +32,7 @@ fn change(world: &World, name: &str, property: &str, value: &str) {
 }
 
 fn wait_for_a_refusal(world: &World) {
-    let log = || std::fs::read_to_string(world.home.path().join("agent.log")).unwrap_or_default();
-    wait_for("a policy to be refused", || log().contains("a stack policy failed"));
+    wait_for("a policy to be refused", || world.home.agent_log().contains("a stack policy failed"));
 }
 
 /// Who began the newest operation of a project.
@@ -53,7 +52,7 @@ fn a_stack_ends_when_its_time_is_up() {
     world.apply("net.pkl", &[]).ok();
     world.apply("app.pkl", &[]).ok();
     // What depends on it in another stack keeps it, until that is gone.
-    let _agent = world.home.agent();
+    let _agent = world.home.ticking_agent(&[]);
     wait_for_a_refusal(&world);
     assert_eq!(world.names("a"), ["one", "three"]);
     world.home.run(&["destroy", "app.pkl", "--yes"]).ok();
@@ -109,8 +108,8 @@ fn a_stack_goes_back_to_what_was_declared_last() {
     world.apply("net.pkl", &[]).ok();
     let before = world.effects("a").len();
 
-    let _agent = world.home.agent();
-    std::thread::sleep(std::time::Duration::from_secs(7));
+    let _agent = world.home.ticking_agent(&[]);
+    world.home.wait_for_ticks();
     assert_eq!(world.value("a", "one", "value"), json!("second"));
     assert_eq!(world.effects("a").len(), before, "it is as it was declared");
 
@@ -127,7 +126,7 @@ fn a_stack_goes_back_to_what_was_declared_last() {
     wait_for("the policy's operation to make way", || {
         world.home.run(&["destroy", "--query", &kept, "--yes"]).code == Some(0)
     });
-    std::thread::sleep(std::time::Duration::from_secs(7));
+    world.home.wait_for_ticks();
     assert_eq!(world.names("a"), ["one"]);
     assert_eq!(world.value("a", "one", "value"), Value::from("second"));
 }
@@ -163,6 +162,7 @@ fn policies_act_when_they_are_asked_to() {
     write(&world, "app.pkl", "app", soon, ELSEWHERE, &resource("three", ""));
     world.apply("app.pkl", &[]).ok();
     edit(&world, "one", "by hand");
+    // The TTL is over after this, however busy the machine is.
     std::thread::sleep(std::time::Duration::from_secs(1));
 
     let _agent = world.home.agent();
@@ -196,7 +196,7 @@ fn a_stack_does_not_go_back_by_replacing_what_others_are_made_of() {
     let (before, id) = (world.effects("a").len(), world.id("a", "one"));
     change(&world, "one", "name", "by hand");
 
-    let _agent = world.home.agent();
+    let _agent = world.home.ticking_agent(&[]);
     wait_for_a_refusal(&world);
     assert_eq!(world.names("a"), ["by hand", "kid"], "the stack `app` would have to follow");
     assert_eq!(world.effects("a").len(), before + 1, "nothing was done but by hand");

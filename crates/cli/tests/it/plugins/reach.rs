@@ -2,7 +2,7 @@
 //! others, what follows what is replaced, what was found and is adopted, and the order of replacements.
 
 use crate::common::{Home, Ran, finish, wait_for};
-use crate::plugins::processes::repository;
+use crate::plugins::processes::{repository, script, write_program};
 use crate::plugins::real::install;
 use formwork_model::NativeId;
 use formwork_plugin::Operation;
@@ -68,7 +68,16 @@ pub(crate) struct World {
 }
 
 impl World {
+    /// A world whose provider has time for its calls on a busy machine.
     pub(crate) fn new() -> Self {
+        let world = Self::with_short_deadlines();
+        let patient = script("fake_cloud").replace("exec ", "export FAKE_CLOUD_TIMEOUT_MILLIS=30000; exec ");
+        write_program(&world.home.data().join("plugins/fake-cloud/v0.1.0/fake-cloud"), &patient);
+        world
+    }
+
+    /// A world for tests that cut a call off, after which Formwork waits for that call's deadline.
+    pub(crate) fn with_short_deadlines() -> Self {
         let mut home = Home::new();
         home.set("TMPDIR", home.path().display().to_string());
         home.set("FORMWORK_LOG", "warn");
@@ -501,7 +510,7 @@ fn passwords(kept: &Value) -> Vec<String> {
 /// An operation that is resumed after a crash keeps its kind: an interrupted destroy continues to destroy.
 #[test]
 fn what_was_cut_off_goes_on_as_what_it_was() {
-    let world = World::new();
+    let world = World::with_short_deadlines();
     let all = resource("one", "value = \"x\"") + &resource("two", &format!("value = {}", one()));
     world.write("main.pkl", "net", &world.target("a", "first"), &all);
     world.apply("main.pkl", &[]).ok();

@@ -257,10 +257,11 @@ fn an_alias_that_matches_nothing_and_an_overdue_ttl_get_warnings() {
     home.write("main.pkl", forma(&bucket("two", "alias = \"oen\"")));
     says(&simulate(), "its alias `oen` matches no resource, and `one` is deleted");
 
-    std::thread::sleep(std::time::Duration::from_secs(1));
-    for (ttl, is_overdue) in [("1.s", true), ("1.h", false)] {
+    let is_overdue = |ttl: &str| {
         let stack = format!("label = \"site\"; policies {{ new formae.TTLPolicy {{ ttl = {ttl} }} }}");
         home.write("main.pkl", forma(&bucket("one", "")).replace("label = \"site\"", &stack));
-        assert_eq!(simulate().stderr.contains("has already run out"), is_overdue, "{ttl}");
-    }
+        simulate().stderr.contains("has already run out")
+    };
+    crate::common::wait_for("a warning about a TTL of one second", || is_overdue("1.s"));
+    assert!(!is_overdue("1.h"));
 }

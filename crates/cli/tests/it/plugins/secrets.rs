@@ -91,7 +91,7 @@ struct Watched {
 
 impl Watched {
     fn new(database: Option<String>) -> Self {
-        let mut world = World::new();
+        let mut world = World::with_short_deadlines();
         world.home.set("FORMWORK_LOG", "trace");
         if let Some(url) = database {
             world.home.set("FORMWORK_DATABASE_URL", url);

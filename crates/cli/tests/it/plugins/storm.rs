@@ -92,7 +92,8 @@ fn inventory_is_true(world: &World) -> bool {
 
 #[test]
 fn the_invariants_hold_while_everything_runs_at_once_and_dies() {
-    let (world, mut dice) = (World::new(), ChaCha8Rng::seed_from_u64(number("FORMWORK_SEED", 1)));
+    let (world, mut dice) =
+        (World::with_short_deadlines(), ChaCha8Rng::seed_from_u64(number("FORMWORK_SEED", 1)));
     declare(&world, &mut dice, "first");
     world.apply("net.pkl", &[]).ok();
     write(

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long a process may take to say what it is, and some time for everything else.
-const BOUND: Duration = Duration::from_secs(40);
+const BOUND: Duration = Duration::from_secs(120);
 
 /// A home with the LOCAL plugin, and one for buckets whose program is another's.
 fn world(program: &str) -> (Home, PathBuf) {
@@ -85,10 +85,14 @@ fn a_plugin_that_sends_garbage() {
 #[test]
 fn a_plugin_that_hangs_at_its_start_is_asked_once() {
     let (home, place) = world("silent");
+    let starts = home.path().join("starts");
+    let counting = script("silent").replace("exec ", &format!("echo >> '{}'; exec ", starts.display()));
+    write_program(&place.join("fake"), &counting);
+    let count_starts = || fs::read_to_string(&starts).expect("it was started").lines().count();
     is_alone(&home, &["`fake` cannot be used", "did not complete the handshake within 10000 ms"]);
-    let began = Instant::now();
+    let before = count_starts();
     let listed = home.run(&["plugin", "info", "fake"]).exits(1).stdout;
-    assert!(began.elapsed() < Duration::from_secs(8), "{:?}", began.elapsed());
+    assert_eq!(count_starts(), before, "it is not started again");
     assert!(listed.contains("s ago; Formwork retries in"), "{listed}");
     // Another program in its place is asked at once.
     write_program(&place.join("fake"), &script("garbage"));

@@ -110,16 +110,12 @@ fn a_missing_plugin_is_said_once() {
 fn an_agent_looks_by_itself_as_often_as_it_is_told() {
     let world = world();
     edit(&world, "one", "by hand");
-    let looks = || {
-        let log = fs::read_to_string(world.home.path().join("agent.log")).unwrap_or_default();
-        log.matches("an object has drifted").count()
-    };
-    let told = |interval| [("FORMWORK_SYNC_INTERVAL", interval), ("FORMWORK_LOG", "info")];
-    let off = world.home.agent_with(&[], &told("off"));
-    std::thread::sleep(std::time::Duration::from_secs(7));
+    let looks = || world.home.agent_log().matches("an object has drifted").count();
+    let off = world.home.ticking_agent(&[("FORMWORK_SYNC_INTERVAL", "off")]);
+    world.home.wait_for_ticks();
     assert_eq!(looks(), 0);
     off.kill();
-    let _agent = world.home.agent_with(&[], &told("1s"));
+    let _agent = world.home.ticking_agent(&[("FORMWORK_SYNC_INTERVAL", "1s")]);
     wait_for("it to be seen", || looks() >= 1);
     wait_for("it to be seen again", || looks() >= 2);
 }

@@ -60,16 +60,9 @@ struct Server {
 impl Server {
     fn start(home: &Home, arguments: &[&str], environment: &[(&str, &str)]) -> Self {
         let agent = home.agent_with(&[&["--listen", "127.0.0.1:0"], arguments].concat(), environment);
-        let mut url = None;
-        wait_for("the agent's URL", || {
-            let log = fs::read_to_string(home.path().join("agent.log")).expect("a log");
-            let lines = log.split_inclusive('\n').filter_map(|line| line.strip_suffix('\n'));
-            let mut places = lines.filter_map(|line| line.strip_prefix("agent: listening on "));
-            url = places.find(|place| place.starts_with("http")).map(str::to_owned);
-            url.is_some()
-        });
+        let url = home.agent_url();
         let token = fs::read_to_string(home.data().join("admin.token")).expect("a token").trim().to_owned();
-        Self { _agent: agent, url: url.expect("found"), token }
+        Self { _agent: agent, url, token }
     }
 
     /// Another machine, whose commands use this server.

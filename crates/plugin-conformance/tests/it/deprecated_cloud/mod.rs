@@ -10,7 +10,7 @@ use serde_json::json;
 use std::time::{Duration, Instant};
 use support::{Fixture, context};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const PATIENCE: Duration = Duration::from_secs(60);
 
 fn effects(log: &[LogLine]) -> usize {
     log.iter().filter(|line| line.moment.is_effect()).count()

@@ -3,17 +3,42 @@
 use crate::processes::world::{Made, THING, World, create, hosted, only};
 use formwork_model::{Catalog as _, Secret};
 use formwork_plugin::wire::{PROTOCOL, variable};
-use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError};
+use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin};
 use formwork_plugin_host::Plugins;
 use serde_json::json;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
+use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-const LONG: Duration = Duration::from_secs(60);
+/// A limit that only a hang reaches.
+const LONG: Duration = Duration::from_secs(240);
+/// Ample time for something that does not wait for [`LONG`].
+const SOON: Duration = Duration::from_secs(60);
+
+async fn wait_for(what: &str, holds: impl Fn() -> bool) {
+    let began = Instant::now();
+    while !holds() {
+        assert!(began.elapsed() < SOON, "waited in vain for {what}");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+}
+
+/// The working directory of the one plugin.
+fn place(world: &World) -> PathBuf {
+    world.path().join("plugins/unruly/v0.1.0")
+}
+
+/// Crashes a `slow` plugin, and holds up its next start until the file `hold` is removed. `starts` counts from here.
+async fn crash_and_hold(world: &World, plugin: &dyn ResourcePlugin) {
+    create(plugin, json!({}), LONG).await.expect("it runs");
+    fs::remove_file(place(world).join("starts")).expect("removed");
+    fs::write(place(world).join("hold"), "").expect("written");
+    assert!(reason(create(plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
+}
 
 /// What is wrong with the one plugin: all of it, and so what its type says.
 fn fault(plugins: &Plugins) -> String {
@@ -25,9 +50,7 @@ fn fault(plugins: &Plugins) -> String {
 }
 
 async fn fault_of(world: &World) -> String {
-    let mut options = world.options();
-    options.limits.start = Duration::from_secs(10);
-    let plugins = Plugins::load(options).await;
+    let plugins = world.load().await;
     let fault = fault(&plugins);
     plugins.stop().await;
     assert_eq!(world.sockets(), 0, "its process is gone");
@@ -37,7 +60,7 @@ async fn fault_of(world: &World) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn what_a_plugin_leaves_running_ends_with_it() {
     let world = World::with("begets");
-    let place = world.path().join("plugins/unruly/v0.1.0/child");
+    let place = place(&world).join("child");
     for ends in ["in order", "by itself"] {
         let plugins = world.load().await;
         let what = if ends == "by itself" { json!({"Do": "crash"}) } else { json!({}) };
@@ -46,11 +69,7 @@ async fn what_a_plugin_leaves_running_ends_with_it() {
         if ends == "in order" {
             plugins.stop().await;
         }
-        let began = Instant::now();
-        while lives(child) {
-            assert!(began.elapsed() < Duration::from_secs(10), "{child} outlives a plugin that ends {ends}");
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        wait_for(&format!("{child} to end with a plugin that ends {ends}"), || !lives(child)).await;
         plugins.stop().await;
     }
 }
@@ -59,7 +78,7 @@ async fn what_a_plugin_leaves_running_ends_with_it() {
 #[test]
 fn what_a_plugin_leaves_running_ends_with_a_host_that_is_killed() {
     let world = World::with("begets");
-    let place = world.path().join("plugins/unruly/v0.1.0");
+    let place = place(&world);
     let mut plugin = std::process::Command::new(place.join("unruly"))
         .current_dir(&place)
         .env(variable::PROTOCOL, PROTOCOL.to_string())
@@ -144,15 +163,15 @@ async fn a_process_that_takes_longer_to_start_than_a_call_has_is_there_for_a_lat
     options.limits.start = LONG;
     let plugins = Plugins::load(options).await;
     let plugin = hosted(&plugins);
-    assert!(reason(create(&*plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
+    crash_and_hold(&world, &*plugin).await;
     let short = Duration::from_millis(400);
     let refused = reason(create(&*plugin, json!({}), short).await);
     assert_eq!(refused, "unavailable: its process did not start in time");
-    let mut tries = 0;
-    while create(&*plugin, json!({}), short).await.is_err() {
-        tries += 1;
-        assert!(tries < 60, "it never starts");
-    }
+    let starts = place(&world).join("starts");
+    wait_for("the start", || starts.exists()).await;
+    fs::remove_file(place(&world).join("hold")).expect("removed");
+    create(&*plugin, json!({}), LONG).await.expect("it has started");
+    assert_eq!(fs::read_to_string(starts).expect("read"), "\n", "one start served both calls");
     plugins.stop().await;
     assert_eq!(world.sockets(), 0);
 }
@@ -160,17 +179,20 @@ async fn a_process_that_takes_longer_to_start_than_a_call_has_is_there_for_a_lat
 #[tokio::test]
 async fn a_start_is_not_waited_for_when_everything_ends() {
     let world = World::with("slow");
-    let plugins = world.load().await;
+    let mut options = world.options();
+    options.limits.start = LONG;
+    options.limits.stop = LONG;
+    let plugins = Plugins::load(options).await;
     let plugin = hosted(&plugins);
-    assert!(reason(create(&*plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
+    crash_and_hold(&world, &*plugin).await;
     let waiting = {
         let plugin = Arc::clone(&plugin);
         tokio::spawn(async move { create(&*plugin, json!({}), LONG).await })
     };
-    tokio::time::sleep(Duration::from_millis(200)).await;
+    wait_for("the start", || place(&world).join("starts").exists()).await;
     let began = Instant::now();
     plugins.stop().await;
-    assert!(began.elapsed() < Duration::from_secs(4), "{:?}", began.elapsed());
+    assert!(began.elapsed() < SOON, "{:?}", began.elapsed());
     assert_eq!(world.sockets(), 0);
     assert_eq!(reason(waiting.await.expect("no panic")), "unavailable: Formwork is shutting down");
 }
@@ -353,7 +375,7 @@ async fn a_crash_costs_the_calls_in_flight_and_the_next_one_works() {
         let plugin = Arc::clone(&plugin);
         tokio::spawn(async move { create(&*plugin, json!({"Do": "hang"}), LONG).await })
     };
-    tokio::time::sleep(Duration::from_millis(300)).await;
+    wait_for("the call to hang", || place(&world).join("hanging").exists()).await;
     let began = Instant::now();
     let crashed = create(&*plugin, json!({"Do": "crash"}), LONG).await;
     insta::assert_snapshot!(reason(crashed), @r"
@@ -361,7 +383,7 @@ async fn a_crash_costs_the_calls_in_flight_and_the_next_one_works() {
     ");
     let other = reason(waiting.await.expect("no panic"));
     assert!(other.starts_with("lost: its process exited (signal: 6 (SIGABRT)"), "{other}");
-    assert!(began.elapsed() < LONG / 2);
+    assert!(began.elapsed() < SOON);
     let made = create(&*plugin, json!({"Name": "a"}), LONG).await.expect("it was started again");
     assert_eq!(made.operation_status, OperationStatus::Success);
     plugins.stop().await;
@@ -382,7 +404,7 @@ async fn a_plugin_that_always_crashes_is_started_less_and_less_often() {
     let began = Instant::now();
     let refused = reason(create(&*plugin, json!({}), LONG).await);
     assert!(refused.starts_with("unavailable: its process exited before"), "{refused}");
-    assert!(began.elapsed() < Duration::from_secs(10), "nobody waits for what will not come soon");
+    assert!(began.elapsed() < SOON, "nobody waits for what will not come soon");
     plugins.stop().await;
 }
 
@@ -484,7 +506,7 @@ async fn a_process_that_does_not_want_to_end_is_ended() {
     assert!(only(&plugins).faults.is_empty());
     let began = Instant::now();
     plugins.stop().await;
-    assert!(began.elapsed() < Duration::from_secs(20));
+    assert!(began.elapsed() < SOON);
     assert_eq!(world.sockets(), 0);
     let refused = reason(create(&*hosted(&plugins), json!({}), LONG).await);
     assert_eq!(refused, "unavailable: Formwork is shutting down");

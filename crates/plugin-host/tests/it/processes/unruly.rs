@@ -65,12 +65,21 @@ pub(crate) fn main() {
                 beget();
             }
             if behaviour == "slow" {
-                std::thread::sleep(Duration::from_secs(5));
+                wait_while_held();
             }
             let _ = formwork_plugin::run(about(), Unruly { namespace: namespace() });
         }
     }
     std::process::exit(0);
+}
+
+/// Adds a line to the file `starts`, and then waits for as long as there is a file `hold`.
+fn wait_while_held() {
+    let starts = std::fs::File::options().create(true).append(true).open("starts");
+    starts.expect("a file").write_all(b"\n").expect("written");
+    while std::path::Path::new("hold").exists() {
+        std::thread::sleep(Duration::from_millis(10));
+    }
 }
 
 /// Starts a process that outlives a plugin that ends in order, and writes its id where the plugin works.
@@ -119,7 +128,10 @@ impl Unruly {
                 let _ = std::io::stderr().flush();
                 std::process::abort();
             }
-            "hang" => std::future::pending().await,
+            "hang" => {
+                std::fs::write("hanging", "").expect("written");
+                std::future::pending::<()>().await;
+            }
             "panic" => panic!("it was told to"),
             _ => {}
         }
