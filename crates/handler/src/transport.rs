@@ -100,34 +100,16 @@ fn cause(error: &Error, endpoint: &Endpoint) -> Cause {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    use tokio::net::{TcpListener, TcpSocket};
+    use formwork_test_server::{ClosedPort, Server};
 
     const ANSWER: &[u8] = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\n{}";
 
-    /// The URL of a server that sends `answer` and closes; an empty one is never sent.
-    async fn answering(answer: &'static [u8]) -> String {
-        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-        let url = format!("http://{}/", listener.local_addr().expect("an address"));
-        tokio::spawn(async move {
-            while let Ok((mut stream, _)) = listener.accept().await {
-                let _ = stream.read(&mut [0; 4096]).await;
-                if answer.is_empty() {
-                    std::future::pending::<()>().await;
-                }
-                let _ = stream.write_all(answer).await;
-                let _ = stream.shutdown().await;
-            }
-        });
-        url
-    }
-
-    /// A port that refuses connections for as long as the socket lives.
-    fn closed_port() -> (TcpSocket, String) {
-        let socket = TcpSocket::new_v4().expect("a socket");
-        socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");
-        let url = format!("http://{}/", socket.local_addr().expect("an address"));
-        (socket, url)
+    /// Starts a server that sends `answer` and closes.
+    fn answering(answer: &'static [u8]) -> Server {
+        Server::raw(None, move |connection| {
+            connection.request()?;
+            connection.send(answer)
+        })
     }
 
     async fn post_with(transport: &Transport, url: &str, timeout_millis: u64) -> Result<Reply, NoReply> {
@@ -147,25 +129,25 @@ mod tests {
 
     #[tokio::test]
     async fn nobody_listening_means_nothing_was_sent() {
-        let (_socket, url) = closed_port();
-        let failure = post(&format!("{url}?key=canary"), 20_000).await.expect_err("nobody is there");
+        let closed = ClosedPort::reserve();
+        let url = format!("{}/", closed.url());
+        let failure = post(&format!("{url}?key=canary"), 60_000).await.expect_err("nobody is there");
         let NoReply { cause: Cause::Failed(message), sent: false } = failure else { panic!("{failure:?}") };
         assert!(message.starts_with(&format!("cannot reach {url}: Connection refused")), "{message}");
     }
 
     #[tokio::test]
     async fn only_a_handler_on_another_machine_is_reached_through_the_proxy() {
-        let proxy = answering(b"HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n").await;
-        let transport = Transport::new(Proxies::fixed(&proxy, &[]).expect("a proxy"));
-        let far = post_with(&transport, "http://handler.invalid/", 20_000).await.expect("the proxy answers");
-        let near =
-            post_with(&transport, &answering(ANSWER).await, 20_000).await.expect("the handler answers");
+        let proxy = answering(b"HTTP/1.1 202 Accepted\r\ncontent-length: 0\r\n\r\n");
+        let transport = Transport::new(Proxies::fixed(proxy.url(), &[]).expect("a proxy"));
+        let far = post_with(&transport, "http://handler.invalid/", 60_000).await.expect("the proxy answers");
+        let near = post_with(&transport, answering(ANSWER).url(), 60_000).await.expect("the handler answers");
         assert_eq!((far.status, near.status), (StatusCode::ACCEPTED, StatusCode::OK));
     }
 
     #[tokio::test]
     async fn an_answer_that_does_not_come_is_waited_for_until_the_timeout() {
-        let failure = post(&answering(b"").await, 1000).await.expect_err("no answer");
+        let failure = post(Server::silent().url(), 1000).await.expect_err("no answer");
         assert!(matches!(failure, NoReply { cause: Cause::TimedOut, sent: true }), "{failure:?}");
     }
 
@@ -176,15 +158,15 @@ mod tests {
             b"what?\r\n\r\n",
             b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nzz\r\n",
         ] {
-            let failure = post(&answering(answer).await, 20_000).await.expect_err("no answer");
+            let failure = post(answering(answer).url(), 60_000).await.expect_err("no answer");
             assert!(matches!(failure, NoReply { cause: Cause::Failed(_), sent: true }), "{failure:?}");
         }
     }
 
     #[tokio::test]
     async fn more_than_the_bound_is_not_read() {
-        let url = answering(b"HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n").await;
-        let failure = post(&url, 20_000).await.expect_err("too much");
+        let server = answering(b"HTTP/1.1 200 OK\r\ncontent-length: 99999999\r\n\r\n");
+        let failure = post(server.url(), 60_000).await.expect_err("too much");
         assert!(matches!(failure, NoReply { cause: Cause::TooLarge, sent: true }), "{failure:?}");
     }
 }

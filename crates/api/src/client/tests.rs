@@ -2,11 +2,12 @@
 
 use super::*;
 use crate::{CreateProject, ErrorDetail};
+use formwork_test_server::Server;
 use std::convert::Infallible;
 use std::fmt::Write as _;
 use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::{TcpListener, UnixListener};
+use tokio::net::UnixListener;
 
 /// Answers each request with the next answer, and keeps what it was sent.
 #[derive(Clone, Default)]
@@ -138,75 +139,66 @@ async fn a_unix_socket_serves_the_same_requests() {
 }
 
 /// A server that breaks the first connections, each after its request came and so many bytes of the
-/// answer went, and answers the next. It counts the connections.
-async fn breaking(cuts: &'static [usize]) -> (Client, Arc<Mutex<usize>>) {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
-    let endpoint: Endpoint =
-        format!("http://{}", listener.local_addr().expect("an address")).parse().expect("an endpoint");
-    let counted = Arc::new(Mutex::new(0));
-    let count = Arc::clone(&counted);
-    tokio::spawn(async move {
-        for cut in cuts.iter().copied().chain([RAW.len()]) {
-            let (mut stream, _) = listener.accept().await.expect("a client");
-            *count.lock().expect("no panic") += 1;
-            let read = stream.read(&mut [0; 4096]).await.expect("a request");
-            assert!(read > 0, "a request came");
-            stream.write_all(&RAW[..cut]).await.expect("it still listens");
-        }
+/// answer went, and answers the next.
+fn breaking(cuts: &'static [usize]) -> (Client, Server) {
+    let cuts = Mutex::new(cuts.iter().copied());
+    let server = Server::raw(None, move |connection| {
+        let cut = cuts.lock().expect("no panic").next().unwrap_or(RAW.len());
+        connection.request()?;
+        connection.send(&RAW[..cut])
     });
-    (Client::new(&endpoint), counted)
+    (Client::new(&server.url().parse().expect("an endpoint")), server)
 }
 
 #[tokio::test]
 async fn a_read_whose_connection_breaks_is_sent_once_more_and_no_oftener() {
     const NEARLY_ALL: usize = RAW.len() - 1;
     for cuts in [&[0], &[NEARLY_ALL]] {
-        let (client, connections) = breaking(cuts).await;
+        let (client, server) = breaking(cuts);
         assert_eq!(client.health().await.expect("the second is answered")["status"], "ok");
-        assert_eq!(*connections.lock().expect("no panic"), 2);
+        assert_eq!(server.connections(), 2);
     }
-    let (client, connections) = breaking(&[0, 0]).await;
+    let (client, server) = breaking(&[0, 0]);
     let error = client.health().await.expect_err("broken twice");
     assert!(matches!(error, ClientError::Transport(TransportError::Broken { .. })), "{error:?}");
-    assert_eq!(*connections.lock().expect("no panic"), 2);
+    assert_eq!(server.connections(), 2);
 }
 
 #[tokio::test]
 async fn what_may_have_an_effect_is_sent_once() {
     for method in [HttpMethod::Post, HttpMethod::Put, HttpMethod::Patch, HttpMethod::Delete] {
-        let (client, connections) = breaking(&[0]).await;
+        let (client, server) = breaking(&[0]);
         let error = client.request(method, "/x", &[], None).await.expect_err("broken");
         assert!(matches!(error, ClientError::Transport(TransportError::Broken { .. })), "{error:?}");
-        assert_eq!(*connections.lock().expect("no panic"), 1, "{method:?}");
+        assert_eq!(server.connections(), 1, "{method:?}");
     }
 }
 
 #[tokio::test]
 async fn only_a_server_on_another_machine_is_reached_through_the_proxy() {
-    let ((proxy, proxied), (server, direct)) = (breaking(&[]).await, breaking(&[]).await);
+    let ((proxy, proxied), (server, direct)) = (breaking(&[]), breaking(&[]));
     let proxies = Proxies::fixed(&format!("http://{}", proxy.authority), &[]).expect("a proxy");
     for (authority, expected) in [(server.authority.as_str(), (1, 0)), ("agent.invalid", (1, 1))] {
         let url = format!("http://{authority}").parse().expect("a URL");
         Client::remote(&url, proxies.clone()).health().await.expect("answered");
-        assert_eq!((*direct.lock().expect("no panic"), *proxied.lock().expect("no panic")), expected);
+        assert_eq!((direct.connections(), proxied.connections()), expected);
     }
 }
 
 #[tokio::test]
 async fn an_id_of_dots_never_reaches_another_route() {
-    let (client, connections) = breaking(&[]).await;
+    let (client, server) = breaking(&[]);
     for id in [".", ".."] {
         let error = client.delete_resource("agents", id, false).await.expect_err("not sent");
         assert!(matches!(error, ClientError::Transport(TransportError::Unsendable { .. })), "{error:?}");
     }
-    assert_eq!(*connections.lock().expect("no panic"), 0);
+    assert_eq!(server.connections(), 0);
 }
 
 #[tokio::test]
 async fn a_tcp_server_that_stays_silent_is_given_up() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("bound");
-    let endpoint: Endpoint =
-        format!("http://{}", listener.local_addr().expect("an address")).parse().expect("an endpoint");
+    let silent = Server::silent();
+    let endpoint: Endpoint = silent.url().parse().expect("an endpoint");
     let client = Client::new(&endpoint).with_timeout(Some(Duration::from_millis(50)));
     let error = client.health().await.expect_err("silent");
     assert!(matches!(error, ClientError::Transport(TransportError::Timeout { .. })), "{error:?}");

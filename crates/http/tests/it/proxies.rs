@@ -1,11 +1,10 @@
 //! Requests through proxies.
 
-use crate::servers::{Certificate, Server, closed_port, serve};
+use crate::servers::{roots, serve, start};
 use crate::{PATIENCE, download, post};
 use formwork_http::{Client, Proxies, Roots, with_causes};
-use std::sync::Mutex;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpListener;
+use formwork_test_server::{Certificate, ClosedPort, Server};
+use std::io::Read as _;
 
 fn through(proxy: &str, roots: Roots) -> Client {
     Client::new(Proxies::fixed(proxy, &[]).unwrap(), roots)
@@ -17,69 +16,68 @@ fn with_login(url: &str) -> String {
 
 #[tokio::test]
 async fn a_plain_request_goes_to_the_proxy_with_its_login_after_each_redirect() {
-    let (proxy, server) = (Server::start(None).await, Server::start(None).await);
+    let (proxy, server) = (start(None), start(None));
     let (first, second) = (server.at("/a/b/redirect?to=/ok"), server.at("/ok"));
-    download(&through(&with_login(&proxy.url), Roots::default()), &first).await.unwrap();
+    download(&through(&with_login(proxy.url()), Roots::default()), &first).await.unwrap();
     assert_eq!(proxy.request_lines(), [format!("GET {first}"), format!("GET {second}")]);
-    assert!(proxy.requests().iter().all(|head| head.contains("proxy-authorization: Basic YWRhOnBAc3M=")));
-    assert_eq!(server.requests(), [""; 0]);
+    assert!(proxy.requests().iter().all(|it| it.head.contains("proxy-authorization: Basic YWRhOnBAc3M=")));
+    assert_eq!(server.requests(), []);
 }
 
 #[tokio::test]
 async fn a_redirect_to_an_excluded_host_goes_direct_without_the_login() {
-    let (proxy, far, near) =
-        (Server::start(None).await, Server::start(None).await, Server::start(None).await);
-    let proxies = Proxies::fixed(&with_login(&proxy.url), &[near.url.replace("http://", "")]).unwrap();
-    let url = far.at(&format!("/a/b/redirect?to={}/ok", near.url));
+    let (proxy, far, near) = (start(None), start(None), start(None));
+    let proxies = Proxies::fixed(&with_login(proxy.url()), &[near.url().replace("http://", "")]).unwrap();
+    let url = far.at(&format!("/a/b/redirect?to={}/ok", near.url()));
     download(&Client::new(proxies, Roots::default()), &url).await.unwrap();
     assert_eq!(near.request_lines(), ["GET /ok"]);
-    assert!(!near.requests()[0].contains("authorization"));
+    assert!(!near.requests()[0].head.contains("authorization"));
 }
 
 #[tokio::test]
 async fn https_is_tunnelled_and_the_server_never_sees_the_login() {
-    let certificate = Certificate::new();
+    let certificate = Certificate::for_localhost();
     for proxy_certificate in [None, Some(&certificate)] {
-        let (proxy, server) =
-            (Server::start(proxy_certificate).await, Server::start(Some(&certificate)).await);
-        let client = through(&with_login(&proxy.url), certificate.roots.clone());
+        let (proxy, server) = (start(proxy_certificate), start(Some(&certificate)));
+        let client = through(&with_login(proxy.url()), roots(&certificate));
         assert_eq!(post(&client, &server.at("/ok"), PATIENCE).await.unwrap().1, "fine");
-        assert_eq!(proxy.request_lines(), [server.url.replace("https://", "CONNECT ")]);
-        assert!(!server.requests()[0].contains("authorization"));
+        assert_eq!(proxy.request_lines(), [server.url().replace("https://", "CONNECT ")]);
+        assert!(!server.requests()[0].head.contains("authorization"));
     }
 }
 
 #[tokio::test]
 async fn a_refused_tunnel_sent_nothing() {
-    let certificate = Certificate::new();
-    let (proxy, server) = (Server::start(None).await, Server::start(Some(&certificate)).await);
-    let error = post(&through(&proxy.url, certificate.roots), &server.url, PATIENCE).await.unwrap_err();
+    let certificate = Certificate::for_localhost();
+    let (proxy, server) = (start(None), start(Some(&certificate)));
+    let error = post(&through(proxy.url(), roots(&certificate)), server.url(), PATIENCE).await.unwrap_err();
     assert!(!error.may_have_been_sent() && with_causes(&error).contains("authorization"), "{error:?}");
-    assert_eq!(server.requests(), [""; 0]);
+    assert_eq!(server.requests(), []);
 }
 
 #[tokio::test]
 async fn a_proxy_that_is_down_is_named_without_its_login_and_not_bypassed() {
-    let ((_socket, proxy), server) = (closed_port(), Server::start(None).await);
+    let closed = ClosedPort::reserve();
+    let proxy = closed.url();
+    let server = start(None);
     let error =
-        post(&through(&with_login(&proxy), Roots::default()), &server.url, PATIENCE).await.unwrap_err();
+        post(&through(&with_login(&proxy), Roots::default()), server.url(), PATIENCE).await.unwrap_err();
     assert_eq!(error.to_string(), format!("cannot connect through the proxy `{proxy}`"));
     assert_eq!((error.may_have_been_sent(), server.requests().len()), (false, 0));
 }
 
 #[tokio::test]
 async fn a_socks_proxy_carries_the_request() {
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let proxy = format!("socks5h://{}", listener.local_addr().unwrap());
     // RFC 1928: no login, then a connection to an IPv4 address. The proxy then responds itself.
-    tokio::spawn(async move {
-        let (mut stream, _) = listener.accept().await?;
-        stream.read_exact(&mut [0; 3]).await?;
-        stream.write_all(&[5, 0]).await?;
-        stream.read_exact(&mut [0; 10]).await?;
-        stream.write_all(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0]).await?;
-        serve(stream, &Mutex::default()).await
+    let socks = Server::raw(None, |connection| {
+        connection.read_exact(&mut [0; 3])?;
+        connection.send(&[5, 0])?;
+        connection.read_exact(&mut [0; 10])?;
+        connection.send(&[5, 0, 0, 1, 0, 0, 0, 0, 0, 0])?;
+        serve(connection)
     });
-    let (_socket, url) = closed_port();
+    let proxy = format!("socks5h://{}", socks.address());
+    let closed = ClosedPort::reserve();
+    let url = closed.url();
     assert_eq!(post(&through(&proxy, Roots::default()), &url, PATIENCE).await.unwrap().1, "fine");
 }

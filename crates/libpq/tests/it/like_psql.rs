@@ -6,7 +6,6 @@ use formwork_secret::Secret;
 use formwork_store::testing::NetworkPostgres;
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 use tempfile::TempDir;
@@ -211,8 +210,8 @@ fn a_client_certificate_logs_in() {
 #[test]
 fn a_server_that_is_silent_or_read_only_is_left_for_the_next() {
     let Some(rig) = Rig::start(None) else { return };
-    let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let port = silent.local_addr().unwrap().port();
+    let silent = formwork_test_server::Server::silent();
+    let port = silent.address().port();
     rig.check(&format!("user=either port={port} connect_timeout=2"), &[], Err("no response within 2 s"));
     let both = format!("postgres://either@127.0.0.1:{port},127.0.0.1:$PORT");
     rig.check(&both, &[("PGCONNECT_TIMEOUT", "4")], Ok("either plain"));

@@ -1,9 +1,9 @@
 //! A server of packages on this machine.
 
+use formwork_test_server::{Connection, Response};
 use pkl_project::{Metadata, Sha256, archive};
 use std::collections::HashMap;
-use std::io::{Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
+use std::io;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -18,33 +18,27 @@ pub(crate) enum Page {
     Redirect(String),
 }
 
+type Pages = Mutex<HashMap<String, Page>>;
+
 /// Packages as somebody publishes them.
-#[derive(Clone, Default)]
 pub(crate) struct Server {
-    port: u16,
-    pages: Arc<Mutex<HashMap<String, Page>>>,
-    asked: Arc<Mutex<Vec<String>>>,
-    /// What the metadata of published packages hashes to, by `name@version`.
-    hashes: Arc<Mutex<HashMap<String, Sha256>>>,
+    http: formwork_test_server::Server,
+    pages: Arc<Pages>,
+    /// The hash of each published package's metadata, by `name@version`.
+    hashes: Mutex<HashMap<String, Sha256>>,
 }
 
 impl Server {
     pub(crate) fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let server = Self { port: listener.local_addr().unwrap().port(), ..Self::default() };
-        let serving = server.clone();
-        std::thread::spawn(move || {
-            for stream in listener.incoming().flatten() {
-                let serving = serving.clone();
-                std::thread::spawn(move || serving.answer(stream));
-            }
-        });
-        server
+        let pages = Arc::<Pages>::default();
+        let served = Arc::clone(&pages);
+        let http = formwork_test_server::Server::raw(None, move |connection| answer(&served, connection));
+        Self { http, pages, hashes: Mutex::default() }
     }
 
     /// Where requests for `https://example.com/` go.
     pub(crate) fn address(&self) -> String {
-        format!("http://127.0.0.1:{}/", self.port)
+        self.http.at("/")
     }
 
     pub(crate) fn page(&self, path: &str, page: Page) {
@@ -53,7 +47,7 @@ impl Server {
 
     /// What was asked for since this was last called.
     pub(crate) fn asked(&self) -> Vec<String> {
-        std::mem::take(&mut self.asked.lock().unwrap())
+        self.http.take_requests().iter().map(|request| request.target().to_owned()).collect()
     }
 
     /// Publishes a package, after those that it needs, and tells what its metadata hashes to.
@@ -72,45 +66,26 @@ impl Server {
         self.hashes.lock().unwrap().insert(name.to_owned(), hash.clone());
         hash
     }
+}
 
-    fn answer(&self, mut stream: TcpStream) {
-        let mut request = Vec::new();
-        let mut buffer = [0; 1024];
-        while !request.windows(4).any(|end| end == b"\r\n\r\n") {
-            match stream.read(&mut buffer) {
-                Ok(0) | Err(_) => return,
-                Ok(length) => request.extend_from_slice(&buffer[..length]),
-            }
+fn answer(pages: &Pages, connection: &mut Connection<'_>) -> io::Result<()> {
+    let request = connection.request()?;
+    let page = pages.lock().unwrap().get(request.target()).cloned();
+    match page {
+        None => connection.respond(&Response::new(404, "")),
+        Some(Page::Redirect(to)) => connection.respond(&Response::redirect(302, &to)),
+        Some(Page::Body(body)) => connection.respond(&Response::ok(body)),
+        Some(Page::Half(body)) => {
+            connection.send(Response::ok(&*body).head().as_bytes())?;
+            connection.send(&body[..body.len() / 2])
         }
-        let request = String::from_utf8_lossy(&request).into_owned();
-        let path = request.split(' ').nth(1).unwrap_or_default().to_owned();
-        self.asked.lock().unwrap().push(path.clone());
-        let page = self.pages.lock().unwrap().get(&path).cloned();
-        let head = |status: &str, more: &str, length: usize| {
-            format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n{more}\r\n")
-        };
-        // Whoever asked may have gone.
-        let _ = match page {
-            None => stream.write_all(head("404 Not Found", "", 0).as_bytes()),
-            Some(Page::Redirect(to)) => {
-                stream.write_all(head("302 Found", &format!("location: {to}\r\n"), 0).as_bytes())
-            }
-            Some(Page::Body(body)) => {
-                stream.write_all(&[head("200 OK", "", body.len()).as_bytes(), &body].concat())
-            }
-            Some(Page::Half(body)) => {
-                let half = &body[..body.len() / 2];
-                stream.write_all(&[head("200 OK", "", body.len()).as_bytes(), half].concat())
-            }
-            Some(Page::Slow(body)) => {
-                stream.write_all(head("200 OK", "", body.len()).as_bytes()).and_then(|()| {
-                    body.chunks(64).try_for_each(|chunk| {
-                        std::thread::sleep(Duration::from_millis(20));
-                        stream.write_all(chunk)
-                    })
-                })
-            }
-        };
+        Some(Page::Slow(body)) => {
+            connection.send(Response::ok(&*body).head().as_bytes())?;
+            body.chunks(64).try_for_each(|chunk| {
+                std::thread::sleep(Duration::from_millis(20));
+                connection.send(chunk)
+            })
+        }
     }
 }
 

@@ -1,40 +1,26 @@
 //! Registries and network mirrors.
 
 use crate::{ARCHIVE, OF_ARCHIVE, OF_FILES, failure, fetch, find, locked};
-use axum::extract::Request;
-use axum::http::StatusCode;
 use formwork_provider_install::{Source, Sources, Trust, Web, platform};
 use formwork_secret::Secret;
+use formwork_test_server::{Response, Server};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
 
 const SUMS: &str = include_str!("../fixtures/SHA256SUMS");
 const KEY: &str = include_str!("../fixtures/current.asc");
 const EXPIRED_KEY: &str = include_str!("../fixtures/expired.asc");
 
 type Files = BTreeMap<String, Vec<u8>>;
-/// The paths that were requested with a token.
-type Authorized = Arc<Mutex<Vec<String>>>;
 
-async fn serve(files: Files) -> (formwork_http::Url, Authorized) {
-    let (files, authorized) = (Arc::new(files), Authorized::default());
-    let log = Arc::clone(&authorized);
-    let router = axum::Router::new().fallback(move |request: Request| {
-        let path = request.uri().path();
-        if request.headers().get("authorization").is_some_and(|it| it == "Bearer canary") {
-            log.lock().expect("not poisoned").push(path.to_owned());
-        }
-        std::future::ready(files.get(path).cloned().ok_or(StatusCode::NOT_FOUND))
-    });
-    let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address")).parse().expect("a URL");
-    tokio::spawn(async { axum::serve(listener, router).await });
-    (url, authorized)
+fn serve(files: Files) -> Server {
+    Server::answering(move |request| {
+        files.get(request.target()).map_or_else(|| Response::new(404, ""), |file| Response::ok(file.clone()))
+    })
 }
 
 /// A registry with one usable version, whose release document and files are changed by `change`.
-async fn registry_with(change: impl FnOnce(&mut Value, &mut Files)) -> (Source, Authorized) {
+fn registry(change: impl FnOnce(&mut Value, &mut Files)) -> Server {
     let mut release = json!({
         "filename": format!("terraform-provider-demo_1.2.0_{}.zip", platform()),
         "download_url": "/files/demo.zip",
@@ -58,24 +44,23 @@ async fn registry_with(change: impl FnOnce(&mut Value, &mut Files)) -> (Source, 
     change(&mut release, &mut files);
     let path = format!("/v1/providers/acme/demo/1.2.0/download/{}", platform().replace('_', "/"));
     files.entry(path).or_insert_with(|| release.to_string().into());
-    let (url, authorized) = serve(files).await;
-    (Source::Registry(url), authorized)
+    serve(files)
 }
 
-async fn registry(change: impl FnOnce(&mut Value, &mut Files)) -> Source {
-    registry_with(change).await.0
+fn source(registry: &Server) -> Source {
+    Source::Registry(registry.url().parse().expect("a URL"))
 }
 
 #[tokio::test]
 async fn a_signed_release_gives_the_checksums_of_all_platforms() {
-    let package = fetch(registry(|_, _| {}).await, &Trust::default()).await.expect("fetched");
+    let package = fetch(source(&registry(|_, _| {})), &Trust::default()).await.expect("fetched");
     assert_eq!(
         (package.signed_by.as_deref(), package.is_key_expired),
         (Some("B5C7FD7C02A6452D876B792493D07E2B69F45A12"), false)
     );
     let windows = format!("zh:{}", "a".repeat(64));
     assert_eq!(package.hashes, [OF_FILES, OF_ARCHIVE, &windows].map(str::to_owned).into());
-    let error = failure(registry(|_, _| {}).await, &locked(&windows)).await;
+    let error = failure(source(&registry(|_, _| {})), &locked(&windows)).await;
     assert!(
         error.contains("is not in `formwork.lock`"),
         "another platform's checksum proves nothing: {error}"
@@ -85,13 +70,15 @@ async fn a_signed_release_gives_the_checksums_of_all_platforms() {
 #[tokio::test]
 async fn an_expired_key_is_reported_and_accepted() {
     let signature = include_bytes!("../fixtures/expired.sig");
-    let source = registry(|_, files| _ = files.insert("/files/sums.sig".into(), signature.into())).await;
+    let server = registry(|_, files| _ = files.insert("/files/sums.sig".into(), signature.into()));
+    let source = source(&server);
     assert!(fetch(source, &Trust::default()).await.expect("fetched").is_key_expired);
 }
 
 #[tokio::test]
 async fn a_release_without_a_key_must_be_allowed() {
-    let source = registry(|release, _| release["signing_keys"] = json!({ "gpg_public_keys": null })).await;
+    let server = registry(|release, _| release["signing_keys"] = json!({ "gpg_public_keys": null }));
+    let source = source(&server);
     assert!(failure(source.clone(), &Trust::default()).await.contains("has no signing key"));
     let package = fetch(source, &Trust { allow_unsigned: true, locked: None }).await.expect("fetched");
     assert_eq!((package.signed_by, package.hashes.len()), (None, 2));
@@ -122,14 +109,15 @@ async fn each_forgery_is_refused_even_if_unsigned_releases_are_allowed() {
         (|it, _| *it = json!([]), "is invalid"),
     ];
     for (change, expected) in changes {
-        let error = failure(registry(change).await, &Trust { allow_unsigned: true, locked: None }).await;
+        let error = failure(source(&registry(change)), &Trust { allow_unsigned: true, locked: None }).await;
         assert!(error.contains(expected), "{expected}: {error}");
     }
 }
 
 #[tokio::test]
 async fn a_token_goes_to_the_api_and_not_to_downloads() {
-    let (source, authorized) = registry_with(|_, _| {}).await;
+    let server = registry(|_, _| {});
+    let source = source(&server);
     let web =
         Web { tokens: [("127.0.0.1".to_owned(), Secret::new("canary".to_owned()))].into(), ..Web::default() };
     let (address, directory) =
@@ -137,16 +125,17 @@ async fn a_token_goes_to_the_api_and_not_to_downloads() {
     let found =
         Sources(vec![source]).find(&web, &address, &"1".parse().expect("a constraint")).await.expect("found");
     found.fetch(&web, &Trust::default(), directory.path()).await.expect("fetched");
-    let authorized = authorized.lock().expect("not poisoned");
+    let mut authorized = server.requests();
+    authorized.retain(|request| request.header("authorization") == Some("Bearer canary"));
     assert!(
-        authorized.len() == 3 && authorized.iter().all(|path| !path.starts_with("/files")),
+        authorized.len() == 3 && authorized.iter().all(|request| !request.target().starts_with("/files")),
         "{authorized:?}"
     );
 }
 
 #[tokio::test]
 async fn a_network_mirror_is_held_to_its_own_checksums() {
-    let mirror = async |hash: &str| {
+    let server = |hash: &str| {
         let release = json!({ "archives": { platform(): { "url": "demo.zip", "hashes": [hash] } } });
         let path = |name: &str| format!("/mirror/registry.terraform.io/acme/demo/{name}");
         let files = Files::from([
@@ -154,11 +143,12 @@ async fn a_network_mirror_is_held_to_its_own_checksums() {
             (path("1.2.0.json"), release.to_string().into()),
             (path("demo.zip"), ARCHIVE.into()),
         ]);
-        Source::Mirror(serve(files).await.0.join("mirror").expect("a URL"))
+        serve(files)
     };
-    assert_eq!(fetch(mirror(OF_FILES).await, &Trust::default()).await.expect("fetched").hash, OF_FILES);
+    let mirror = |server: &Server| Source::Mirror(server.at("/mirror").parse().expect("a URL"));
+    assert_eq!(fetch(mirror(&server(OF_FILES)), &Trust::default()).await.expect("fetched").hash, OF_FILES);
     for hash in ["h1:other", "zh:other"] {
-        assert!(failure(mirror(hash).await, &Trust::default()).await.contains("but the mirror has"));
+        assert!(failure(mirror(&server(hash)), &Trust::default()).await.contains("but the mirror has"));
     }
-    assert!(find(&[mirror(OF_FILES).await], "2").await.is_err());
+    assert!(find(&[mirror(&server(OF_FILES))], "2").await.is_err());
 }

@@ -5,9 +5,8 @@ use formwork_model::{Json, Secret};
 use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin as _, ScopeRequest};
 use formwork_plugin_postgres::PostgresPlugin;
 use serde_json::json;
+use std::io::Read as _;
 use std::time::{Duration, Instant};
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpListener;
 
 /// The fixture with a target over TCP.
 async fn over_tcp(more: Json) -> Option<Fixture> {
@@ -101,19 +100,12 @@ async fn wrong_credentials_are_denied_and_nobody_there_is_unavailable() {
     }
 }
 
-/// The port of a server that answers whoever connects with these bytes, and then no more.
-async fn odd_server(answer: &'static [u8]) -> u16 {
-    let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
-    let port = listener.local_addr().expect("an address").port();
-    tokio::spawn(async move {
-        while let Ok((mut client, _)) = listener.accept().await {
-            let mut asked = [0; 1024];
-            let _ = client.read(&mut asked).await;
-            let _ = client.write_all(answer).await;
-            let _ = client.shutdown().await;
-        }
-    });
-    port
+/// Starts a server that answers whoever connects with these bytes, and then no more.
+fn odd_server(answer: &'static [u8]) -> formwork_test_server::Server {
+    formwork_test_server::Server::raw(None, move |connection| {
+        let _ = connection.read(&mut [0; 1024])?;
+        connection.send(answer)
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -123,7 +115,8 @@ async fn a_server_that_speaks_otherwise_is_told_by_what_it_means() {
         ("it wants a password that there is none of", b"R\0\0\0\x08\0\0\0\x03", true),
         ("it hangs up", b"", false),
     ] {
-        let port = odd_server(answer).await;
+        let server = odd_server(answer);
+        let port = server.address().port();
         let target = json!({ "Host": "127.0.0.1", "Port": port, "SslMode": "disable", "Password": null });
         let Some(fixture) = over_tcp(target).await else { return };
         match attempt(&fixture).await {
@@ -136,7 +129,8 @@ async fn a_server_that_speaks_otherwise_is_told_by_what_it_means() {
         }
     }
     // The server wants TLS and the other end has none.
-    let port = odd_server(b"S").await;
+    let server = odd_server(b"S");
+    let port = server.address().port();
     let target = json!({ "Host": "127.0.0.1", "Port": port, "SslMode": "require" });
     let Some(fixture) = over_tcp(target).await else { return };
     let ended = attempt(&fixture).await;

@@ -71,9 +71,8 @@ impl Server {
         let directory =
             tempfile::Builder::new().prefix("formwork-plugin-pg-").tempdir().map_err(text)?.keep();
         let user = user_for(&directory)?;
-        let port =
-            std::net::TcpListener::bind("127.0.0.1:0").and_then(|free| free.local_addr()).map_err(text)?;
-        let mut server = Self { binaries, directory, port: port.port(), user, keeper: None };
+        let mut server =
+            Self { binaries, directory, port: formwork_test_server::free_port(), user, keeper: None };
         server.initialise()?;
         server.run();
         server.wait_until_ready()?;

@@ -2,9 +2,8 @@
 
 use crate::common::{Home, pairs, text};
 use formwork_example_handler::{Options, Service, router};
+use formwork_test_server::RouterServer;
 use serde_json::{Value, json};
-use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
 
 macro_rules! template {
     ($name:literal) => {
@@ -189,10 +188,7 @@ fn a_failed_deploy_prints_its_payload_and_exits_with_1() {
 }
 
 /// A home with the custom type `channel`, registered by the example registration file.
-fn home_with_channels() -> (Home, Runtime) {
-    let runtime = Runtime::new().expect("a runtime");
-    let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
-    let address = listener.local_addr().expect("an address");
+fn home_with_channels() -> (Home, RouterServer) {
     let handler = Service::new(Options {
         secret: "s3cret".to_owned(),
         max_age_seconds: 300,
@@ -201,20 +197,20 @@ fn home_with_channels() -> (Home, Runtime) {
         control: false,
     })
     .expect("a handler");
-    runtime.spawn(async move { axum::serve(listener, router(handler)).await });
+    let server = RouterServer::start(router(handler));
     let mut home = home();
     let types = include_str!("../../../../handler/tests/examples/resource-types.json");
     let mut types: Value = serde_json::from_str(types).expect("JSON");
-    types["resource_types"][0]["handler"]["url"] = format!("http://{address}/v1/formation-resources").into();
+    types["resource_types"][0]["handler"]["url"] = format!("{}/v1/formation-resources", server.url()).into();
     home.write("types.json", types.to_string());
     home.set("FORMATION_RESOURCE_TYPES_CONFIG", "types.json");
     home.set("CHANNEL_HANDLER_SECRET", "s3cret");
-    (home, runtime)
+    (home, server)
 }
 
 #[test]
 fn a_custom_type_and_an_agent_that_inherits_its_model_deploy_as_one() {
-    let (home, _runtime) = home_with_channels();
+    let (home, _server) = home_with_channels();
     home.write("formation.json", template!("custom-type.json"));
     let project = home.json(&["create-project", "--name", "p"]);
     let in_project = ["--project-id", text(&project, "id")];

@@ -1,14 +1,13 @@
 //! `formwork pkl project package`.
 
 use crate::common::{Home, Ran};
+use formwork_test_server::{Response, Server};
 use pkl_corpus::named_oracle as oracle;
 use pkl_project::archive::Archive;
 use pkl_project::{Contents as _, Sha256};
 use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpListener;
 use std::process::Command;
 
 fn package(home: &Home, arguments: &[&str]) -> Ran {
@@ -170,29 +169,20 @@ fn tests_of_a_package_must_hold() {
     assert!(package(&home, &line).ok().stdout.contains("✔ sum"));
 }
 
-/// Answers one request with a file, or that there is none; the flag that asks there instead.
-fn answering(file: Option<Vec<u8>>) -> String {
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let address = listener.local_addr().expect("an address");
-    std::thread::spawn(move || {
-        let (mut stream, _) = listener.accept().expect("a request");
-        let _ = stream.read(&mut [0; 4096]).expect("it is read");
-        let status = if file.is_some() { "200 OK" } else { "404 Not Found" };
-        let body = file.unwrap_or_default();
-        let head = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n", body.len());
-        stream.write_all(&[head.as_bytes(), &body].concat()).expect("answered");
-    });
-    format!("--http-rewrite=https://example.com/=http://{address}/")
+/// Packages `fruit` while its server gives this response to the request for the published metadata.
+fn package_against(home: &Home, published: Response) -> Ran {
+    let server = Server::scripted(vec![published]);
+    package(home, &["fruit", &format!("--http-rewrite=https://example.com/={}", server.at("/"))])
 }
 
 #[test]
 fn a_version_is_published_once() {
     let home = home();
-    package(&home, &["fruit", &answering(None)]).ok();
+    package_against(&home, Response::new(404, "")).ok();
     let metadata = fs::read(home.path().join(".out/fruit@1.0.0/fruit@1.0.0")).expect("written");
-    package(&home, &["fruit", &answering(Some(metadata.clone()))]).ok();
+    package_against(&home, Response::ok(metadata.clone())).ok();
     home.write("fruit/fruit.pkl", "name = \"pear\"\n");
-    let ran = package(&home, &["fruit", &answering(Some(metadata))]).exits(1);
+    let ran = package_against(&home, Response::ok(metadata)).exits(1);
     assert!(ran.stderr.contains("was already published with different contents"), "{}", ran.stderr);
     let ran = package(&home, &["fruit", "--http-rewrite=https://example.com/=http://127.0.0.1:1/"]).exits(1);
     assert!(ran.stderr.contains("Error connecting to host `127.0.0.1`."), "{}", ran.stderr);

@@ -1,10 +1,9 @@
 //! `formwork pkl` in projects, and with packages.
 
 use crate::common::{Home, Ran};
+use formwork_test_server::{Response, Server};
 use pkl_corpus::named_oracle as oracle;
 use std::fs;
-use std::io::{Read as _, Write as _};
-use std::net::TcpListener;
 use std::process::Command;
 
 fn pkl(home: &Home, arguments: &[&str]) -> Ran {
@@ -114,8 +113,6 @@ fn what_is_no_project_is_told() {
 #[test]
 fn packages_are_downloaded_into_the_cache() {
     let home = home();
-    let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-    let rewrite = format!("https://example.com/=http://{}/", listener.local_addr().expect("an address"));
     let zip = pkl_project::archive::pack([("bird.pkl", &b"name = \"Dodo\""[..])]).expect("packed");
     let metadata = format!(
         "{{\"name\":\"dodo\",\"packageUri\":\"package://example.com/dodo@1.0.0\",\"version\":\"1.0.0\",\
@@ -123,19 +120,13 @@ fn packages_are_downloaded_into_the_cache() {
          \"dependencies\":{{}},\"authors\":[]}}",
         pkl_project::Sha256::of(&zip)
     );
-    let serving = std::thread::spawn(move || {
-        for body in [metadata.into_bytes(), zip] {
-            let (mut stream, _) = listener.accept().expect("a request");
-            let mut request = [0; 4096];
-            let _ = stream.read(&mut request).expect("it is read");
-            let head = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n", body.len());
-            stream.write_all(&[head.as_bytes(), &body].concat()).expect("answered");
-        }
-    });
+    let server = Server::scripted(vec![Response::ok(metadata), Response::ok(zip)]);
+    let rewrite = format!("https://example.com/={}", server.at("/"));
     let package = "package://example.com/dodo@1.0.0";
     let flags = ["--cache-dir", "cache", "--http-rewrite", &rewrite];
     pkl(&home, &[&["download-package", package], &flags[..]].concat()).ok();
-    serving.join().expect("both were asked for");
+    assert_eq!(server.requests().len(), 2, "both were asked for");
+    drop(server);
     assert!(home.path().join("cache/package-2/example.com/dodo@1.0.0/dodo@1.0.0.zip").is_file());
     let module = format!("{package}#/bird.pkl");
     let ran = pkl(&home, &["eval", "--cache-dir", "cache", &module]).ok();

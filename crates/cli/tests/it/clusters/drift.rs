@@ -122,7 +122,7 @@ fn an_autoscaler_keeps_an_undeclared_count(project: &Project) {
 }
 
 fn what_a_webhook_adds_is_no_drift(project: &Project) {
-    webhook::install(project);
+    let _webhook = webhook::install(project);
     let probe = "create deployment probe --image=a --dry-run=server --output=json";
     wait_for("the webhook to be in use", || project.kubectl(probe).contains("sidecar"));
     for image in ["web:1", "web:2"] {

@@ -9,12 +9,10 @@ use axum::http::HeaderMap;
 use axum::response::Json;
 use axum::routing::post;
 use formwork_example_handler::verify;
+use formwork_test_server::RouterServer;
 use serde_json::{Value, json};
-use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::{SystemTime, UNIX_EPOCH};
-use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
 
 const SECRET: &str = "s3cret";
 
@@ -53,32 +51,27 @@ async fn answer(State(recorder): State<Arc<Recorder>>, headers: HeaderMap, body:
 
 struct Wire {
     home: Home,
-    address: SocketAddr,
     recorder: Arc<Recorder>,
-    _runtime: Runtime,
+    server: RouterServer,
 }
 
 impl Wire {
     fn new() -> Self {
-        let runtime = Runtime::new().expect("a runtime");
-        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
-        let address = listener.local_addr().expect("an address");
         let recorder = Arc::new(Recorder::default());
         let router =
             Router::new().route("/v1/formation-resources", post(answer)).with_state(recorder.clone());
-        runtime.spawn(async move { axum::serve(listener, router).await });
+        let server = RouterServer::start(router);
         let mut home = Home::called("soat");
         home.set("FORMATION_RESOURCE_TYPES_CONFIG", "resource-types.json");
         home.set("CHANNEL_HANDLER_SECRET", SECRET);
-        let wire = Self { home, address, recorder, _runtime: runtime };
+        let wire = Self { home, recorder, server };
         wire.register(|_| {});
         wire
     }
 
     /// Writes the registration, with something changed.
     fn register(&self, change: impl FnOnce(&mut Value)) {
-        let here = format!("http://{}", self.address);
-        let text = CONFIGURATION.replace("https://platform.internal", &here);
+        let text = CONFIGURATION.replace("https://platform.internal", &self.server.url());
         let mut configuration: Value = serde_json::from_str(&text).expect("JSON");
         change(&mut configuration);
         // Use the file's exact text if nothing was changed.

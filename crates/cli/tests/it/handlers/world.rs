@@ -1,15 +1,13 @@
 //! A home whose binary knows the type `channel`, and the handler of that type.
 
 use crate::common::{Home, Ran, text};
-use axum::serve;
 use formwork_example_handler::{Deed, Fault, Options, Seen, Service, router};
+use formwork_test_server::RouterServer;
 use serde_json::{Value, json};
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use tokio::net::TcpListener;
-use tokio::runtime::Runtime;
 
 pub(crate) const SECRET: &str = "s3cret";
 /// A credential that must be nowhere but in the calls.
@@ -20,8 +18,7 @@ pub(crate) const TIMEOUT_SECONDS: f64 = 3.0;
 pub(crate) struct World {
     pub(crate) home: Home,
     pub(crate) handler: Arc<Service>,
-    /// Where the handler runs; it ends with it.
-    _runtime: Runtime,
+    _server: RouterServer,
 }
 
 impl World {
@@ -36,9 +33,6 @@ impl World {
 
     /// A world in which the registration is another one.
     pub(crate) fn with(change: impl FnOnce(&mut Value)) -> Self {
-        let runtime = Runtime::new().expect("a runtime");
-        let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).expect("a port");
-        let address = listener.local_addr().expect("an address");
         let handler = Service::new(Options {
             secret: SECRET.to_owned(),
             max_age_seconds: 300,
@@ -47,15 +41,14 @@ impl World {
             control: false,
         })
         .expect("a handler");
-        let serving = router(handler.clone());
-        runtime.spawn(async move { serve(listener, serving).await });
+        let server = RouterServer::start(router(handler.clone()));
         let mut home = Home::new();
-        let mut entry = registration(address);
+        let mut entry = registration(server.address());
         change(&mut entry);
         home.write("types.json", json!({ "resource_types": [entry] }).to_string());
         home.set("FORMATION_RESOURCE_TYPES_CONFIG", "types.json");
         home.set("CHANNEL_SECRET", SECRET);
-        Self { home, handler, _runtime: runtime }
+        Self { home, handler, _server: server }
     }
 
     /// Tells the handler to misbehave once.

@@ -10,12 +10,12 @@ use crate::common::{Home, finish};
 use crate::plugins::processes::{repository, script, write_program};
 use formwork_example_handler::{Options, Service, router};
 use formwork_store::testing::TestPostgres;
+use formwork_test_server::RouterServer;
 use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use tokio::runtime::Runtime;
 
 /// The handler's address in the pages. The test listens on a free port instead.
 const HANDLER: &str = "127.0.0.1:50480";
@@ -80,10 +80,8 @@ fn check_out(checkout: &Path, handler: &str) {
         .expect("written");
 }
 
-/// Starts the example handler, and returns its address.
-fn start_handler(runtime: &Runtime) -> String {
-    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).expect("a port");
-    let address = listener.local_addr().expect("an address").to_string();
+/// Starts the example handler.
+fn start_handler() -> RouterServer {
     let options = Options {
         secret: "s3cret".to_owned(),
         max_age_seconds: 300,
@@ -91,9 +89,7 @@ fn start_handler(runtime: &Runtime) -> String {
         state: None,
         control: true,
     };
-    let routes = router(Service::new(options).expect("a handler"));
-    runtime.spawn(async move { axum::serve(listener, routes).await });
-    address
+    RouterServer::start(router(Service::new(options).expect("a handler")))
 }
 
 /// Runs a page in a directory, with the programs in `home`. Returns what went wrong.
@@ -137,8 +133,10 @@ fn every_command_of_the_readme_the_tutorials_and_the_examples_works() {
         Ok(server) => server,
         Err(reason) => return eprintln!("skipped: {reason}"),
     };
-    let (home, runtime) = (Home::called("formwork"), Runtime::new().expect("a runtime"));
-    let (checkout, handler) = (home.path().join("checkout"), start_handler(&runtime));
+    let home = Home::called("formwork");
+    let checkout = home.path().join("checkout");
+    let handler_server = start_handler();
+    let handler = handler_server.address().to_string();
     check_out(&checkout, &handler);
     let run = |file: &PathBuf| {
         run_page(file, &home, &checkout, &handler, &[("PGHOST", server.directory().as_os_str())])

@@ -5,6 +5,7 @@ use crate::plugins::formae::{apply, bucket, forma, names, project};
 use axum::http::{StatusCode, Uri};
 use formwork_plugin::Operation;
 use formwork_plugin_fake_cloud::{Event, FakeCloud};
+use formwork_test_server::RouterServer;
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 
@@ -62,8 +63,8 @@ fn a_refused_apply_still_prints_its_plan() {
 }
 
 /// Serves `/commands` as an agent of the first release does: it rejects every query parameter and ignores `--only`.
-/// Returns its URL and, for each request that it accepted, whether that was a simulation.
-fn older_agent(runtime: &tokio::runtime::Runtime) -> (String, Arc<Mutex<Vec<bool>>>) {
+/// Returns the server and, for each request that it accepted, whether that was a simulation.
+fn older_agent() -> (RouterServer, Arc<Mutex<Vec<bool>>>) {
     let accepted = Arc::new(Mutex::new(Vec::new()));
     let log = Arc::clone(&accepted);
     let commands = move |uri: Uri, body: String| async move {
@@ -77,20 +78,16 @@ fn older_agent(runtime: &tokio::runtime::Runtime) -> (String, Arc<Mutex<Vec<bool
         let plan = json!({ "plan_hash": "0".repeat(64), "changes": [] });
         (StatusCode::OK, json!({ "changes_required": false, "plan": plan }).to_string())
     };
-    let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).expect("a port");
-    let url = format!("http://{}", listener.local_addr().expect("an address"));
     let router = axum::Router::new().route("/api/v1/commands", axum::routing::post(commands));
-    runtime.spawn(async move { axum::serve(listener, router).await });
-    (url, accepted)
+    (RouterServer::start(router), accepted)
 }
 
 #[test]
 fn an_older_agent_applies_but_never_ignores_only() {
     let (mut home, _cloud) = project();
     declare(&home, &["one", "two"]);
-    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
-    let (url, accepted) = older_agent(&runtime);
-    home.set("FORMWORK_URL", url);
+    let (agent, accepted) = older_agent();
+    home.set("FORMWORK_URL", agent.url());
     let refused = apply(&home, &["--only", "one"]).exits(1).stderr;
     assert!(refused.contains("too old for `--only`"), "{refused}");
     assert_eq!(*accepted.lock().expect("no panic"), [true], "it only simulated");

@@ -5,40 +5,26 @@ use crate::common::{Home, canary, wait_for};
 use crate::plugins::reach::World;
 use formwork_model::OperationErrorCode;
 use formwork_secret::hex;
+use formwork_test_server::{Request, Response};
 use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceRequest;
 use opentelemetry_proto::tonic::trace::v1::Span;
 use prost::Message as _;
-use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{TcpListener, TcpStream};
-use std::sync::{Arc, Mutex};
+use std::net::TcpListener;
 
 const ENDPOINT: &str = "OTEL_EXPORTER_OTLP_ENDPOINT";
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const PARENT: &str = "00f067aa0ba902b7";
 
-/// The head and the body of each export.
-type Exports = Mutex<Vec<(String, Vec<u8>)>>;
-
-struct Receiver {
-    url: String,
-    exports: Arc<Exports>,
-}
+struct Receiver(formwork_test_server::Server);
 
 impl Receiver {
     fn start() -> Self {
-        let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let url = format!("http://{}", listener.local_addr().expect("an address"));
-        let exports = Arc::<Exports>::default();
-        let kept = Arc::clone(&exports);
-        std::thread::spawn(move || {
-            listener.incoming().flatten().for_each(|stream| drop(receive(&stream, &kept)));
-        });
-        Self { url, exports }
+        Self(formwork_test_server::Server::answering(|_| Response::ok("")))
     }
 
     fn variables(&self) -> [(&str, &str); 4] {
         [
-            (ENDPOINT, &self.url),
+            (ENDPOINT, self.0.url()),
             ("OTEL_EXPORTER_OTLP_HEADERS", "x-team=infra"),
             ("OTEL_EXPORTER_OTLP_TIMEOUT", "200000"),
             ("OTEL_BSP_SCHEDULE_DELAY", "50"),
@@ -47,7 +33,7 @@ impl Receiver {
 
     fn spans(&self) -> Vec<Span> {
         let mut spans = Vec::new();
-        for (head, body) in self.exports.lock().expect("not poisoned").iter() {
+        for Request { head, body } in &self.0.requests() {
             assert!(head.starts_with("POST /v1/traces ") && head.contains("x-team: infra"), "{head}");
             assert_eq!(canary::found(&[PASSWORD, TOKEN], body), [""; 0]);
             let export = ExportTraceServiceRequest::decode(&body[..]).expect("OTLP");
@@ -57,16 +43,6 @@ impl Receiver {
         }
         spans
     }
-}
-
-fn receive(mut stream: &TcpStream, exports: &Exports) -> io::Result<()> {
-    let (mut reader, mut head) = (BufReader::new(stream), String::new());
-    while reader.read_line(&mut head)? > 2 {}
-    let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
-    let mut body = vec![0; length.ok_or(io::ErrorKind::UnexpectedEof)?];
-    reader.read_exact(&mut body)?;
-    exports.lock().expect("not poisoned").push((head, body));
-    stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
 }
 
 /// The names from the root down to a span; `None` unless they lead to the caller's span.
