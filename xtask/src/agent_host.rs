@@ -1,43 +1,32 @@
 //! A Formwork agent on loopback with a project of its own, for the tasks that run deployed AI agents.
 
 use crate::k8s_project::file_error;
+use crate::process::Process;
 use crate::{TaskError, output, root};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 const PASSWORD: &str = "only-on-loopback-1";
 /// How long a server may take to start, and a request to be answered.
 const PATIENCE: Duration = Duration::from_secs(600);
 
-/// A process that ends when this is dropped.
-pub(crate) struct Process(pub(crate) Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-impl Process {
-    /// Starts a server, and waits until `GET /health` succeeds at its address.
-    pub(crate) fn serving(command: &mut Command, address: SocketAddr) -> Result<Self, TaskError> {
-        let name = command.get_program().to_string_lossy().into_owned();
-        let started = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-        let mut process = Self(started.map_err(|source| TaskError::Run { command: name.clone(), source })?);
-        let began = Instant::now();
-        while request(address, "GET /health", "", &Value::Null).is_err() {
-            if began.elapsed() > PATIENCE || !matches!(process.0.try_wait(), Ok(None)) {
-                return Err(failed(&name, "it did not start"));
-            }
-            std::thread::sleep(Duration::from_millis(100));
+/// Starts a server, and waits until `GET /health` succeeds at its address.
+pub(crate) fn start_server(command: &mut Command, address: SocketAddr) -> Result<Process, TaskError> {
+    let name = command.get_program().to_string_lossy().into_owned();
+    let started = Process::start_quietly(command);
+    let mut process = started.map_err(|source| TaskError::Run { command: name.clone(), source })?;
+    let began = Instant::now();
+    while request(address, "GET /health", "", &Value::Null).is_err() {
+        if began.elapsed() > PATIENCE || !matches!(process.is_running(), Ok(true)) {
+            return Err(failed(&name, "it did not start"));
         }
-        Ok(process)
+        std::thread::sleep(Duration::from_millis(100));
     }
+    Ok(process)
 }
 
 /// A running agent, and an admin's token for it.
@@ -53,12 +42,12 @@ impl AgentHost {
     /// Starts an agent whose tools and providers may reach loopback.
     pub(crate) fn start(binary: &Path, variables: &[(&str, String)]) -> Result<Self, TaskError> {
         let home = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
-        let address = listener()?.1;
+        let address = free_address();
         let mut command = Command::new(binary);
         command.args(["agent", "start", "--listen", &address.to_string()]).env_clear();
         command.env("HOME", home.path()).env("TOOL_EGRESS_ALLOWED_HOSTS", "127.0.0.1");
         command.env("SOAT_ADMIN_USERNAME", "admin").env("SOAT_ADMIN_PASSWORD", PASSWORD);
-        let process = Process::serving(command.envs(variables.iter().cloned()), address)?;
+        let process = start_server(command.envs(variables.iter().cloned()), address)?;
         let mut host = Self { process, address, token: String::new(), project: String::new(), home };
         let login = json!({ "username": "admin", "password": PASSWORD });
         host.token = text(&host.post("/users/login", &login)?["token"]);
@@ -94,33 +83,9 @@ pub(crate) fn binary(directory: Option<&str>, profile: &str) -> Result<PathBuf, 
     path.canonicalize().map_err(|source| file_error(&path, source))
 }
 
-/// A listener on a free port of loopback.
-pub(crate) fn listener() -> Result<(TcpListener, SocketAddr), TaskError> {
-    let bound = TcpListener::bind("127.0.0.1:0").and_then(|it| it.local_addr().map(|address| (it, address)));
-    bound.map_err(|error| failed("listen on loopback", &error))
-}
-
-/// Answers each request with the JSON that `answer` makes of its head, in a thread of its own.
-pub(crate) fn serve(listener: TcpListener, answer: impl Fn(&str) -> Value + Clone + Send + 'static) {
-    std::thread::spawn(move || {
-        for stream in listener.incoming().flatten() {
-            let answer = answer.clone();
-            // A client that has gone needs no answer.
-            std::thread::spawn(move || drop(respond(&stream, answer)));
-        }
-    });
-}
-
-fn respond(mut stream: &TcpStream, answer: impl Fn(&str) -> Value) -> std::io::Result<()> {
-    use std::io::BufRead as _;
-    let (mut reader, mut head) = (std::io::BufReader::new(stream), String::new());
-    while reader.read_line(&mut head)? > "\r\n".len() {}
-    let lower = head.to_ascii_lowercase();
-    let length = lower.lines().find_map(|line| line.strip_prefix("content-length:")?.trim().parse().ok());
-    std::io::copy(&mut reader.take(length.unwrap_or(0)), &mut std::io::sink())?;
-    let body = answer(&head).to_string();
-    let head = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\nconnection: close";
-    stream.write_all(format!("{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len()).as_bytes())
+/// An address of loopback for a server that is about to start.
+pub(crate) fn free_address() -> SocketAddr {
+    (Ipv4Addr::LOCALHOST, formwork_test_server::free_port()).into()
 }
 
 /// One exchange in HTTP/1.0, whose answers end with the connection.

@@ -3,9 +3,10 @@
 
 use crate::TaskError;
 use crate::k8s_project::Project;
+use crate::process::kill_after_progress;
 use serde_json::{Value, json};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io::{self, BufRead as _, BufReader};
+use std::io;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -81,12 +82,7 @@ fn declare(project: &Project, name: &str, version: &str) -> Result<(), TaskError
 
 /// Kills an apply once it has printed so many lines of progress. Returns whether it was still running.
 fn kill(project: &Project, lines: u64) -> io::Result<bool> {
-    let mut child = project.command(APPLY).stdout(Stdio::null()).stderr(Stdio::piped()).spawn()?;
-    let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
-    let mut progress = printed.by_ref().map_while(Result::ok).filter(|line| line.starts_with(['…', '✓']));
-    progress.nth(usize::try_from(lines - 1).unwrap_or_default());
-    child.kill()?;
-    Ok(child.wait()?.code().is_none())
+    kill_after_progress(project.command(APPLY).stdout(Stdio::null()), lines)
 }
 
 /// The objects of a namespace, a line each, without the namespace's name and what differs between any two runs.

@@ -54,6 +54,7 @@ mod kubernetes_table;
 mod metamorphic;
 mod pg_sweep;
 mod platform;
+mod process;
 mod protocol;
 mod quick;
 mod rig;

@@ -1,11 +1,12 @@
 //! SIGKILLs during creates, updates and destroys of 50 POSTGRES resources. After each kill, the same command, run once
 //! more with no flag, must succeed and leave the catalog as a run without a kill does.
 
+use crate::process::kill_after_progress;
 use crate::{TaskError, output, root};
 use formwork_store::testing::TestPostgres;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::io::{self, BufRead as _, BufReader};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -152,12 +153,7 @@ impl Sweep {
 
     /// Kills a command once it has printed so many lines of progress. Returns whether it was still running.
     fn kill(&self, line: &str, lines: u64) -> io::Result<bool> {
-        let mut child = self.command(line).stderr(Stdio::piped()).spawn()?;
-        let mut printed = child.stderr.take().into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
-        let mut progress = printed.by_ref().map_while(Result::ok).filter(|line| line.starts_with(['…', '✓']));
-        progress.nth(usize::try_from(lines - 1).unwrap_or_default());
-        child.kill()?;
-        Ok(child.wait()?.code().is_none())
+        kill_after_progress(&mut self.command(line), lines)
     }
 
     /// What the server has for a database of this name, and any database besides, with the name left out.

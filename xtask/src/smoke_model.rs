@@ -3,14 +3,15 @@
 //! A small model does not decide to call a tool, so the second question is asked with a step rule that forces the
 //! call. The model still has to find the ticket's number in the question.
 
-use crate::agent_host::{AgentHost, Process, binary, failed, listener, serve, text};
+use crate::agent_host::{AgentHost, binary, failed, free_address, start_server, text};
 use crate::k8s_project::file_error;
+use crate::process::Process;
 use crate::{TaskError, root};
+use formwork_test_server::{Response, Server};
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
 
 const LAST_SETTING: &str = "      max_steps: 8\n";
 const TEMPERATURE: &str = "      temperature: 0\n";
@@ -44,10 +45,10 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         ]
     });
     let host = AgentHost::start(&formwork, &variables.collect::<Vec<_>>())?;
-    let (tickets, requests) = ticket_system()?;
+    let tickets = ticket_system()?;
     let parameters = json!({
         "ApiKey": "none", "Model": "local", "ModelUrl": format!("http://{model_address}/v1"),
-        "TicketsUrl": format!("http://{tickets}"), "TicketsToken": "demo-token",
+        "TicketsUrl": tickets.url(), "TicketsToken": "demo-token",
     });
     let example = read("formation.yaml")?;
     let ask = |name: &str, settings: &str, question: &str| {
@@ -62,7 +63,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         return Err(failed("smoke-model", "the answer does not use the handbook's 30 days"));
     }
     ask("tool", FORCED_CALL, "What is the status of ticket number 42?")?;
-    let requests = requests.lock().unwrap_or_else(PoisonError::into_inner);
+    let requests: Vec<String> = tickets.requests().into_iter().map(|request| request.head).collect();
     if !requests
         .iter()
         .any(|head| head.starts_with("GET /api/tickets/42 ") && head.contains("Bearer demo-token"))
@@ -82,26 +83,17 @@ fn read(name: &str) -> Result<String, TaskError> {
 }
 
 fn llama(program: &str, model: &str, options: &[&str]) -> Result<(Process, SocketAddr), TaskError> {
-    let address = listener()?.1;
+    let address = free_address();
     let mut command = Command::new(program);
     command.args(["-m", model, "--host", "127.0.0.1", "--port", &address.port().to_string()]);
     command.args(["--offline", "-t", "1", "--poll", "0"]).args(options);
-    Ok((Process::serving(&mut command, address)?, address))
+    Ok((start_server(&mut command, address)?, address))
 }
 
-/// The heads of the requests that a server has received.
-type Requests = Arc<Mutex<Vec<String>>>;
-
-fn ticket_system() -> Result<(SocketAddr, Requests), TaskError> {
-    let ticket: Value = serde_json::from_str(&read("tickets/api/tickets/42")?)
-        .map_err(|error| failed("ticket 42", &error))?;
-    let ((listener, address), requests) = (listener()?, Requests::default());
-    let seen = Arc::clone(&requests);
-    serve(listener, move |head| {
-        seen.lock().unwrap_or_else(PoisonError::into_inner).push(head.to_owned());
-        ticket.clone()
-    });
-    Ok((address, requests))
+fn ticket_system() -> Result<Server, TaskError> {
+    let ticket = read("tickets/api/tickets/42")?;
+    let ticket: Value = serde_json::from_str(&ticket).map_err(|error| failed("ticket 42", &error))?;
+    Ok(Server::answering(move |_| Response::json(ticket.to_string())))
 }
 
 /// Asks one question, shows the exchange, and returns the answer.

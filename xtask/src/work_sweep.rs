@@ -2,6 +2,7 @@
 //! must succeed, no finished node may be repeated, no delivery may be lost, and whatever is sent twice must have the
 //! same idempotency key.
 
+use crate::process::Process;
 use crate::{TaskError, output, root};
 use formwork_scripted_provider::{Provider, Reply, Seen};
 use formwork_store::testing::TestPostgres;
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
 
@@ -29,16 +30,6 @@ struct Options {
     seed: u64,
     /// The directory with `formwork`; a release build is made if there is none.
     bin: Option<PathBuf>,
-}
-
-/// An agent process, which is killed when it is dropped.
-struct Process(Child);
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
 }
 
 struct Sweep {
@@ -172,15 +163,11 @@ impl Sweep {
     /// Starts an agent process and waits until it listens.
     fn start(&self, process: usize) -> io::Result<Process> {
         let log = self.homes[process].path().join("agent.log");
-        let child = self
-            .command(process, "agent start")
-            .stdout(Stdio::null())
-            .stderr(fs::File::create(&log)?)
-            .spawn()?;
-        let mut started = Process(child);
+        let mut command = self.command(process, "agent start");
+        let mut started = Process::start(command.stdout(Stdio::null()).stderr(fs::File::create(&log)?))?;
         wait_for("an agent process to listen", Duration::from_millis(10), || {
             let said = fs::read_to_string(&log)?;
-            demand(started.0.try_wait()?.is_none(), || format!("an agent process ended:\n{said}"))?;
+            demand(started.is_running()?, || format!("an agent process ended:\n{said}"))?;
             Ok(said.contains("listening"))
         })?;
         Ok(started)

@@ -2,9 +2,9 @@
 
 use super::{insert_between, seconds};
 use crate::TaskError;
-use crate::agent_host::{AgentHost, binary, failed, listener, serve, text};
+use crate::agent_host::{AgentHost, binary, failed, text};
+use formwork_test_server::{Response, Server};
 use serde_json::{Map, Value, json};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
@@ -19,8 +19,8 @@ const END: &str = "<!-- agent figures: end -->\n";
 struct Bench {
     host: AgentHost,
     agent: String,
-    /// How many requests the provider has received.
-    received: Arc<AtomicUsize>,
+    /// The model provider, which gets one request on each connection.
+    provider: Server,
     deploys: AtomicUsize,
 }
 
@@ -66,32 +66,29 @@ fn median(measure: impl Fn() -> Result<Duration, TaskError>) -> Result<Duration,
 
 impl Bench {
     fn start(bin: Option<&str>) -> Result<Self, TaskError> {
-        let (provider, address) = listener()?;
-        let received = Arc::new(AtomicUsize::new(0));
-        let counter = Arc::clone(&received);
-        serve(provider, move |_| {
-            counter.fetch_add(1, Ordering::Relaxed);
+        let provider = Server::answering(|_| {
             std::thread::sleep(LATENCY);
             let message = json!({ "role": "assistant", "content": "Hello." });
-            json!({
+            let completion = json!({
                 "model": "slow",
                 "choices": [{ "index": 0, "message": message, "finish_reason": "stop" }],
                 "usage": { "prompt_tokens": 12, "completion_tokens": 2 },
-            })
+            });
+            Response::json(completion.to_string())
         });
         let host = AgentHost::start(&binary(bin, "dist")?, &[])?;
         let template = json!({
             "resources": {
                 "Provider": { "type": "ai_provider", "properties": {
                     "name": "slow", "provider": "ollama", "default_model": "slow",
-                    "base_url": format!("http://{address}"),
+                    "base_url": provider.url(),
                 } },
                 "Agent": { "type": "agent", "properties": { "ai_provider_id": { "ref": "Provider" } } },
             },
             "outputs": { "agent": { "ref": "Agent" } },
         });
         let agent = text(&host.deploy("agent", &template, &json!({}))?["outputs"]["agent"]);
-        Ok(Self { host, agent, received, deploys: AtomicUsize::new(0) })
+        Ok(Self { host, agent, provider, deploys: AtomicUsize::new(0) })
     }
 
     /// The time until all of these generations, each on its own connection, have completed.
@@ -122,10 +119,10 @@ impl Bench {
 
     /// The time of a deploy that starts when this many of the generations have reached the provider.
     fn deploy_beside(&self, reached: usize) -> Result<Duration, TaskError> {
-        let goal = self.received.load(Ordering::Relaxed) + reached;
+        let goal = self.provider.connections() + reached;
         std::thread::scope(|scope| {
             let load = scope.spawn(|| self.generate(GENERATIONS));
-            while self.received.load(Ordering::Relaxed) < goal && !load.is_finished() {
+            while self.provider.connections() < goal && !load.is_finished() {
                 std::thread::sleep(Duration::from_millis(1));
             }
             let took = self.deploy();
@@ -135,7 +132,7 @@ impl Bench {
 
     /// The most memory that the agent has held so far. Only Linux reports it.
     fn peak_megabytes(&self) -> Option<u64> {
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.host.process.0.id())).ok()?;
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.host.process.id())).ok()?;
         let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
         peak.split_whitespace().next()?.parse::<u64>().ok().map(|kilobytes| kilobytes / 1024)
     }

@@ -2,9 +2,10 @@
 
 use super::{insert_between, millis, seconds};
 use crate::TaskError;
+use crate::process::Process;
 use crate::webapp::world::{World, binary, expect};
 use std::fmt::Write as _;
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 const BEGIN: &str = "<!-- provider figures: begin -->\n";
@@ -177,10 +178,9 @@ fn unused_provider(with: &World, without: &World) -> Result<String, TaskError> {
 /// The peak resident memory of a command and the sum of its children's, in MB. Linux reports it while they run.
 pub(super) fn peak_memory(mut command: Command) -> Result<[u64; 2], TaskError> {
     let failed = |source| TaskError::Run { command: "formwork plan".to_owned(), source };
-    let mut child =
-        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().map_err(failed)?;
+    let mut child = Process::start_quietly(&mut command).map_err(failed)?;
     let (pid, mut peaks) = (child.id().to_string(), std::collections::BTreeMap::new());
-    while child.try_wait().map_err(failed)?.is_none() {
+    while child.is_running().map_err(failed)? {
         let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
         let children: String =
             threads.filter_map(|it| std::fs::read_to_string(it.path().join("children")).ok()).collect();

@@ -1,0 +1,44 @@
+//! Child processes that a task starts, watches and kills.
+
+use std::io::{self, BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+
+/// A child process, which is killed when this is dropped.
+pub(crate) struct Process(Child);
+
+impl Process {
+    pub(crate) fn start(command: &mut Command) -> io::Result<Self> {
+        command.spawn().map(Self)
+    }
+
+    /// Starts a command with no input, and discards its output.
+    pub(crate) fn start_quietly(command: &mut Command) -> io::Result<Self> {
+        Self::start(command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()))
+    }
+
+    pub(crate) fn id(&self) -> u32 {
+        self.0.id()
+    }
+
+    pub(crate) fn is_running(&mut self) -> io::Result<bool> {
+        Ok(self.0.try_wait()?.is_none())
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// Kills a command once it has printed so many lines of progress. Returns whether it was still running.
+pub(crate) fn kill_after_progress(command: &mut Command, lines: u64) -> io::Result<bool> {
+    let mut process = Process::start(command.stderr(Stdio::piped()))?;
+    let stderr = process.0.stderr.take();
+    let printed = stderr.into_iter().flat_map(|stderr| BufReader::new(stderr).lines());
+    let mut progress = printed.map_while(Result::ok).filter(|line| line.starts_with(['…', '✓']));
+    progress.nth(usize::try_from(lines - 1).unwrap_or_default());
+    process.0.kill()?;
+    Ok(process.0.wait()?.code().is_none())
+}
