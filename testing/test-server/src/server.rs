@@ -59,6 +59,7 @@ impl Server {
     }
 
     /// Starts a server that accepts connections and never sends anything.
+    #[expect(clippy::redundant_closure_for_method_calls, reason = "the method is tied to one lifetime")]
     pub fn silent() -> Self {
         Self::raw(None, |connection| connection.hold())
     }

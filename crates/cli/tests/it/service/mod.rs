@@ -5,7 +5,7 @@ mod remote;
 mod tls;
 mod traces;
 
-use crate::common::{Agent, Home, Ran, finish, wait_for};
+use crate::common::{Agent, Home, Ran, finish};
 use crate::plugins::reach::World;
 use formwork_model::OperationErrorCode;
 use formwork_plugin_fake_cloud::{Outcome, Rule, Script, Told};

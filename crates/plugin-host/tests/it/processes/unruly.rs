@@ -77,7 +77,7 @@ pub(crate) fn main() {
 fn wait_while_held() {
     let starts = std::fs::File::options().create(true).append(true).open("starts");
     starts.expect("a file").write_all(b"\n").expect("written");
-    while std::path::Path::new("hold").exists() {
+    while Path::new("hold").exists() {
         std::thread::sleep(Duration::from_millis(10));
     }
 }
