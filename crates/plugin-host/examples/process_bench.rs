@@ -1,5 +1,5 @@
-//! What a call to a plugin's process costs: its overhead one after the other, and 10,000 creates side by side. The
-//! plugin is this program itself, started again; it answers at once.
+//! Measures the cost of a call to a plugin process: the latency of sequential calls, and the time for 10,000
+//! concurrent creates. The plugin is a second instance of this program, and responds immediately.
 
 use async_trait::async_trait;
 use formwork_model::{ClientToken, Json, NativeId, Secret, Timestamp};
@@ -137,7 +137,7 @@ fn install(directory: &Path) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Answers with what it was sent.
+/// A plugin that returns the properties that it was sent.
 struct Echo;
 
 #[async_trait]

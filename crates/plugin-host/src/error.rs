@@ -1,4 +1,4 @@
-//! Why a plugin can't be used, each in one sentence.
+//! The reasons why a plugin cannot be used. Each is displayed as one sentence.
 
 use std::io;
 use std::path::PathBuf;
@@ -7,26 +7,26 @@ use std::sync::Arc;
 /// Why a plugin, or one of its types, can't be used.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum Fault {
-    /// Its files are not in order.
+    /// Its installed files are missing or invalid.
     #[error(transparent)]
     Install(#[from] InstallError),
     /// Its process can't be started.
     #[error(transparent)]
     Launch(#[from] LaunchError),
-    /// Its process did not say what it is when it was asked a while ago.
+    /// Its process recently timed out during the handshake, and is not retried yet.
     #[error("{said} (checked {age} s ago; Formwork retries in {left} s, or when the plugin changes)")]
     Silent {
-        /// What was found out.
+        /// The message of that failure.
         said: String,
-        /// How long ago, in seconds.
+        /// The seconds since that failure.
         age: u64,
-        /// When it is asked again, in seconds from now.
+        /// The seconds until the next attempt.
         left: u64,
     },
-    /// Looking at it failed.
+    /// Inspecting it failed.
     #[error("it cannot be inspected: {reason}")]
     Unseen {
-        /// Why.
+        /// The cause.
         reason: String,
     },
     /// Its schema declares a type that its process doesn't serve.
@@ -41,7 +41,7 @@ pub enum Fault {
         /// The type.
         type_name: String,
     },
-    /// Its schema says of a property what this program doesn't know.
+    /// Its schema gives a property hint a value that this version of Formwork does not support.
     #[error(
         "its schema sets `{hint}` to `{found}` for `{property}` of `{type_name}`, which this Formwork does \
          not support"
@@ -51,12 +51,12 @@ pub enum Fault {
         type_name: String,
         /// The property.
         property: String,
-        /// What is said of it.
+        /// The hint's name.
         hint: &'static str,
-        /// What it says.
+        /// The unsupported value.
         found: String,
     },
-    /// Another plugin serves a type of it, too.
+    /// Another plugin serves one of its types.
     #[error(
         "the plugins {} {} serve the type `{type_name}`",
         claimants.join(" and "),
@@ -65,26 +65,26 @@ pub enum Fault {
     Claimed {
         /// The type.
         type_name: String,
-        /// Which plugins, by name and version.
+        /// The names and versions of the plugins that serve it.
         claimants: Vec<String>,
     },
 }
 
-/// What is wrong with what is installed of a plugin.
+/// A problem with a plugin's installed files.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum InstallError {
-    /// There is no version of it.
+    /// No version of it is installed.
     #[error("`{}` has no directory named after a version, such as `v0.1.0`", path.display())]
     NoVersion {
         /// The plugin's directory.
         path: PathBuf,
     },
-    /// A file or directory of it can't be read.
+    /// One of its files or directories cannot be read.
     #[error("`{}` cannot be read: {source}", path.display())]
     Read {
-        /// Which.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: Arc<io::Error>,
     },
     /// The files of a built-in plugin cannot be written anywhere.
@@ -103,7 +103,7 @@ pub enum InstallError {
     Damaged {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the damage.
         reason: Arc<str>,
     },
     /// The host's program lacks the code that serves an indexed plugin.
@@ -112,16 +112,16 @@ pub enum InstallError {
         /// The server's name.
         server: String,
     },
-    /// Its program is not there.
+    /// Its executable is missing.
     #[error("its executable `{}` is missing", path.display())]
     NoProgram {
-        /// Where it should be.
+        /// The expected path.
         path: PathBuf,
     },
-    /// Everybody may change its program.
+    /// Its executable is world-writable.
     #[error("its executable `{}` is world-writable (mode {mode:04o})", path.display())]
     OpenProgram {
-        /// Where it is.
+        /// The executable.
         path: PathBuf,
         /// Its permission bits.
         mode: u32,
@@ -129,51 +129,51 @@ pub enum InstallError {
     /// There is no manifest.
     #[error("its manifest `{}` is missing", path.display())]
     NoManifest {
-        /// Where it should be.
+        /// The expected path.
         path: PathBuf,
     },
     /// The manifest can't be evaluated.
     #[error("its manifest `{}` cannot be evaluated: {reason}", path.display())]
     Manifest {
-        /// Where it is.
+        /// The manifest.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// The manifest says something else than the place where it is.
+    /// The manifest's name or version does not match its directory.
     #[error("its manifest says that the {what} is `{declared}`, but its directory says `{found}`")]
     Misplaced {
-        /// What it says.
+        /// The field that differs: `name` or `version`.
         what: &'static str,
-        /// What the manifest says.
+        /// The value in the manifest.
         declared: String,
-        /// What the directory says.
+        /// The value in the directory's path.
         found: String,
     },
     /// It needs a newer formae.
     #[error("it needs formae {needed} or newer, and this Formwork supports {spoken}")]
     TooNew {
-        /// What it needs.
+        /// The minimum version that the plugin requires.
         needed: String,
-        /// What there is.
+        /// The version that this Formwork supports.
         spoken: &'static str,
     },
     /// There is no schema.
     #[error("it has no schema: `{}` is missing", path.display())]
     NoSchema {
-        /// Where it should be.
+        /// The expected path.
         path: PathBuf,
     },
     /// The schema is too large.
     #[error("its schema has more than {most}")]
     SchemaTooLarge {
-        /// The bound.
+        /// The limit that was exceeded, with its unit.
         most: &'static str,
     },
     /// The schema can't be evaluated.
     #[error("its schema cannot be evaluated: {reason}")]
     Schema {
-        /// Why.
+        /// The cause.
         reason: String,
     },
     /// The schema declares a type of another namespace.
@@ -181,7 +181,7 @@ pub enum InstallError {
     ForeignType {
         /// The type.
         type_name: String,
-        /// What the manifest says.
+        /// The namespace in the manifest.
         namespace: String,
     },
 }
@@ -189,76 +189,76 @@ pub enum InstallError {
 /// Why a plugin's process can't be started.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LaunchError {
-    /// The operating system doesn't start it.
+    /// The operating system failed to spawn it.
     #[error("`{}` cannot be started: {source}", path.display())]
     Spawn {
         /// The program.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         source: Arc<io::Error>,
     },
-    /// There is no private directory for its socket.
+    /// The private directory for its socket cannot be created.
     #[error("cannot create a directory for its socket: {reason}")]
     Socket {
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// It ended before it said what it is.
+    /// It exited before completing the handshake.
     #[error("its process exited before the handshake ({how}){last_words}")]
     Ended {
-        /// How.
+        /// Its exit status.
         how: String,
-        /// What it wrote last.
+        /// The last lines of its standard error, formatted as a suffix of the message.
         last_words: String,
     },
-    /// It doesn't say what it is.
+    /// It did not complete the handshake in time.
     #[error("its process did not complete the handshake within {millis} ms{last_words}")]
     Silent {
-        /// How long was waited.
+        /// The timeout, in milliseconds.
         millis: u64,
-        /// What it wrote last.
+        /// The last lines of its standard error, formatted as a suffix of the message.
         last_words: String,
     },
-    /// What it says makes no sense.
+    /// Its handshake is invalid.
     #[error("its process sent an invalid handshake: {reason}")]
     Nonsense {
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// It speaks another version of the protocol.
+    /// It uses another version of the protocol.
     #[error(
         "its process uses version {theirs} of the plugin protocol, and this Formwork uses version {ours}: {}",
         if theirs < ours { "rebuild it with a newer SDK" } else { "use a newer `formwork`" }
     )]
     Protocol {
-        /// What it speaks.
+        /// The plugin's protocol version.
         theirs: u32,
-        /// What this program speaks.
+        /// The host's protocol version.
         ours: u32,
     },
     /// It isn't the process that was started.
     #[error("the process on its socket is not the one that was started: the token does not match")]
     Token,
-    /// It serves another namespace than the manifest says.
+    /// It serves a different namespace from the one in its manifest.
     #[error("its process serves the namespace `{announced}`, but its manifest says `{declared}`")]
     Namespace {
-        /// What the process says.
+        /// The namespace that the process announced.
         announced: String,
-        /// What the manifest says.
+        /// The namespace in the manifest.
         declared: String,
     },
-    /// It says that it is another plugin, or another version, than the manifest: the program is not the one that
-    /// belongs to it.
+    /// It announces a name or version that differs from its manifest's, so the executable does not belong to
+    /// that manifest.
     #[error("its process reports its {what} as `{announced}`, but its manifest says `{declared}`")]
     Identity {
-        /// What it says.
+        /// The field that differs: `name` or `version`.
         what: &'static str,
-        /// What the process says.
+        /// The value that the process announced.
         announced: String,
-        /// What the manifest says.
+        /// The value in the manifest.
         declared: String,
     },
-    /// It serves a type otherwise than when it was asked first.
+    /// It describes a type differently than in its first handshake.
     #[error(
         "its process describes `{type_name}` differently than when it was first inspected; install it as a \
          new version"
@@ -275,13 +275,13 @@ pub enum LaunchError {
         /// The plugin's namespace.
         namespace: String,
     },
-    /// It says one thing twice.
+    /// It announces the same type twice.
     #[error("its process serves `{type_name}` twice")]
     Twice {
         /// The type.
         type_name: String,
     },
-    /// Plugins are no longer started.
+    /// The host is shutting down and starts no more plugins.
     #[error("Formwork is shutting down")]
     Stopping,
 }

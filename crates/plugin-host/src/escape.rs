@@ -1,8 +1,9 @@
-//! What comes from a plugin's process, made fit to show.
+//! Makes text from a plugin process safe to display.
 
 use std::fmt::Write as _;
 
-/// A text in one line of at most so many characters: what a terminal would act on is shown instead.
+/// Formats `text` as one line, truncated after `most` characters. Characters that a terminal would interpret
+/// are escaped.
 pub(crate) fn shown(text: &str, most: usize) -> String {
     let mut shown = String::with_capacity(text.len().min(most));
     for (count, letter) in text.trim_end().chars().enumerate() {
@@ -12,7 +13,7 @@ pub(crate) fn shown(text: &str, most: usize) -> String {
         }
         match letter {
             '\t' => shown.push(' '),
-            _ if is_active(letter) => {
+            _ if needs_escaping(letter) => {
                 let _ = write!(shown, "\\u{{{:x}}}", u32::from(letter));
             }
             _ => shown.push(letter),
@@ -21,8 +22,9 @@ pub(crate) fn shown(text: &str, most: usize) -> String {
     shown
 }
 
-/// Controls, and what turns the direction of text.
-fn is_active(letter: char) -> bool {
+/// Whether this is a control character, a Unicode line separator or a character that changes the text
+/// direction.
+fn needs_escaping(letter: char) -> bool {
     let turns = |letter| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     letter.is_control() || turns(letter)
 }

@@ -1,15 +1,15 @@
-//! A plugin's process as a plugin: every call is one message to it and one back.
+//! Implements `ResourcePlugin` for a plugin process. Each call is one request and one response.
 //!
-//! Whatever the process does, a call ends within its deadline, in one of four ways besides an answer: *unavailable*,
-//! if nothing was sent; *lost*, if the process died; *deadline*, if it did not answer; *nonsense*, if what it sent is
-//! no answer. What follows from that is the engine's business.
+//! Whatever the process does, a call ends within its deadline, with a response or one of four errors:
+//! *unavailable* if nothing was sent; *lost* if the process died; *deadline* if it did not respond in time;
+//! *nonsense* if its response is invalid. The engine decides how to handle each.
 
 mod optional;
 
 use crate::launch::{Client, chain};
 use crate::native_id::Identifiers;
-use crate::process::{Offence, Running};
-use crate::receipts::ReceiptsPlace;
+use crate::process::{KillReason, Running};
+use crate::receipts::ReceiptsDirectory;
 use crate::supervise::Supervisor;
 use async_trait::async_trait;
 use formwork_model::{
@@ -29,36 +29,37 @@ use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime};
 use tonic::{Code, Request, Response, Status};
 
-/// How long a connection that broke waits for the end of its process, which would be why.
-const LAST_BREATH: Duration = Duration::from_millis(500);
+/// How long to wait, after a connection breaks, to see whether the process has exited, which would explain
+/// it.
+const EXIT_WAIT: Duration = Duration::from_millis(500);
 
-/// What a plugin says of itself.
+/// A plugin's description of itself.
 #[derive(Default)]
-pub(crate) struct Said {
-    /// `None` if it never said anything.
+pub(crate) struct SelfReport {
+    /// `None` if the plugin never announced itself.
     pub(crate) announcement: Option<Announcement>,
     pub(crate) description: Description,
     /// Why an indexed plugin cannot be served, if so.
     pub(crate) failure: Option<String>,
 }
 
-/// The same, found out when it is first needed.
-pub(crate) type SaidOnce = Arc<LazyLock<Said, Box<dyn FnOnce() -> Said + Send>>>;
+/// A [`SelfReport`] that is computed on first use.
+pub(crate) type LazySelfReport = Arc<LazyLock<SelfReport, Box<dyn FnOnce() -> SelfReport + Send>>>;
 
-impl Said {
-    pub(crate) fn once(find: impl FnOnce() -> Self + Send + 'static) -> SaidOnce {
+impl SelfReport {
+    pub(crate) fn once(find: impl FnOnce() -> Self + Send + 'static) -> LazySelfReport {
         Arc::new(LazyLock::new(Box::new(find)))
     }
 }
 
-/// A plugin whose calls another process answers.
+/// A plugin whose calls are served by another process.
 pub(crate) struct Hosted {
     namespace: String,
     supervisor: Arc<Supervisor>,
-    said: SaidOnce,
-    /// Where it keeps receipts, if one of its types has any.
-    receipts: ReceiptsPlace,
-    /// What the operator says of its rate.
+    report: LazySelfReport,
+    /// The directory for its receipts, used only if one of its types has receipts.
+    receipts: ReceiptsDirectory,
+    /// The operator's override of its rate limit.
     rate_limit: Option<u32>,
     identifiers: Identifiers,
 }
@@ -67,16 +68,23 @@ impl Hosted {
     pub(crate) fn new(
         namespace: String,
         supervisor: Arc<Supervisor>,
-        said: SaidOnce,
+        report: LazySelfReport,
         rate_limit: Option<u32>,
         identifiers: Identifiers,
     ) -> Self {
-        Self { namespace, supervisor, said, receipts: ReceiptsPlace::default(), rate_limit, identifiers }
+        Self {
+            namespace,
+            supervisor,
+            report,
+            receipts: ReceiptsDirectory::default(),
+            rate_limit,
+            identifiers,
+        }
     }
 
-    /// Where it keeps receipts; `None` if none of its types has any.
-    fn receipts(&self) -> Option<&ReceiptsPlace> {
-        self.said.description.abilities.values().any(|it| it.receipts).then_some(&self.receipts)
+    /// The directory for its receipts; `None` if none of its types has receipts.
+    fn receipts(&self) -> Option<&ReceiptsDirectory> {
+        self.report.description.abilities.values().any(|it| it.receipts).then_some(&self.receipts)
     }
 
     /// See [`Plugins::keep_receipts_in`](crate::Plugins::keep_receipts_in).
@@ -85,16 +93,17 @@ impl Hosted {
     }
 
     fn announced<T>(&self, read: impl FnOnce(&Announcement) -> T) -> Option<T> {
-        self.said.announcement.as_ref().map(read)
+        self.report.announcement.as_ref().map(read)
     }
 
-    /// Makes a call that must be over at its context's deadline.
+    /// Makes a call that must finish by its context's deadline. Returns the response and the timeout in
+    /// milliseconds.
     async fn call<M, R>(
         &self,
         context: &CallContext,
         message: M,
         send: impl AsyncFnOnce(Client, Request<M>) -> Result<Response<R>, Status>,
-    ) -> Result<(R, u64), Unanswered>
+    ) -> Result<(R, u64), CallError>
     where
         M: Message,
     {
@@ -108,14 +117,15 @@ impl Hosted {
         trace: Option<&str>,
         message: M,
         send: impl AsyncFnOnce(Client, Request<M>) -> Result<Response<R>, Status>,
-    ) -> Result<(R, u64), Unanswered>
+    ) -> Result<(R, u64), CallError>
     where
         M: Message,
     {
         let size = message.encoded_len();
         if size > LARGEST_MESSAGE {
-            return Err(Unanswered::TooLarge { size });
+            return Err(CallError::TooLarge { size });
         }
+        // The time spent starting the process counts against the deadline.
         let began = tokio::time::Instant::now();
         let running = match tokio::time::timeout(within, self.ready()).await {
             Ok(Ok(running)) => running,
@@ -133,14 +143,14 @@ impl Hosted {
             Ok(Ok(response)) => Ok((response.into_inner(), millis)),
             Ok(Err(status)) => {
                 let left = within.saturating_sub(began.elapsed());
-                Err(self.unanswered(&running, &status, millis, left).await.into())
+                Err(self.status_error(&running, &status, millis, left).await.into())
             }
             Err(_) => Err(self.deadline(millis).into()),
         }
     }
 
-    /// What a status other than OK means, found out in the time that is left.
-    async fn unanswered(
+    /// Converts a gRPC status other than OK to an error, taking at most `left` to find the cause.
+    async fn status_error(
         &self,
         running: &Running,
         status: &Status,
@@ -150,13 +160,13 @@ impl Hosted {
         if causes(status).any(<dyn std::error::Error>::is::<tonic::TimeoutExpired>) {
             return self.deadline(millis);
         }
-        // A status that the process sent has no cause here; one of a connection that broke has.
+        // A status sent by the process has no source error; one caused by a broken connection does.
         if std::error::Error::source(status).is_some() {
-            return self.broken(running, status, left).await;
+            return self.connection_error(running, status, left).await;
         }
         match status.code() {
             Code::DeadlineExceeded => self.deadline(millis),
-            // What the SDK says when a deadline has passed there before it has here.
+            // The SDK returns this when the deadline expires in the plugin before it does in the host.
             Code::Cancelled if status.message().contains("Timeout") => self.deadline(millis),
             Code::OutOfRange => self.nonsense(format!("the response has more than {LARGEST_MESSAGE} bytes")),
             Code::Unimplemented => self.nonsense("its process does not implement the call".to_owned()),
@@ -164,69 +174,70 @@ impl Hosted {
         }
     }
 
-    /// What it means that the connection broke: that the process ended, or that it must.
-    async fn broken(&self, running: &Running, status: &Status, left: Duration) -> PluginError {
-        if running.condemned().is_none() {
-            if let Some(how) = running.warden.ended_within(LAST_BREATH.min(left)).await {
-                return self.lost(running.obituary(how));
+    /// Returns the error for a broken connection. If the process has not exited, it is killed.
+    async fn connection_error(&self, running: &Running, status: &Status, left: Duration) -> PluginError {
+        if running.kill_reason().is_none() {
+            if let Some(how) = running.handle.ended_within(EXIT_WAIT.min(left)).await {
+                return self.lost(running.exit_message(how));
             }
-            // A process that lives without its connection is of no use to anybody.
+            // The host never reconnects, so a process that outlives its connection is useless.
             let silent = causes(status)
                 .filter_map(|cause| cause.downcast_ref::<hyper::Error>())
                 .any(hyper::Error::is_timeout);
-            let fault = if silent { Offence::Silence } else { Offence::Garbage(chain(status)) };
-            running.condemn(fault);
+            let fault = if silent { KillReason::Silence } else { KillReason::Garbage(chain(status)) };
+            running.kill_for(fault);
         }
-        match running.condemned() {
-            Some(Offence::Garbage(how)) => {
+        match running.kill_reason() {
+            Some(KillReason::Garbage(how)) => {
                 self.nonsense(format!("the connection to its process broke: {how}"))
             }
             _ => self.lost("its process no longer responds".to_owned()),
         }
     }
 
-    fn unavailable(&self, reason: String) -> Unanswered {
-        PluginError::Unavailable { namespace: self.named(), reason }.into()
+    fn unavailable(&self, reason: String) -> CallError {
+        PluginError::Unavailable { namespace: self.plugin_name(), reason }.into()
     }
 
     fn lost(&self, reason: String) -> PluginError {
-        PluginError::Lost { namespace: self.named(), reason }
+        PluginError::Lost { namespace: self.plugin_name(), reason }
     }
 
     fn nonsense(&self, reason: String) -> PluginError {
-        PluginError::Nonsense { namespace: self.named(), reason }
+        PluginError::Nonsense { namespace: self.plugin_name(), reason }
     }
 
     fn deadline(&self, millis: u64) -> PluginError {
-        PluginError::Deadline { namespace: self.named(), millis }
+        PluginError::Deadline { namespace: self.plugin_name(), millis }
     }
 
-    /// The plugin as failures name it: several may share a namespace.
-    fn named(&self) -> String {
+    /// The plugin's name, for errors. The namespace would be ambiguous, since several plugins may share one.
+    fn plugin_name(&self) -> String {
         self.supervisor.name().to_owned()
     }
 }
 
-/// Why there is no answer.
-enum Unanswered {
-    /// The call is larger than a message may be; nothing was sent.
+/// The reason why a call has no response.
+enum CallError {
+    /// The request exceeds the message size limit, so nothing was sent.
     TooLarge { size: usize },
-    /// As it is.
+    /// Any other error, which is passed on unchanged.
     Failed(PluginError),
 }
 
-impl From<PluginError> for Unanswered {
+impl From<PluginError> for CallError {
     fn from(error: PluginError) -> Self {
         Self::Failed(error)
     }
 }
 
-impl Unanswered {
+impl CallError {
     fn too_large(size: usize) -> String {
         format!("the request has {size} bytes, and the limit for a message is {LARGEST_MESSAGE}")
     }
 
-    /// For a call with an effect: one that was never made is refused, and nobody wonders about it.
+    /// Converts the error for a mutating call. A request that was never sent becomes a definite failure, so
+    /// that its outcome is not treated as unknown.
     fn into_progress(self, operation: Operation) -> Result<ProgressResult, PluginError> {
         match self {
             Self::Failed(error) => Err(error),
@@ -249,7 +260,7 @@ impl Unanswered {
     }
 }
 
-/// What is behind a status.
+/// The chain of errors that caused a status.
 fn causes(status: &Status) -> impl Iterator<Item = &(dyn std::error::Error + 'static)> {
     std::iter::successors(std::error::Error::source(status), |cause| cause.source())
 }
@@ -266,15 +277,15 @@ impl ResourcePlugin for Hosted {
     }
 
     fn types(&self) -> Vec<PluginType> {
-        self.announced(|said| said.types.clone()).unwrap_or_default()
+        self.announced(|report| report.types.clone()).unwrap_or_default()
     }
 
     fn abilities(&self, resource_type: &TypeName) -> TypeAbilities {
-        self.said.description.abilities_of(resource_type)
+        self.report.description.abilities_of(resource_type)
     }
 
     fn provider_version(&self) -> Option<String> {
-        self.said.description.provider_version.clone()
+        self.report.description.provider_version.clone()
     }
 
     fn token_scope(&self) -> Option<String> {
@@ -282,14 +293,14 @@ impl ResourcePlugin for Hosted {
     }
 
     fn rate_limit(&self) -> RateLimitConfig {
-        let mut said = self.announced(|said| said.rate_limit.clone()).unwrap_or_default();
+        let mut report = self.announced(|report| report.rate_limit.clone()).unwrap_or_default();
         if let Some(limit) = self.rate_limit {
-            said.max_requests_per_second_for_namespace = limit;
+            report.max_requests_per_second_for_namespace = limit;
         }
-        said
+        report
     }
 
-    /// A process that does not know the call, or does not answer it, gets the defaults.
+    /// Falls back to the defaults if the process does not implement the call or does not respond.
     async fn call_limits(&self, resource_type: &TypeName) -> CallLimits {
         let message = pb::CallLimitsRequest { resource_type: resource_type.to_string() };
         let send = async |mut client: Client, it| client.get_call_limits(it).await;
@@ -298,7 +309,7 @@ impl ResourcePlugin for Hosted {
     }
 
     fn discovery_filters(&self) -> Vec<MatchFilter> {
-        self.announced(|said| said.discovery_filters.clone()).unwrap_or_default()
+        self.announced(|report| report.discovery_filters.clone()).unwrap_or_default()
     }
 
     fn conceal(&self, secret: &Secret<Json>) {
@@ -306,7 +317,7 @@ impl ResourcePlugin for Hosted {
     }
 
     fn label_config(&self) -> LabelConfig {
-        self.announced(|said| said.label_config.clone()).unwrap_or_default()
+        self.announced(|report| report.label_config.clone()).unwrap_or_default()
     }
 
     async fn scope(&self, context: &CallContext, request: ScopeRequest) -> Result<Scope, PluginError> {
@@ -318,8 +329,8 @@ impl ResourcePlugin for Hosted {
             }
             answered => answered,
         };
-        let (answer, millis) = self.call(context, message, send).await.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn create(
@@ -332,17 +343,17 @@ impl ResourcePlugin for Hosted {
         let message = pb::CreateRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.create(it).await).await {
             Ok((answer, millis)) => {
-                Ok(self.identifiers.complete(&type_name, answer.into_outcome(&self.named(), millis)?))
+                Ok(self.identifiers.complete(&type_name, answer.into_outcome(&self.plugin_name(), millis)?))
             }
-            Err(unanswered) => unanswered.into_progress(Operation::Create),
+            Err(error) => error.into_progress(Operation::Create),
         }
     }
 
     async fn read(&self, context: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
         let message = pb::ReadRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.read(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn update(
@@ -353,8 +364,8 @@ impl ResourcePlugin for Hosted {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.desired_properties.expose());
         let message = pb::UpdateRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.update(it).await).await {
-            Ok((answer, millis)) => answer.into_outcome(&self.named(), millis),
-            Err(unanswered) => unanswered.into_progress(Operation::Update),
+            Ok((answer, millis)) => answer.into_outcome(&self.plugin_name(), millis),
+            Err(error) => error.into_progress(Operation::Update),
         }
     }
 
@@ -365,8 +376,8 @@ impl ResourcePlugin for Hosted {
     ) -> Result<ProgressResult, PluginError> {
         let message = pb::DeleteRequest::from((context, request));
         match self.call(context, message, async |mut client, it| client.delete(it).await).await {
-            Ok((answer, millis)) => answer.into_outcome(&self.named(), millis),
-            Err(unanswered) => unanswered.into_progress(Operation::Delete),
+            Ok((answer, millis)) => answer.into_outcome(&self.plugin_name(), millis),
+            Err(error) => error.into_progress(Operation::Delete),
         }
     }
 
@@ -386,8 +397,8 @@ impl ResourcePlugin for Hosted {
             }
             answered => answered,
         };
-        let (answer, millis) = self.call(context, message, send).await.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = self.call(context, message, send).await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn status(
@@ -395,19 +406,20 @@ impl ResourcePlugin for Hosted {
         context: &CallContext,
         request: StatusRequest,
     ) -> Result<ProgressResult, PluginError> {
-        let (type_name, is_named) = (request.resource_type.clone(), request.native_id.is_some());
+        let type_name = request.resource_type.clone();
+        let is_named = request.native_id.is_some();
         let message = pb::StatusRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.status(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        let result = answer.into_outcome(&self.named(), millis)?;
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        let result = answer.into_outcome(&self.plugin_name(), millis)?;
         Ok(if is_named { result } else { self.identifiers.complete(&type_name, result) })
     }
 
     async fn list(&self, context: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
         let message = pb::ListRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.list(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn delete_blockers(
@@ -418,8 +430,8 @@ impl ResourcePlugin for Hosted {
         let message = pb::DeleteBlockersRequest::from((context, objects));
         let answered =
             self.call(context, message, async |mut client, it| client.delete_blockers(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn validate(&self, request: ValidateRequest) -> Result<Vec<PropertyProblem>, PluginError> {
@@ -428,8 +440,8 @@ impl ResourcePlugin for Hosted {
         let within = self.supervisor.limits().validate;
         let send = async |mut client: Client, it| client.validate(it).await;
         let (answer, millis) =
-            self.call_within(within, None, message, send).await.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+            self.call_within(within, None, message, send).await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn create_with_private(
@@ -500,8 +512,8 @@ impl ResourcePlugin for Hosted {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::PlanChangeRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.plan_change(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn import(
@@ -511,8 +523,8 @@ impl ResourcePlugin for Hosted {
     ) -> Result<Option<Imported>, PluginError> {
         let message = pb::ImportRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.import(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn read_data(
@@ -523,8 +535,8 @@ impl ResourcePlugin for Hosted {
         self.supervisor.log_redactor().learn_at(&request.secret_paths, request.properties.expose());
         let message = pb::DataRequest::from((context, request));
         let answered = self.call(context, message, async |mut client, it| client.read_data(it).await).await;
-        let (answer, millis) = answered.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 
     async fn release_receipts(&self, tokens: &[ClientToken]) {

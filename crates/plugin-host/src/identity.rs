@@ -1,11 +1,11 @@
-//! By which properties objects of a type are known.
+//! Finds the properties that identify the objects of a type.
 
 use formwork_forma::extract::ResourceDescriptor;
 use formwork_model::Path;
 
-/// What becomes part of the native id or of the label: the identifier, what places an object in its parent, and what
-/// the query for labels finds. What a query selects among elements is not among them: which one that is is known only
-/// when there is a value.
+/// Returns the paths that become part of the native id or the label: the identifier, the properties that
+/// refer to the parent, and the target of the label query. Queries that select among elements are omitted,
+/// because their path depends on the value.
 pub(crate) fn of(descriptor: &ResourceDescriptor, label: Option<&str>) -> Vec<Path> {
     let parents = descriptor.schema.parent_mappings.iter().map(|mapping| mapping.child_property.as_str());
     let queries = std::iter::once(descriptor.schema.identifier.as_str()).chain(parents).chain(label);
@@ -18,7 +18,7 @@ pub(crate) fn of(descriptor: &ResourceDescriptor, label: Option<&str>) -> Vec<Pa
     found
 }
 
-/// The place that a query names, by key or by its name in Pkl.
+/// Resolves a query to the path of a declared field. The query may use the field's key or its Pkl name.
 pub(crate) fn path(descriptor: &ResourceDescriptor, query: &str) -> Option<Path> {
     let query = query.strip_prefix('$').unwrap_or(query);
     let query = query.strip_prefix('.').unwrap_or(query);

@@ -1,8 +1,8 @@
-//! What a plugin is, from its files: manifest and schema, evaluated once and kept by what they are made from.
+//! Evaluates a plugin's manifest and schema, and caches the result under a digest of its inputs.
 
 use crate::error::{Fault, InstallError};
 use crate::installed::Installed;
-use crate::launch::is_of;
+use crate::launch::is_in_namespace;
 use crate::manifest::{Manifest, PluginKind};
 use crate::packages::PackageSource;
 use crate::pkl;
@@ -20,49 +20,49 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-/// The shape of what is kept; raised when it changes.
+/// The version of the cache entry format. Increment it when the format changes.
 const FORMAT: u32 = 7;
-/// The most bytes of all files of a schema.
-const MOST_BYTES: u64 = 256 * 1024 * 1024;
+/// The maximum total size of a schema's files, in bytes.
+const MAX_BYTES: u64 = 256 * 1024 * 1024;
 
-/// What a plugin's files say.
+/// The result of inspecting a plugin: its evaluated files and its handshake.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Inspected {
     pub(crate) manifest: Manifest,
     /// One per type.
     pub(crate) resources: Vec<Arc<ResourceDescriptor>>,
-    /// What may be said of the targets where they live.
+    /// The configuration classes of its targets.
     pub(crate) configs: Vec<ConfigDescriptor>,
-    /// What its process said of itself, if it was asked.
+    /// Its process's announcement, once a handshake has succeeded.
     pub(crate) announcement: Option<Announcement>,
-    /// The optional calls that its process answers.
+    /// The optional calls that its process implements.
     #[serde(default)]
     pub(crate) description: formwork_plugin::wire::Description,
-    /// That it said nothing, when it was asked last.
-    pub(crate) silence: Option<Silence>,
+    /// Set if the last handshake timed out.
+    pub(crate) silence: Option<HandshakeTimeout>,
 }
 
-/// A process that did not say what it is. Asking it takes as long each time, which nobody should wait for with every
-/// command, so for a while it isn't asked again.
+/// A cached handshake timeout. Retrying would make every command wait for the full timeout, so the process is
+/// not started again for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Silence {
-    /// What was found out.
+pub(crate) struct HandshakeTimeout {
+    /// The error message.
     said: String,
-    /// When, in seconds since 1970.
+    /// The time of the failure, in seconds since the Unix epoch.
     since: u64,
 }
 
-impl Silence {
-    /// For how long a process isn't asked again.
+impl HandshakeTimeout {
+    /// How long to wait before retrying.
     const LASTS: Duration = Duration::from_secs(300);
 
-    /// What has just been found out.
+    /// Records a timeout that has just happened.
     pub(crate) fn now(said: String) -> Self {
         Self { said, since: seconds_now() }
     }
 
-    /// What is wrong for now; `None` if it is time to ask again.
-    pub(crate) fn told(&self) -> Option<Fault> {
+    /// The fault to report in the meantime; `None` if it is time to retry.
+    pub(crate) fn fault(&self) -> Option<Fault> {
         let age = seconds_now().checked_sub(self.since)?;
         let left = Self::LASTS.as_secs().checked_sub(age).filter(|left| *left > 0)?;
         Some(Fault::Silent { said: self.said.clone(), age, left })
@@ -73,25 +73,25 @@ fn seconds_now() -> u64 {
     SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs()
 }
 
-/// What is kept of a plugin, with what it was made from.
+/// A plugin's cache entry, with the digest of its inputs.
 #[derive(Serialize, Deserialize)]
-struct Kept {
+struct CacheEntry {
     format: u32,
     key: String,
     inspected: Inspected,
 }
 
-/// The files of a plugin, whose contents say what it is.
-pub(crate) struct Files {
-    /// A digest of everything that what is kept depends on.
+/// A fingerprint of a plugin's files.
+pub(crate) struct Fingerprint {
+    /// A digest of everything that the cache entry depends on.
     key: String,
 }
 
-impl Files {
-    /// Reads them all.
+impl Fingerprint {
+    /// Reads and hashes the plugin's files.
     ///
     /// # Errors
-    /// Something is missing, or more than there may be.
+    /// A file is missing or unreadable, or a size limit is exceeded.
     pub(crate) fn read(installed: &Installed) -> Result<Self, InstallError> {
         let identity = installed.identity()?;
         let path = installed.manifest();
@@ -108,6 +108,7 @@ impl Files {
         let files = contents(&schema)?;
         let mut digest = Sha256::new();
         let mut add = |part: &[u8]| {
+            // The length prefix keeps adjacent parts from running into each other.
             digest.update((part.len() as u64).to_be_bytes());
             digest.update(part);
         };
@@ -133,30 +134,31 @@ impl Files {
         Self { key: hex(&Sha256::new().chain_update(&self.key).chain_update(settings.expose()).finalize()) }
     }
 
-    /// What is kept of them, if anything is.
-    pub(crate) fn kept(&self, cache: &Path, installed: &Installed) -> Option<Inspected> {
-        let text = read_file(&file(cache, installed), MOST_BYTES).ok()?;
-        let kept: Kept = serde_json::from_slice(&text).ok()?;
+    /// Returns the cached inspection, if it was computed from the same files.
+    pub(crate) fn read_cache(&self, cache: &Path, installed: &Installed) -> Option<Inspected> {
+        let text = read_file(&file(cache, installed), MAX_BYTES).ok()?;
+        let kept: CacheEntry = serde_json::from_slice(&text).ok()?;
         (kept.format == FORMAT && kept.key == self.key).then_some(kept.inspected)
     }
 
-    /// Keeps what they say. That it can't be kept costs time and nothing else.
-    pub(crate) fn keep(&self, cache: &Path, installed: &Installed, inspected: &Inspected) {
-        let kept = Kept { format: FORMAT, key: self.key.clone(), inspected: inspected.clone() };
+    /// Caches an inspection. A failure only costs time later, so it is logged and ignored.
+    pub(crate) fn write_cache(&self, cache: &Path, installed: &Installed, inspected: &Inspected) {
+        let kept = CacheEntry { format: FORMAT, key: self.key.clone(), inspected: inspected.clone() };
         if let Err(error) = write(cache, &file(cache, installed), &kept) {
             tracing::debug!(plugin = installed.name, %error, "cannot cache the plugin's schema");
         }
     }
 }
 
-/// What a plugin's files say, evaluated.
+/// Evaluates a plugin's manifest and schema.
 ///
 /// # Errors
-/// They can't be, or say what they may not.
+/// They cannot be evaluated, or they declare something invalid.
 pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Result<Inspected, InstallError> {
     let manifest = Manifest::read(installed)?;
     if manifest.kind != PluginKind::Resource {
-        let (resources, configs) = (Vec::new(), Vec::new());
+        let resources = Vec::new();
+        let configs = Vec::new();
         return Ok(Inspected {
             manifest,
             resources,
@@ -169,7 +171,7 @@ pub(crate) fn evaluate(installed: &Installed, packages: &PackageSource) -> Resul
     let described =
         pkl::describe(&installed.schema(), packages).map_err(|reason| InstallError::Schema { reason })?;
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    if let Some(foreign) = described.resources.iter().find(|it| !is_of(&it.type_name, &namespace)) {
+    if let Some(foreign) = described.resources.iter().find(|it| !is_in_namespace(&it.type_name, &namespace)) {
         return Err(InstallError::ForeignType { type_name: foreign.type_name.clone(), namespace });
     }
     let resources = formwork_forma::versions::merged(described.resources).into_iter().map(Arc::new).collect();
@@ -187,7 +189,8 @@ fn file(cache: &Path, installed: &Installed) -> PathBuf {
     cache.join(format!("{}.json", installed.name))
 }
 
-/// Reads a file of at most so many bytes. Anything else that has a path, such as a pipe, may never end.
+/// Reads a regular file of at most `most` bytes. Other kinds of file, such as pipes, are rejected because
+/// reading them may never finish.
 pub(crate) fn read_file(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     if !found.is_file() {
@@ -201,8 +204,8 @@ pub(crate) fn read_file(path: &Path, most: u64) -> io::Result<Vec<u8>> {
     Ok(contents)
 }
 
-/// Writes a file whole or not at all.
-fn write(cache: &Path, path: &Path, kept: &Kept) -> io::Result<()> {
+/// Writes a cache entry atomically.
+fn write(cache: &Path, path: &Path, kept: &CacheEntry) -> io::Result<()> {
     fs::create_dir_all(cache)?;
     let mut file = tempfile::NamedTempFile::new_in(cache)?;
     serde_json::to_writer(io::BufWriter::new(&mut file), kept)?;
@@ -213,10 +216,10 @@ fn write(cache: &Path, path: &Path, kept: &Kept) -> io::Result<()> {
 /// The contents of a directory's files, by their paths in it.
 fn contents(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>, InstallError> {
     let mut files = BTreeMap::new();
-    let mut left = MOST_BYTES;
+    let mut left = MAX_BYTES;
     tree::walk(directory, &mut |within, entry, kind| {
         let failed = |source| InstallError::Read { path: entry.path(), source: Arc::new(source) };
-        // Not through links: a schema is in its own directory.
+        // Skip symbolic links: a schema must be contained in its own directory.
         if kind.is_symlink() {
             return Ok(());
         }
@@ -226,7 +229,7 @@ fn contents(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>, InstallError
         }
         let size = entry.metadata().map_err(failed)?.len();
         left = left.checked_sub(size).ok_or(InstallError::SchemaTooLarge { most: "256 MiB" })?;
-        if files.len() == tree::MOST_FILES {
+        if files.len() == tree::MAX_FILES {
             return Err(InstallError::SchemaTooLarge { most: "20,000 files" });
         }
         files.insert(within.to_owned(), fs::read(entry.path()).map_err(failed)?);
@@ -246,15 +249,15 @@ impl From<WalkError> for InstallError {
 
 #[cfg(test)]
 mod tests {
-    use super::{Silence, seconds_now};
+    use super::{HandshakeTimeout, seconds_now};
 
     #[test]
     fn a_silence_lasts_for_a_while_and_says_so() {
-        let told = Silence::now("nothing came".to_owned()).told();
+        let told = HandshakeTimeout::now("nothing came".to_owned()).fault();
         assert!(told.is_some_and(|told| {
             told.to_string().starts_with("nothing came (checked 0 s ago; Formwork retries in 300 s")
         }));
-        let at = |since| Silence { said: String::new(), since }.told();
+        let at = |since| HandshakeTimeout { said: String::new(), since }.fault();
         assert!(at(seconds_now() - 301).is_none());
         assert!(at(seconds_now() + 3600).is_none(), "a clock that went back keeps nothing for ever");
     }

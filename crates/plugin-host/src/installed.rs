@@ -1,5 +1,5 @@
-//! What is installed: `<directory>/<name>/v<version>/<name>`, the highest version of each name, from the first
-//! directory that has the name.
+//! Finds installed plugins, at `<directory>/<name>/v<version>/<name>`. For each name, the highest version in
+//! the first directory that has the name is used.
 
 use crate::built_in::BuiltIn;
 use crate::error::InstallError;
@@ -11,9 +11,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The manifest's file.
+/// The manifest's file name.
 pub(crate) const MANIFEST: &str = "formae-plugin.pkl";
-/// Where the schema is.
+/// The schema's directory, relative to the plugin's.
 pub(crate) const SCHEMA: &str = "schema/pkl";
 
 /// A plugin's newest version on disk.
@@ -40,10 +40,10 @@ impl Installed {
         self.directory.join(SCHEMA)
     }
 
-    /// The program's identity: another program in its place has another.
+    /// A fingerprint of the executable's metadata, which changes when the file is replaced or modified.
     ///
     /// # Errors
-    /// There is none that could be run.
+    /// The executable is missing, unreadable or world-writable.
     pub(crate) fn identity(&self) -> Result<String, InstallError> {
         use std::os::unix::fs::MetadataExt as _;
         let path = self.program();
@@ -60,7 +60,8 @@ impl Installed {
         if mode & 0o002 != 0 && self.built_in.is_none() {
             return Err(InstallError::OpenProgram { path, mode });
         }
-        let (device, inode) = (found.dev(), found.ino());
+        let device = found.dev();
+        let inode = found.ino();
         let changed = (found.ctime(), found.ctime_nsec());
         let written = (found.mtime(), found.mtime_nsec());
         let size = found.len();
@@ -68,12 +69,12 @@ impl Installed {
     }
 }
 
-/// What one name is.
-pub(crate) type Found = Result<Installed, (String, InstallError)>;
+/// A plugin located on disk, or its name and the reason why it is unusable.
+pub(crate) type Located = Result<Installed, (String, InstallError)>;
 
-/// The plugins of some directories, by name. A directory that is not there has none.
-pub(crate) fn find(directories: &[PathBuf]) -> Vec<Found> {
-    let mut by_name: BTreeMap<String, Found> = BTreeMap::new();
+/// Finds the plugins in these directories, sorted by name. Missing directories are skipped.
+pub(crate) fn find(directories: &[PathBuf]) -> Vec<Located> {
+    let mut by_name: BTreeMap<String, Located> = BTreeMap::new();
     for directory in directories {
         let names = match entries(directory) {
             Ok(names) => names,
@@ -95,7 +96,7 @@ pub(crate) fn find(directories: &[PathBuf]) -> Vec<Found> {
 }
 
 /// The highest version of a plugin.
-fn newest(name: &str, place: &Path) -> Found {
+fn newest(name: &str, place: &Path) -> Located {
     let failed = |error| (name.to_owned(), error);
     let entries = entries(place)
         .map_err(|source| failed(InstallError::Read { path: place.to_owned(), source: Arc::new(source) }))?;
@@ -113,7 +114,7 @@ fn newest(name: &str, place: &Path) -> Found {
     })
 }
 
-/// The names in a directory that are texts, sorted.
+/// The names of a directory's entries, sorted. Names that are not UTF-8 are skipped.
 fn entries(directory: &Path) -> io::Result<Vec<String>> {
     let mut names: Vec<String> =
         fs::read_dir(directory)?.filter_map(|entry| entry.ok()?.file_name().into_string().ok()).collect();
@@ -121,7 +122,7 @@ fn entries(directory: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// Whether something is called as plugins are.
+/// Whether this is a valid plugin name.
 pub(crate) fn is_name(name: &str) -> bool {
     name.starts_with(|letter: char| letter.is_ascii_lowercase())
         && name.chars().all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-')
@@ -142,7 +143,7 @@ mod tests {
 
     fn found(directories: &[&tempfile::TempDir]) -> Vec<String> {
         let directories: Vec<_> = directories.iter().map(|directory| directory.path().to_owned()).collect();
-        let shown = |found: Found| match found {
+        let shown = |found: Located| match found {
             Ok(installed) => format!("{} {}", installed.name, installed.version),
             Err((name, error)) => format!("{name}: {}", matches!(error, InstallError::NoVersion { .. })),
         };

@@ -1,11 +1,11 @@
-//! Starting a plugin's process, and the handshake: the process proves that it is the one that was started, versions
-//! are compared, and it says what it is.
+//! Starts a plugin's process and performs the handshake: the process proves that it is the one that was
+//! started, the protocol versions are compared, and it announces its types.
 
 use crate::announce::AnnounceRequest;
 use crate::error::LaunchError;
 use crate::options::{HostLimits, Overhear};
-use crate::output::{self, LastWords, Stream, Writer};
-use crate::process::{Ended, Running, Warden};
+use crate::output::{self, StderrTail, Stream, Writer};
+use crate::process::{Ended, ProcessHandle, Running};
 use crate::redact::LogRedactor;
 use formwork_model::TypeName;
 use formwork_plugin::PluginType;
@@ -26,14 +26,14 @@ use tokio::sync::watch;
 use tonic::transport::{Channel, Endpoint};
 
 /// The longest path of a Unix socket, in bytes.
-const LONGEST_SOCKET: usize = 107;
-/// How often is looked whether a process listens already: at first, and at the most.
-const FIRST_LOOK: Duration = Duration::from_millis(1);
-const LAST_LOOK: Duration = Duration::from_millis(25);
-/// How often is asked whether a process is still there, and how long it may take to say so.
-const PING: Duration = Duration::from_secs(10);
-const PONG: Duration = Duration::from_secs(20);
-/// How much may be on its way to one call before it is read, and to all calls, in bytes.
+const MAX_SOCKET_PATH: usize = 107;
+/// The initial and maximum intervals for polling whether a process is listening on its socket.
+const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(1);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The HTTP/2 keep-alive interval, and the time that a process has to acknowledge a ping.
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
+const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
+/// The HTTP/2 flow-control windows of one call and of the whole connection, in bytes.
 const STREAM_WINDOW: u32 = 1024 * 1024;
 const CONNECTION_WINDOW: u32 = 8 * 1024 * 1024;
 
@@ -47,75 +47,81 @@ pub(crate) struct Launch {
     pub(crate) subcommand: Option<&'static str>,
     /// The server that the subcommand runs for an indexed plugin.
     pub(crate) server: Option<&'static str>,
-    /// Where it works.
+    /// Its working directory.
     pub(crate) directory: PathBuf,
     /// The version that its manifest names.
     pub(crate) version: Arc<str>,
-    /// What the manifest says that it serves.
+    /// The namespace in its manifest.
     pub(crate) namespace: Arc<str>,
     /// The types that its schema declares.
     pub(crate) declared: Vec<String>,
-    /// What it served when it was asked first: what is planned and called rests on that.
+    /// The types from its first handshake. Plans and calls rely on them, so later processes must serve the
+    /// same.
     pub(crate) served: Arc<OnceLock<Vec<PluginType>>>,
-    /// Its whole environment, but for what the handshake needs.
+    /// Its whole environment, except for the handshake variables.
     pub(crate) environment: BTreeMap<String, Secret<String>>,
-    /// Where the private directory of its socket is made.
+    /// The parent of the private directory that holds its socket.
     pub(crate) sockets: PathBuf,
     pub(crate) limits: HostLimits,
-    /// What its processes were told and may not repeat.
+    /// Removes from its output the secrets that were exchanged with it.
     pub(crate) log_redactor: LogRedactor,
-    /// Who hears what they write.
+    /// An observer of its raw output.
     pub(crate) overhear: Option<Overhear>,
 }
 
-/// A connection to a process, which is made once.
+/// A client for the single connection to a process.
 pub(crate) type Client = PluginClient<Channel>;
 
 impl Launch {
-    /// A process that said what it is, unless it is told to stop before.
+    /// Starts a process and completes the handshake, unless `stopping` is set first.
     ///
     /// # Errors
-    /// [`LaunchError`]; the process is gone then.
+    /// [`LaunchError`]. The process has exited by then.
     pub(crate) async fn start(&self, mut stopping: watch::Receiver<bool>) -> Result<Running, LaunchError> {
         let place = self.private_directory()?;
         let socket = place.path().join("s");
         let token = Secret::new(hex(&random_bytes::<32>()));
-        let last_words = LastWords::default();
-        let warden = self.spawn(&socket, &token, place, &last_words)?;
+        let last_words = StderrTail::default();
+        let handle = self.spawn(&socket, &token, place, &last_words)?;
         let millis = u64::try_from(self.limits.start.as_millis()).unwrap_or(u64::MAX);
         let started = tokio::select! {
-            greeted = tokio::time::timeout(self.limits.start, self.greet(&socket, &token)) => greeted
-                .unwrap_or_else(|_| Err(Greeting::Failed(LaunchError::Silent { millis, last_words: last_words.quoted() }))),
-            how = warden.ended() => Err(Greeting::Ended(how)),
-            _ = stopping.wait_for(|stopping| *stopping) => Err(Greeting::Failed(LaunchError::Stopping)),
+            greeted = tokio::time::timeout(self.limits.start, self.handshake(&socket, &token)) => greeted
+                .unwrap_or_else(|_| Err(HandshakeFailure::Failed(LaunchError::Silent { millis, last_words: last_words.quoted() }))),
+            how = handle.ended() => Err(HandshakeFailure::Ended(how)),
+            _ = stopping.wait_for(|stopping| *stopping) => Err(HandshakeFailure::Failed(LaunchError::Stopping)),
         };
         match started {
-            Ok((client, said)) => Ok(Running::new(client, said, warden, last_words)),
-            Err(greeting) => Err(self.failed(greeting, &warden, &last_words).await),
+            Ok((client, said)) => Ok(Running::new(client, said, handle, last_words)),
+            Err(failure) => Err(self.failed(failure, &handle, &last_words).await),
         }
     }
 
-    /// Ends what did not greet as it must.
-    async fn failed(&self, greeting: Greeting, warden: &Warden, last_words: &LastWords) -> LaunchError {
+    /// Kills a process whose handshake failed, if it is still running, and returns the error to report.
+    async fn failed(
+        &self,
+        failure: HandshakeFailure,
+        handle: &ProcessHandle,
+        last_words: &StderrTail,
+    ) -> LaunchError {
         let ended = |how: Ended| LaunchError::Ended { how: how.to_string(), last_words: last_words.quoted() };
-        match greeting {
-            Greeting::Ended(how) => {
-                // What it wrote last may still be on its way.
-                tokio::time::sleep(LAST_LOOK).await;
+        match failure {
+            HandshakeFailure::Ended(how) => {
+                // Its last output may not have been read yet.
+                tokio::time::sleep(MAX_POLL_INTERVAL).await;
                 ended(how)
             }
-            // If it just ended, that is why.
-            Greeting::Broken(reason) => {
-                if let Some(how) = warden.ended_within(LAST_LOOK * 8).await {
+            // If the process has just exited, report that as the cause.
+            HandshakeFailure::Broken(reason) => {
+                if let Some(how) = handle.ended_within(MAX_POLL_INTERVAL * 8).await {
                     return ended(how);
                 }
-                warden.kill();
-                warden.ended().await;
+                handle.kill();
+                handle.ended().await;
                 LaunchError::Nonsense { reason }
             }
-            Greeting::Failed(error) => {
-                warden.kill();
-                warden.ended().await;
+            HandshakeFailure::Failed(error) => {
+                handle.kill();
+                handle.ended().await;
                 error
             }
         }
@@ -126,7 +132,7 @@ impl Launch {
         let made = tempfile::Builder::new().prefix("formwork-plugin-").tempdir_in(&self.sockets);
         let place = made.map_err(|error| LaunchError::Socket { reason: error.to_string() })?;
         let longest = place.path().as_os_str().len() + "/s".len();
-        if longest > LONGEST_SOCKET {
+        if longest > MAX_SOCKET_PATH {
             let path = place.path().display();
             let reason =
                 format!("`{path}` is too long for a socket path: set `TMPDIR` to a shorter directory");
@@ -140,8 +146,8 @@ impl Launch {
         socket: &Path,
         token: &Secret<String>,
         place: TempDir,
-        last_words: &LastWords,
-    ) -> Result<Warden, LaunchError> {
+        last_words: &StderrTail,
+    ) -> Result<ProcessHandle, LaunchError> {
         let mut command = Command::new(&self.program);
         if let Some(subcommand) = self.subcommand {
             command.arg0("formwork").args([subcommand, self.server.unwrap_or(&self.name)]);
@@ -156,7 +162,8 @@ impl Launch {
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped())
-            // A group of its own, so that Ctrl-C in a terminal reaches only the host, which ends it in order.
+            // Use a separate process group, so that Ctrl-C in a terminal reaches only the host, which then
+            // stops the plugin gracefully.
             .process_group(0)
             .kill_on_drop(true);
         let spawned = command.spawn();
@@ -176,17 +183,17 @@ impl Launch {
             tokio::spawn(output::log(writer, Stream::Error, stderr));
         }
         tracing::debug!(plugin = &*self.name, process = child.id(), "started a plugin");
-        Ok(Warden::new(child, place, self.limits.stop))
+        Ok(ProcessHandle::new(child, place, self.limits.stop))
     }
 
-    /// Connects and asks who answers.
-    async fn greet(
+    /// Connects to the process and performs the handshake.
+    async fn handshake(
         &self,
         socket: &Path,
         token: &Secret<String>,
-    ) -> Result<(Client, (Announcement, Description)), Greeting> {
-        let stream = connect(socket).await.map_err(|error| Greeting::Broken(error.to_string()))?;
-        let channel = channel(stream).await.map_err(|error| Greeting::Broken(chain(&error)))?;
+    ) -> Result<(Client, (Announcement, Description)), HandshakeFailure> {
+        let stream = connect(socket).await.map_err(|error| HandshakeFailure::Broken(error.to_string()))?;
+        let channel = channel(stream).await.map_err(|error| HandshakeFailure::Broken(chain(&error)))?;
         let question = AnnounceRequest {
             protocol: PROTOCOL,
             host_version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -195,9 +202,11 @@ impl Launch {
             namespace: self.namespace.to_string(),
             types: self.declared.clone(),
         };
-        let answer =
-            question.send(channel.clone()).await.map_err(|status| Greeting::Broken(chain(&status)))?;
-        let announcement = self.judge(answer, token).map_err(Greeting::Failed)?;
+        let answer = question
+            .send(channel.clone())
+            .await
+            .map_err(|status| HandshakeFailure::Broken(chain(&status)))?;
+        let announcement = self.validate(answer, token).map_err(HandshakeFailure::Failed)?;
         let mut client = PluginClient::new(channel)
             .max_decoding_message_size(LARGEST_MESSAGE)
             .max_encoding_message_size(LARGEST_MESSAGE);
@@ -205,13 +214,17 @@ impl Launch {
             Ok(response) => response.into_inner().into(),
             // The call is optional. Not every server answers a call that it does not know with `UNIMPLEMENTED`.
             Err(status) if std::error::Error::source(&status).is_none() => Description::default(),
-            Err(status) => return Err(Greeting::Broken(chain(&status))),
+            Err(status) => return Err(HandshakeFailure::Broken(chain(&status))),
         };
         Ok((client, (announcement, description)))
     }
 
-    /// Whether what a process says of itself is what it may say.
-    fn judge(&self, message: pb::Announcement, token: &Secret<String>) -> Result<Announcement, LaunchError> {
+    /// Validates an announcement against the token, the manifest and the first handshake.
+    fn validate(
+        &self,
+        message: pb::Announcement,
+        token: &Secret<String>,
+    ) -> Result<Announcement, LaunchError> {
         if message.protocol != PROTOCOL {
             return Err(LaunchError::Protocol { theirs: message.protocol, ours: PROTOCOL });
         }
@@ -229,14 +242,15 @@ impl Launch {
             [("name", &announcement.name, &self.name), ("version", &announcement.version, &self.version)]
         {
             if !announced.is_empty() && **announced != **declared {
-                let (announced, declared) = (crate::escape::shown(announced, 80), declared.to_string());
+                let announced = crate::escape::shown(announced, 80);
+                let declared = declared.to_string();
                 return Err(LaunchError::Identity { what, announced, declared });
             }
         }
         let mut seen = BTreeSet::new();
         for served in &announcement.types {
             let type_name = || crate::escape::shown(served.name.as_str(), 120);
-            if !is_of(served.name.as_str(), &self.namespace) {
+            if !is_in_namespace(served.name.as_str(), &self.namespace) {
                 let namespace = self.namespace.to_string();
                 return Err(LaunchError::ForeignType { type_name: type_name(), namespace });
             }
@@ -251,7 +265,7 @@ impl Launch {
     }
 }
 
-/// A type that one has and the other hasn't, or otherwise.
+/// The first type that is in only one of the lists, or that differs between them.
 fn first_difference<'a>(before: &'a [PluginType], now: &'a [PluginType]) -> Option<&'a TypeName> {
     let missing = |some: &'a [PluginType], others: &[PluginType]| {
         some.iter().find(|one| !others.contains(one)).map(|one| &one.name)
@@ -262,39 +276,39 @@ fn first_difference<'a>(before: &'a [PluginType], now: &'a [PluginType]) -> Opti
     missing(before, now).or_else(|| missing(now, before))
 }
 
-/// Whether a type is one of a namespace. Namespaces are compared without regard to case.
-pub(crate) fn is_of(type_name: &str, namespace: &str) -> bool {
+/// Whether a type belongs to a namespace. Namespaces are compared case-insensitively.
+pub(crate) fn is_in_namespace(type_name: &str, namespace: &str) -> bool {
     type_name.split_once("::").is_some_and(|(first, _)| first.eq_ignore_ascii_case(namespace))
 }
 
-/// Why there is no announcement.
-enum Greeting {
+/// The reason why a handshake failed.
+enum HandshakeFailure {
     /// The process ended.
     Ended(Ended),
-    /// The conversation broke, which may be because the process ended.
+    /// The connection failed, possibly because the process exited.
     Broken(String),
-    /// The process said something that it may not.
+    /// The handshake was rejected, timed out or was interrupted by shutdown.
     Failed(LaunchError),
 }
 
-/// Waits until somebody listens.
+/// Connects to the socket, retrying until the process is listening.
 async fn connect(socket: &Path) -> io::Result<UnixStream> {
-    let mut pause = FIRST_LOOK;
+    let mut pause = FIRST_POLL_INTERVAL;
     loop {
         match UnixStream::connect(socket).await {
             Err(error)
                 if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused) =>
             {
                 tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(LAST_LOOK);
+                pause = (pause * 2).min(MAX_POLL_INTERVAL);
             }
             connected => return connected,
         }
     }
 }
 
-/// A channel over one connection. Once that is gone there is no other: what was sent would not be sent again, and who
-/// answers then is for the next handshake to find out.
+/// Creates a channel that never reconnects. Requests already sent would not be resent, and a new peer would
+/// have to be verified by a new handshake.
 async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error> {
     let only = Arc::new(Mutex::new(Some(stream)));
     let connector = tower::service_fn(move |_| {
@@ -305,14 +319,14 @@ async fn channel(stream: UnixStream) -> Result<Channel, tonic::transport::Error>
     Endpoint::from_static("http://plugin.invalid")
         .initial_stream_window_size(STREAM_WINDOW)
         .initial_connection_window_size(CONNECTION_WINDOW)
-        .http2_keep_alive_interval(PING)
-        .keep_alive_timeout(PONG)
+        .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
+        .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
         .connect_with_connector(connector)
         .await
 }
 
-/// An error with its causes, fit to show.
+/// Formats an error and its causes as one line that is safe to display.
 pub(crate) fn chain(error: &(dyn std::error::Error + 'static)) -> String {
     let mut text = match error.downcast_ref::<tonic::Status>() {
         Some(status) if status.message().is_empty() => status.code().description().to_owned(),

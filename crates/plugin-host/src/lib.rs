@@ -1,18 +1,19 @@
-//! Plugins that are processes: what is installed, what its schema declares, running it, calling it.
+//! Hosts plugins as child processes: finds the installed ones, reads their schemas, and starts and calls
+//! them.
 //!
 //! ```text
-//! <directory>/<name>/v<version>/ ── installed ──► inspect ──► types    what may be declared (a Catalog)
+//! <directory>/<name>/v<version>/ ── installed ──► inspect ──► types    the declarable types (a Catalog)
 //!                                                    │ cache
 //!                                     supervise ─────┴──────► hosted   one ResourcePlugin per process
 //!                                         └─► launch ─► process
 //! ```
 //!
-//! Nothing is started before it is needed; what a process serves is asked once, and kept for as long as neither its
-//! program nor its schema changes.
+//! No process is started before it is needed. A plugin's announcement is requested once, and cached until its
+//! executable or its schema changes.
 //!
-//! **Architecture invariant:** a process is never trusted. Whatever it does (dies, hangs, sends what makes no sense
-//! or too much), the call that meets it ends with one error within its deadline, and nothing else notices. This crate
-//! decides nothing about what is called or repeated, and reads no environment variable.
+//! **Architecture invariant:** a process is never trusted. If it dies, hangs, or sends invalid or oversized
+//! responses, the affected call fails with one error within its deadline, and nothing else is affected. This
+//! crate does not decide which calls are made or retried, and reads no environment variable.
 
 mod announce;
 mod built_in;

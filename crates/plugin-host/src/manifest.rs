@@ -7,13 +7,13 @@ use formwork_forma::package;
 use pkl_project::Version;
 use serde::{Deserialize, Serialize};
 
-/// What a plugin's manifest says.
+/// A plugin's evaluated manifest.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Manifest {
     /// The plugin's name.
     pub name: String,
-    /// What kind of plugin it is.
+    /// The kind of plugin.
     #[serde(rename = "type", default)]
     pub kind: PluginKind,
     /// Its version.
@@ -26,37 +26,37 @@ pub struct Manifest {
     /// The oldest version of formae that it works with.
     #[serde(default)]
     pub min_formae_version: String,
-    /// What it is, in a line.
+    /// A one-line description.
     pub summary: Option<String>,
-    /// What it is.
+    /// A longer description.
     pub description: Option<String>,
-    /// Under what it is found.
+    /// The category under which it is listed.
     pub category: Option<String>,
 }
 
-/// What a plugin is for.
+/// The purpose of a plugin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum PluginKind {
-    /// Resources.
+    /// Manages resources.
     #[default]
     Resource,
-    /// Who may do what.
+    /// Controls access.
     Auth,
-    /// Credentials by OpenID Connect.
+    /// Provides credentials through OpenID Connect.
     OidcCredential,
 }
 
 impl PluginKind {
-    /// How a manifest spells that a plugin is for resources.
+    /// The manifest's spelling of [`Self::Resource`].
     pub(crate) const RESOURCE: &str = "resource";
 }
 
 impl Manifest {
-    /// Reads the manifest of what is installed.
+    /// Reads an installed plugin's manifest.
     ///
     /// # Errors
-    /// It is missing, or not what a manifest must be, or that of another plugin.
+    /// The manifest is missing or invalid, does not match its directory, or requires a newer formae.
     pub(crate) fn read(installed: &Installed) -> Result<Self, InstallError> {
         let path = installed.manifest();
         let manifest = pkl::manifest(&path).and_then(|manifest: Self| match manifest.namespace {
@@ -64,7 +64,7 @@ impl Manifest {
             _ => Ok(manifest),
         });
         let manifest = manifest.map_err(|reason| InstallError::Manifest { path, reason })?;
-        manifest.check_place(installed)?;
+        manifest.check_directory(installed)?;
         let needed = Version::parse(&manifest.min_formae_version);
         let spoken = Version::parse(package::VERSION);
         if needed.zip(spoken).is_some_and(|(needed, spoken)| needed.precedence(&spoken).is_gt()) {
@@ -75,7 +75,7 @@ impl Manifest {
     }
 
     /// Checks that the manifest is in the directory of its name and version.
-    pub(crate) fn check_place(&self, installed: &Installed) -> Result<(), InstallError> {
+    pub(crate) fn check_directory(&self, installed: &Installed) -> Result<(), InstallError> {
         let pairs = [("name", &self.name, &installed.name), ("version", &self.version, &installed.version)];
         if let Some((what, declared, found)) =
             pairs.into_iter().find(|(_, declared, found)| declared != found)

@@ -1,4 +1,4 @@
-//! The native id of a created object whose plugin names none: the value of the schema's `identifier`.
+//! Derives the native id of a created object from the schema's `identifier`, if the plugin returns none.
 
 use formwork_forma::extract::ResourceDescriptor;
 use formwork_model::{Json, NativeId, TypeName};
@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub(crate) struct Identifiers(pub(crate) Vec<Arc<ResourceDescriptor>>);
 
 impl Identifiers {
-    /// Gives a successful result without a native id the one in its properties.
+    /// Fills in the missing native id of a successful result from its properties.
     pub(crate) fn complete(&self, type_name: &TypeName, mut result: ProgressResult) -> ProgressResult {
         if result.operation_status == OperationStatus::Success && result.native_id.is_none() {
             let descriptor = self.0.iter().find(|descriptor| descriptor.type_name == type_name.as_str());

@@ -1,4 +1,4 @@
-//! What a host is told once.
+//! The host's configuration.
 
 use crate::{BuiltInPlugins, PackageSource};
 use formwork_plugin::wire::Announcement;
@@ -13,32 +13,32 @@ use std::time::Duration;
 /// Where plugins are, and how they are run.
 #[derive(Clone, Debug)]
 pub struct HostOptions {
-    /// The directories that hold plugins: what the first has of a name wins.
+    /// The directories that hold plugins. If several have a plugin of the same name, the first wins.
     pub directories: Vec<PathBuf>,
     /// The plugins in the host's own program.
     pub built_in: BuiltInPlugins,
-    /// Where what schemas say is kept; `None` if nothing may be written.
+    /// The cache directory for evaluated schemas; `None` disables caching.
     pub cache: Option<PathBuf>,
-    /// Where the private directories of sockets are made.
+    /// The parent of the private directories that hold the sockets.
     pub sockets: PathBuf,
-    /// What every plugin's process finds in its environment.
+    /// The environment variables of every plugin process.
     pub environment: BTreeMap<String, Secret<String>>,
     /// The variables from which an indexed plugin gets those that its index names.
     pub offered: BTreeMap<String, Secret<String>>,
     /// The directory against which an indexed plugin resolves relative paths.
     pub working_directory: Option<PathBuf>,
-    /// What the operator says of single plugins, by their names.
+    /// The operator's settings for individual plugins, by plugin name.
     pub plugins: BTreeMap<String, PluginOptions>,
-    /// How they are run.
+    /// The timeouts and restart delays of their processes.
     pub limits: HostLimits,
-    /// Who hears what their processes write, as they write it: for trying plugins out.
+    /// An observer of their processes' raw output, for testing plugins.
     pub overhear: Option<Overhear>,
     /// The source of the packages that their schemas depend on.
     pub packages: PackageSource,
 }
 
 impl HostOptions {
-    /// No plugins, and the usual limits.
+    /// Options with no plugins and the default limits.
     pub fn new(sockets: impl Into<PathBuf>) -> Self {
         Self {
             directories: Vec::new(),
@@ -56,15 +56,15 @@ impl HostOptions {
     }
 }
 
-/// Hears what one process writes to one stream, piece by piece.
+/// A callback that receives each chunk that one process writes to one stream.
 pub type Hearing = Box<dyn FnMut(&[u8]) + Send>;
 
-/// Hears what processes write, with the secrets that may be in it.
+/// An observer of the processes' output. It sees the output before secrets are redacted.
 #[derive(Clone)]
 pub struct Overhear(Arc<dyn Fn() -> Hearing + Send + Sync>);
 
 impl Overhear {
-    /// Asks for one hearing per stream.
+    /// Creates an observer that calls `hearing` once for each stream, to get that stream's callback.
     pub fn new(hearing: impl Fn() -> Hearing + Send + Sync + 'static) -> Self {
         Self(Arc::new(hearing))
     }
@@ -80,20 +80,20 @@ impl fmt::Debug for Overhear {
     }
 }
 
-/// What the operator says of one plugin.
+/// The operator's settings for one plugin.
 #[derive(Clone, Debug, Default)]
 pub struct PluginOptions {
-    /// Whether it is not used at all.
+    /// Whether the plugin is turned off.
     pub disabled: bool,
-    /// What its process finds in its environment besides.
+    /// Additional environment variables for its process.
     pub environment: BTreeMap<String, Secret<String>>,
-    /// The calls per second that are made to its namespace; 0 is no limit, `None` leaves it to the plugin.
+    /// The limit on calls per second to its namespace; 0 means no limit, and `None` uses the plugin's own.
     pub rate_limit: Option<u32>,
-    /// What discovery passes over, beside what the plugin's own filters say.
+    /// Objects that discovery skips, in addition to those that the plugin's own filters match.
     pub discovery_filters: Vec<MatchFilter>,
-    /// The only types that are discovered; all, if there are none.
+    /// The only types to discover. If empty, all are discovered.
     pub types_to_discover: Vec<String>,
-    /// Queries for labels that win over the plugin's.
+    /// Label queries that override the plugin's.
     pub label_config: LabelConfig,
     /// The plugin's own settings, as the text of a JSON object.
     pub settings: Option<Secret<String>>,
@@ -102,7 +102,7 @@ pub struct PluginOptions {
 }
 
 impl PluginOptions {
-    /// What a plugin says of its discovery, with what the operator adds.
+    /// Merges the operator's discovery settings into a plugin's announcement.
     pub(crate) fn amend(&self, mut said: Announcement) -> Announcement {
         let filtered = self.discovery_filters.iter().flat_map(|filter| &filter.resource_types);
         let served = || said.types.iter().map(|served| served.name.as_str());
@@ -119,6 +119,7 @@ impl PluginOptions {
         }
         said.discovery_filters.extend(self.discovery_filters.iter().cloned());
         if !self.types_to_discover.is_empty() {
+            // A filter without conditions excludes every object of its types.
             let names = said.types.iter().map(|served| served.name.to_string());
             let resource_types = names.filter(|name| !self.types_to_discover.contains(name)).collect();
             said.discovery_filters.push(MatchFilter { resource_types, conditions: Vec::new() });
@@ -131,28 +132,29 @@ impl PluginOptions {
         said
     }
 
-    /// The names of the variables that its process finds besides.
+    /// The names of the additional environment variables for its process.
     pub(crate) fn variables(&self) -> Vec<String> {
         self.environment.keys().cloned().collect()
     }
 }
 
-/// The bounds of processes.
+/// The timeouts and restart delays of plugin processes.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HostLimits {
-    /// How long a process may take until it said what it is.
+    /// The time that a process has to complete the handshake.
     pub start: Duration,
-    /// How long a process may take to end once it was told to; half of it until it gets SIGTERM.
+    /// The time that a process has to exit when asked to stop. It gets SIGTERM halfway through.
     pub stop: Duration,
-    /// How long is waited before a process is started again that failed once; twice as long each further time.
+    /// The delay before a restart after one failure. It doubles with each further failure.
     pub first_pause: Duration,
-    /// The longest that is waited.
+    /// The maximum delay before a restart.
     pub longest_pause: Duration,
-    /// How long a process must live so that its failures before are forgotten.
+    /// The uptime after which a process's earlier failures are forgotten.
     pub healthy: Duration,
-    /// How long a call waits for a process that failed; if it is longer until the next try, the call fails at once.
+    /// The longest restart delay that a call waits out. If more than this remains, the call fails
+    /// immediately.
     pub patience: Duration,
-    /// How long a call may take that has no deadline of its own.
+    /// The timeout of calls that have no deadline of their own.
     pub validate: Duration,
 }
 

@@ -1,4 +1,5 @@
-//! What a plugin's process writes: logged line by line at the level that each line names, and its last words kept.
+//! Logs a plugin process's output line by line, at the level that each line names, and keeps the last lines
+//! for error messages.
 
 use crate::escape::shown;
 use crate::options::Overhear;
@@ -8,15 +9,15 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncReadExt as _};
 
-/// The longest line that is logged, in characters; the rest of it is left out.
+/// The length at which a logged line is truncated, in characters.
 const LONGEST_LINE: usize = 4096;
-/// How many lines are logged within a second; what is beyond is counted.
+/// The maximum number of lines logged per second. Further lines are only counted.
 const LINES_PER_SECOND: u32 = 200;
-/// How many last lines are kept, and how much of each is shown.
+/// The number of last lines that are kept, and the length at which each is truncated.
 const LAST_LINES: usize = 4;
 const LAST_LINE: usize = 300;
 
-/// Where a process writes.
+/// One of a process's output streams.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stream {
     Output,
@@ -25,9 +26,9 @@ pub(crate) enum Stream {
 
 /// The last lines that a process wrote to its standard error.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct LastWords(Arc<Mutex<VecDeque<String>>>);
+pub(crate) struct StderrTail(Arc<Mutex<VecDeque<String>>>);
 
-impl LastWords {
+impl StderrTail {
     fn add(&self, line: &str) {
         let mut lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if lines.len() == LAST_LINES {
@@ -36,7 +37,7 @@ impl LastWords {
         lines.push_back(shown(line, LAST_LINE));
     }
 
-    /// As the end of a sentence; empty if it said nothing.
+    /// Formats the lines as a suffix for an error message; empty if there are none.
     pub(crate) fn quoted(&self) -> String {
         let lines = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let said: Vec<&str> = lines.iter().map(String::as_str).collect();
@@ -44,22 +45,22 @@ impl LastWords {
     }
 }
 
-/// Who writes, and where what it writes goes.
+/// The plugin that writes the output, and the destinations of that output.
 #[derive(Clone)]
 pub(crate) struct Writer {
     /// The plugin's name.
     pub(crate) plugin: Arc<str>,
-    pub(crate) last: LastWords,
-    /// What it may not repeat.
+    pub(crate) last: StderrTail,
+    /// Removes secrets from the output.
     pub(crate) log_redactor: LogRedactor,
-    /// Who hears it as it is.
+    /// An observer of the unredacted output.
     pub(crate) overhear: Option<Overhear>,
 }
 
-/// Logs what a process writes until it writes no more.
+/// Logs one stream of a process until it is closed.
 pub(crate) async fn log(writer: Writer, stream: Stream, mut from: impl AsyncRead + Unpin) {
     let mut lines = Lines::default();
-    let mut pace = Pace::new(Instant::now());
+    let mut limiter = LineLimiter::new(Instant::now());
     let mut hearing = writer.overhear.as_ref().map(Overhear::stream);
     let mut chunk = [0; 4096];
     loop {
@@ -70,12 +71,12 @@ pub(crate) async fn log(writer: Writer, stream: Stream, mut from: impl AsyncRead
         if let Some(hear) = &mut hearing {
             hear(&chunk[..read]);
         }
-        lines.feed(&chunk[..read], &mut |line, whole| tell(&writer, stream, (line, whole), &mut pace));
+        lines.feed(&chunk[..read], &mut |line, whole| log_line(&writer, stream, (line, whole), &mut limiter));
     }
-    lines.end(&mut |line, whole| tell(&writer, stream, (line, whole), &mut pace));
+    lines.end(&mut |line, whole| log_line(&writer, stream, (line, whole), &mut limiter));
 }
 
-fn tell(writer: &Writer, stream: Stream, (line, whole): (&str, bool), pace: &mut Pace) {
+fn log_line(writer: &Writer, stream: Stream, (line, whole): (&str, bool), limiter: &mut LineLimiter) {
     if line.trim().is_empty() {
         return;
     }
@@ -84,7 +85,7 @@ fn tell(writer: &Writer, stream: Stream, (line, whole): (&str, bool), pace: &mut
     if stream == Stream::Error {
         writer.last.add(&line);
     }
-    match pace.allow(Instant::now()) {
+    match limiter.allow(Instant::now()) {
         Allowed::No => return,
         Allowed::Yes { left_out: 0 } => {}
         Allowed::Yes { left_out } => tracing::warn!(plugin, left_out, "the plugin wrote too much output"),
@@ -108,8 +109,8 @@ enum Level {
     Trace,
 }
 
-/// The level that one of a line's first words names, as in `2026-01-01T00:00:00Z  INFO mycloud: …` and `[warn] …`. A
-/// line that names none is a warning on standard error and else an information.
+/// The level that one of a line's first words names, as in `2026-01-01T00:00:00Z  INFO mycloud: …` and
+/// `[warn] …`. The default is `Warn` for standard error and `Info` for standard output.
 fn level(line: &str, stream: Stream) -> Level {
     let named = |word: &str| {
         let word = word.trim_matches(|letter: char| !letter.is_ascii_alphabetic());
@@ -126,11 +127,11 @@ fn level(line: &str, stream: Stream) -> Level {
     line.split_whitespace().take(3).find_map(named).unwrap_or(usual)
 }
 
-/// Lines out of chunks. Of a line only so much is kept as is logged.
+/// Splits chunks into lines, buffering only as much of each line as can be logged.
 #[derive(Default)]
 struct Lines {
     kept: Vec<u8>,
-    /// Whether the line was longer than what is kept.
+    /// Whether the current line was truncated.
     cut: bool,
 }
 
@@ -145,7 +146,8 @@ impl Lines {
     }
 
     fn keep(&mut self, bytes: &[u8]) {
-        // One character more than is shown, so that it shows that there was more.
+        // Keep one character more than is logged (at up to four bytes each), so that the truncation is
+        // marked.
         let room = (4 * (LONGEST_LINE + 1)).saturating_sub(self.kept.len());
         self.cut |= bytes.len() > room;
         self.kept.extend_from_slice(&bytes[..bytes.len().min(room)]);
@@ -158,8 +160,8 @@ impl Lines {
     }
 }
 
-/// How many lines are logged.
-struct Pace {
+/// A rate limiter for logged lines.
+struct LineLimiter {
     since: Instant,
     logged: u32,
     left_out: u64,
@@ -170,14 +172,15 @@ enum Allowed {
     No,
 }
 
-impl Pace {
+impl LineLimiter {
     fn new(now: Instant) -> Self {
         Self { since: now, logged: 0, left_out: 0 }
     }
 
     fn allow(&mut self, now: Instant) -> Allowed {
         if now.duration_since(self.since) >= Duration::from_secs(1) {
-            (self.since, self.logged) = (now, 0);
+            self.since = now;
+            self.logged = 0;
         }
         if self.logged == LINES_PER_SECOND {
             self.left_out += 1;
@@ -226,17 +229,17 @@ mod tests {
     #[test]
     fn what_is_too_much_is_counted_and_said_once() {
         let start = Instant::now();
-        let mut pace = Pace::new(start);
-        let logged = (0..1000).filter(|_| matches!(pace.allow(start), Allowed::Yes { .. })).count();
+        let mut limiter = LineLimiter::new(start);
+        let logged = (0..1000).filter(|_| matches!(limiter.allow(start), Allowed::Yes { .. })).count();
         assert_eq!(logged, LINES_PER_SECOND as usize);
         let later = start + Duration::from_secs(1);
-        assert!(matches!(pace.allow(later), Allowed::Yes { left_out: 800 }));
-        assert!(matches!(pace.allow(later), Allowed::Yes { left_out: 0 }));
+        assert!(matches!(limiter.allow(later), Allowed::Yes { left_out: 800 }));
+        assert!(matches!(limiter.allow(later), Allowed::Yes { left_out: 0 }));
     }
 
     #[test]
     fn last_words_are_the_last_lines_and_fit_to_show() {
-        let last = LastWords::default();
+        let last = StderrTail::default();
         assert_eq!(last.quoted(), "");
         for line in 0..10 {
             last.add(&format!("line {line}\u{7}"));

@@ -12,56 +12,58 @@ use std::path::Path;
 /// The largest manifest, in bytes.
 pub(crate) const LARGEST_MANIFEST: u64 = 1 << 20;
 
-/// What a manifest at a path says.
+/// Evaluates the manifest at `path`.
 ///
 /// # Errors
-/// Why it can't be evaluated, in words.
+/// A message that explains why it cannot be evaluated.
 pub(crate) fn manifest<T: DeserializeOwned>(path: &Path) -> Result<T, String> {
+    // Reject pipes and oversized files before the evaluator reads them.
     crate::inspect::read_file(path, LARGEST_MANIFEST).map_err(|error| error.to_string())?;
     let module = ModuleSource::file(path).map_err(|error| error.to_string())?;
     let evaluator = packages::standalone(path.parent().unwrap_or(path));
-    let tree = evaluator.evaluate_module(&module).map_err(|error| said(&error))?;
+    let tree = evaluator.evaluate_module(&module).map_err(|error| evaluation_message(&error))?;
     from_tree(&tree).map_err(|error| error.to_string())
 }
 
-/// What the schema in a directory declares.
+/// Describes the types and target configurations of the schema in a directory.
 ///
 /// # Errors
-/// Why it can't be evaluated, in words.
+/// A message that explains why it cannot be evaluated.
 pub(crate) fn describe(directory: &Path, source: &PackageSource) -> Result<PackageDescriptor, String> {
-    extract::describe(&source.evaluator(directory), &package(directory)).map_err(|error| in_words(&error))
+    extract::describe(&source.evaluator(directory), &package(directory))
+        .map_err(|error| extract_message(&error))
 }
 
-/// What one version's modules of the schema in a directory declare.
+/// Like [`describe`], but only for the modules that `narrowing` selects.
 ///
 /// # Errors
-/// Why it can't be evaluated, in words.
+/// A message that explains why they cannot be evaluated.
 pub(crate) fn describe_within(
     directory: &Path,
     source: &PackageSource,
     narrowing: &Narrowing,
 ) -> Result<PackageDescriptor, String> {
     let described = extract::describe_within(&source.evaluator(directory), &package(directory), narrowing);
-    described.map_err(|error| in_words(&error))
+    described.map_err(|error| extract_message(&error))
 }
 
-/// What the classes of the schema in a directory are made of.
+/// Returns the shapes of the classes of the schema in a directory.
 ///
 /// # Errors
-/// Why it can't be evaluated, in words.
+/// A message that explains why it cannot be evaluated.
 pub(crate) fn shapes(
     directory: &Path,
     source: &PackageSource,
     narrowing: &Narrowing,
 ) -> Result<Vec<ClassShape>, String> {
     extract::shapes(&source.evaluator(directory), &package(directory), narrowing)
-        .map_err(|error| in_words(&error))
+        .map_err(|error| extract_message(&error))
 }
 
 /// The URI of the package that the schema in a directory is published as, if it is.
 ///
 /// # Errors
-/// Why its project can't be evaluated, in words.
+/// A message that explains why its project cannot be evaluated.
 pub(crate) fn published(directory: &Path) -> Result<Option<String>, String> {
     Ok(packages::project(directory)?.package.map(|package| package.uri))
 }
@@ -70,15 +72,15 @@ fn package(directory: &Path) -> SchemaPackage {
     SchemaPackage { directory: directory_uri(directory), formae: "formae:/".to_owned() }
 }
 
-fn in_words(error: &ExtractError) -> String {
+fn extract_message(error: &ExtractError) -> String {
     match error {
-        ExtractError::Evaluate(error) => said(error),
+        ExtractError::Evaluate(error) => evaluation_message(error),
         ExtractError::Shape { .. } => crate::launch::chain(error),
     }
 }
 
-/// An evaluation's error: what is wrong, and the place in the plugin's own files.
-fn said(error: &pkl_core::Error) -> String {
+/// Formats an evaluation error as one line, with its location in the plugin's own files.
+fn evaluation_message(error: &pkl_core::Error) -> String {
     let message = error.message.trim();
     let place = error.trace.iter().map(|frame| &frame.place).find(|place| place.uri.starts_with("file:"));
     let place =

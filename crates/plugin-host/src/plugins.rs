@@ -4,11 +4,11 @@ mod indexed;
 
 use crate::built_in::{BuiltInPlugin, Generated};
 use crate::error::{Fault, InstallError, LaunchError};
-use crate::hosted::{Hosted, Said};
+use crate::hosted::{Hosted, SelfReport};
 use crate::indexed::{IndexedTypes, PluginIndex};
-use crate::inspect::{self, Files, Inspected, Silence};
+use crate::inspect::{self, Fingerprint, HandshakeTimeout, Inspected};
 use crate::installed::{self, Installed};
-use crate::launch::{Launch, is_of};
+use crate::launch::{Launch, is_in_namespace};
 use crate::manifest::{Manifest, PluginKind};
 use crate::native_id::Identifiers;
 use crate::options::{HostOptions, PluginOptions};
@@ -25,13 +25,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// How many plugins are looked at side by side.
-const SIDE_BY_SIDE: usize = 2;
+/// The number of plugins that are loaded concurrently.
+const MAX_CONCURRENT_LOADS: usize = 2;
 
-/// The plugins that are installed, the sound and the broken. The default is none.
+/// The installed plugins, both working and broken. The default is none.
 ///
-/// A broken plugin is nobody's business but its own: its types say what is wrong with it where they are used, and
-/// everything else is as if it weren't there.
+/// A broken plugin affects only itself: its types report the fault when they are used, and everything else
+/// works as if it were not installed.
 #[derive(Default)]
 pub struct Plugins {
     installed: Vec<Plugin>,
@@ -45,13 +45,13 @@ pub struct Plugins {
 pub struct Plugin {
     /// Its name.
     pub name: String,
-    /// The version that is used; empty if there is none.
+    /// The version in use; empty if there is none.
     pub version: String,
-    /// Where that is. A generated schema has no directory until [`Plugin::files`] writes it.
+    /// That version's directory. A generated schema has none until [`Plugin::files`] writes it.
     pub directory: Option<PathBuf>,
     /// Whether it is part of the host's program.
     pub built_in: bool,
-    /// What its manifest says, if that can be read.
+    /// Its manifest, if that can be read.
     pub manifest: Option<Manifest>,
     /// The first segment of its types.
     pub namespace: String,
@@ -59,13 +59,13 @@ pub struct Plugin {
     pub types: Vec<Arc<PluginTypeRules>>,
     /// The configurations that a target of its namespace may have.
     pub configs: Vec<ConfigDescriptor>,
-    /// How many calls per second are made to its namespace.
+    /// The rate limit of its namespace.
     pub rate_limit: RateLimitConfig,
-    /// The names of the variables that the operator lets its process have besides the usual ones.
+    /// The names of the additional environment variables that its process receives.
     pub variables: Vec<String>,
     /// Whether the operator turned it off.
     pub disabled: bool,
-    /// What is wrong with it; nothing, if it can be used.
+    /// Its faults; empty if it is fully usable.
     pub faults: Vec<Fault>,
     supervisor: Option<Arc<Supervisor>>,
     hosted: Option<Arc<Hosted>>,
@@ -80,14 +80,15 @@ impl Plugins {
         Arc::default()
     }
 
-    /// Looks what is installed. Processes are started only of plugins that are new or changed, to ask what they
-    /// serve; what is wrong with one is said by its types.
+    /// Loads the installed plugins. Only new or changed plugins are started, to ask which types they serve. A
+    /// broken plugin does not fail the load; its types report the fault.
     pub async fn load(options: HostOptions) -> Arc<Self> {
         let options = Arc::new(options);
         let found = installed::find(&options.directories);
         let mut plugins = load_all(found, &options).await;
         let mut scratch = Vec::new();
-        let (mut found, mut built_in) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut built_in = Vec::new();
         for it in options.built_in.plugins.iter().filter(|it| !plugins.iter().any(|plugin| plugin.hides(it)))
         {
             match Generated::new(it, &options) {
@@ -112,12 +113,13 @@ impl Plugins {
         &self.packages
     }
 
-    /// The plugins, by name.
+    /// The plugins, sorted by name.
     pub fn all(&self) -> &[Plugin] {
         &self.installed
     }
 
-    /// What serves which types, for a registry. A type that two plugins claim is served by neither.
+    /// Each plugin with the types that it serves, for a registry. A type that two plugins claim is served by
+    /// neither.
     pub fn registrations(&self) -> Vec<(Arc<dyn ResourcePlugin>, Vec<TypeName>)> {
         let registration = |plugin: &Plugin| {
             let hosted = plugin.hosted.clone()?;
@@ -132,15 +134,15 @@ impl Plugins {
         self.installed.iter().filter(move |plugin| plugin.serves(name))
     }
 
-    /// Says where plugins keep their receipts, each in a directory of its own below `directory`, and under which key.
-    /// Until then, and without it, receipts last only as long as these plugins.
+    /// Sets the directory for receipts, in which each plugin gets a subdirectory, and the instance key for
+    /// them. Without this call, receipts are discarded when `self` is dropped.
     pub fn keep_receipts_in(&self, directory: &Path, key: &formwork_model::InstanceKey) {
         for hosted in self.installed.iter().filter_map(|plugin| plugin.hosted.as_ref()) {
             hosted.keep_receipts_in(directory, key);
         }
     }
 
-    /// Ends all processes in order. None is started any more.
+    /// Stops all processes gracefully, and prevents new ones from starting.
     pub async fn stop(&self) {
         let stopping = self.installed.iter().filter_map(|plugin| plugin.supervisor.as_deref());
         futures_util::future::join_all(stopping.map(Supervisor::stop)).await;
@@ -148,18 +150,19 @@ impl Plugins {
 }
 
 impl Catalog for Plugins {
-    /// The rules of a type. Of a broken plugin whose types are not known, every type of its namespace is one that
-    /// says so.
+    /// The rules of a type. If a plugin is broken and its types are unknown, every name in its namespace
+    /// resolves to a placeholder type that reports the fault.
     fn get(&self, name: &TypeName) -> Option<Arc<dyn TypeRules>> {
         if let Some(rules) = self.types.get(name) {
-            let plugin = self.installed.iter().find(|it| it.built_in && is_of(name.as_str(), &it.namespace));
+            let plugin =
+                self.installed.iter().find(|it| it.built_in && is_in_namespace(name.as_str(), &it.namespace));
             return Some(plugin.map_or_else(|| Arc::clone(rules), |plugin| plugin.completed(rules)));
         }
         if let Some(rules) = self.indexed_type(name) {
             return Some(rules);
         }
         let broken = |plugin: &&Plugin| {
-            let mine = is_of(name.as_str(), &plugin.namespace);
+            let mine = is_in_namespace(name.as_str(), &plugin.namespace);
             plugin.types.is_empty() && !plugin.disabled && !plugin.faults.is_empty() && mine
         };
         let plugin = self.installed.iter().find(broken)?;
@@ -174,7 +177,7 @@ impl Catalog for Plugins {
         names
     }
 
-    /// What every configuration that has the key says that it may.
+    /// True if at least one configuration has the key and none marks it create-only.
     fn config_may_change(&self, namespace: &str, key: &str) -> bool {
         let of_namespace =
             self.installed.iter().filter(|plugin| plugin.namespace.eq_ignore_ascii_case(namespace));
@@ -192,7 +195,7 @@ impl Catalog for Plugins {
     }
 }
 
-/// What a described configuration has.
+/// Converts a configuration's descriptor to its keys and their kinds.
 fn shape(config: &ConfigDescriptor) -> ConfigShape {
     let kind = |kind: &String| match kind.as_str() {
         "String" => Kind::String,
@@ -224,7 +227,7 @@ impl Plugin {
         Some(self.generated.as_ref()?.versions()?.default)
     }
 
-    /// The directory with its manifest and its schema. Those of a generated schema are written now.
+    /// The directory with its manifest and its schema. For a generated schema, the first call writes them.
     pub fn files(&self) -> Option<PathBuf> {
         let Some(generated) = &self.generated else { return self.directory.clone() };
         generated.directory().inspect_err(|reason| tracing::warn!(plugin = self.name, "{reason}")).ok()
@@ -243,7 +246,7 @@ impl Plugin {
         self.types.iter().any(|rules| rules.schema().type_name == *name)
     }
 
-    /// What its types say of why they can't be used.
+    /// The message with which its types report that they are unavailable.
     fn fault(&self) -> String {
         let faults: Vec<String> = self.faults.iter().map(ToString::to_string).collect();
         format!("the plugin `{}` cannot be used: {}", self.name, faults.join("; "))
@@ -253,10 +256,10 @@ impl Plugin {
         Self { faults: vec![fault.into()], ..Self::unknown(name) }
     }
 
-    /// One of which nothing is known but its name.
+    /// A plugin of which only the name is known.
     fn unknown(name: String) -> Self {
         Self {
-            // Where nothing says what its types are, its name may.
+            // Without a manifest, the name is the best guess at the namespace.
             namespace: name.to_ascii_uppercase(),
             name,
             version: String::new(),
@@ -278,11 +281,11 @@ impl Plugin {
 }
 
 /// Loads plugins a few at a time, since evaluating a schema may take up to 2 GiB.
-async fn load_all(found: Vec<installed::Found>, options: &Arc<HostOptions>) -> Vec<Plugin> {
+async fn load_all(found: Vec<installed::Located>, options: &Arc<HostOptions>) -> Vec<Plugin> {
     let options = Arc::clone(options);
     let mut loading = stream::iter(found)
         .map(move |found| tokio::spawn(load(found, Arc::clone(&options))))
-        .buffered(SIDE_BY_SIDE);
+        .buffered(MAX_CONCURRENT_LOADS);
     let mut plugins = Vec::new();
     while let Some(loaded) = loading.next().await {
         match loaded {
@@ -298,14 +301,14 @@ fn cache<'a>(installed: &'a Installed, options: &'a HostOptions) -> Option<&'a P
     installed.built_in.as_ref().map(|it| it.cache.as_path()).or(options.cache.as_deref())
 }
 
-/// Looks at one plugin; `None` for one that doesn't serve resources.
-async fn load(found: installed::Found, options: Arc<HostOptions>) -> Option<Plugin> {
+/// Loads one plugin; `None` if it is not a resource plugin.
+async fn load(found: installed::Located, options: Arc<HostOptions>) -> Option<Plugin> {
     let (name, result) = match found {
         Ok(installed) => (installed.name.clone(), Ok(installed)),
         Err((name, error)) => (name, Err(error)),
     };
-    let said = options.plugins.get(&name).cloned().unwrap_or_default();
-    if said.disabled {
+    let plugin_options = options.plugins.get(&name).cloned().unwrap_or_default();
+    if plugin_options.disabled {
         return Some(Plugin { disabled: true, ..Plugin::unknown(name) });
     }
     let installed = match result {
@@ -314,14 +317,15 @@ async fn load(found: installed::Found, options: Arc<HostOptions>) -> Option<Plug
     };
     let index = if installed.built_in.is_some() { Ok(None) } else { PluginIndex::read(&installed.directory) };
     if let Some(index) = index.transpose() {
-        let loaded = index.and_then(|index| indexed::load(&installed, index, &said, &options));
+        let loaded = index.and_then(|index| indexed::load(&installed, index, &plugin_options, &options));
         let Installed { version, directory, .. } = installed;
         let broken = |error| Plugin { version, directory: Some(directory), ..Plugin::broken(name, error) };
         return Some(loaded.unwrap_or_else(broken));
     }
     let looked = {
-        let (installed, options) = (installed.clone(), Arc::clone(&options));
-        tokio::task::spawn_blocking(move || look(&installed, &options)).await
+        let installed = installed.clone();
+        let options = Arc::clone(&options);
+        tokio::task::spawn_blocking(move || inspect_cached(&installed, &options)).await
     };
     let placed = |plugin: Plugin, installed: Installed| Plugin {
         version: installed.version,
@@ -330,7 +334,9 @@ async fn load(found: installed::Found, options: Arc<HostOptions>) -> Option<Plug
     };
     match looked {
         Ok(Ok((_, inspected))) if inspected.manifest.kind != PluginKind::Resource => None,
-        Ok(Ok((files, inspected))) => Some(sound(installed, Some(&files), inspected, &said, &options).await),
+        Ok(Ok((files, inspected))) => {
+            Some(load_inspected(installed, Some(&files), inspected, &plugin_options, &options).await)
+        }
         Ok(Err(error)) => {
             let plugin = Plugin::broken(name, error);
             let namespace = namespace(&installed).await.unwrap_or_else(|| plugin.namespace.clone());
@@ -346,50 +352,54 @@ async fn load(found: installed::Found, options: Arc<HostOptions>) -> Option<Plug
 /// A built-in plugin whose schema is generated.
 async fn load_generated(generated: Arc<Generated>, options: &HostOptions) -> Plugin {
     let name = generated.name().to_owned();
-    let said = options.plugins.get(&name).cloned().unwrap_or_default();
-    if said.disabled {
+    let plugin_options = options.plugins.get(&name).cloned().unwrap_or_default();
+    if plugin_options.disabled {
         return Plugin { disabled: true, ..Plugin::unknown(name) };
     }
     match generated.inspect() {
         Ok((installed, inspected)) => {
-            let plugin = sound(installed, None, inspected, &said, options).await;
+            let plugin = load_inspected(installed, None, inspected, &plugin_options, options).await;
             Plugin { directory: None, generated: Some(generated), ..plugin }
         }
         Err(error) => Plugin::broken(name, error),
     }
 }
 
-/// The namespace of a plugin that can't be used, if its manifest says so.
+/// The namespace of a broken plugin, if its manifest can be read.
 async fn namespace(installed: &Installed) -> Option<String> {
     let installed = installed.clone();
     let read = tokio::task::spawn_blocking(move || Manifest::read(&installed)).await;
     read.ok()?.ok()?.namespace
 }
 
-/// What a plugin's files say, as it is kept or else evaluated.
-fn look(installed: &Installed, options: &HostOptions) -> Result<(Files, Inspected), InstallError> {
-    let settings = options.plugins.get(&installed.name).and_then(|said| said.settings.as_ref());
-    let files = Files::read(installed)?.with_settings(settings);
-    let kept = cache(installed, options).and_then(|cache| files.kept(cache, installed));
+/// Inspects a plugin's files, using the cached result if it is current.
+fn inspect_cached(
+    installed: &Installed,
+    options: &HostOptions,
+) -> Result<(Fingerprint, Inspected), InstallError> {
+    let settings = options.plugins.get(&installed.name).and_then(|plugin| plugin.settings.as_ref());
+    let files = Fingerprint::read(installed)?.with_settings(settings);
+    let kept = cache(installed, options).and_then(|cache| files.read_cache(cache, installed));
     let inspected = kept.map_or_else(|| inspect::evaluate(installed, &options.packages), Ok)?;
     Ok((files, inspected))
 }
 
-/// A plugin whose files are in order; its process is asked what it serves if it never was.
-async fn sound(
+/// Loads a plugin whose files are valid. Its process is started only if there is neither a known announcement
+/// nor a recent handshake timeout.
+async fn load_inspected(
     installed: Installed,
-    files: Option<&Files>,
+    files: Option<&Fingerprint>,
     mut inspected: Inspected,
-    said: &PluginOptions,
+    plugin_options: &PluginOptions,
     options: &HostOptions,
 ) -> Plugin {
-    let launch = launch(&installed, &inspected.manifest, &inspected.resources, said, options);
+    let launch = launch(&installed, &inspected.manifest, &inspected.resources, plugin_options, options);
     if let Some(kept) = &inspected.announcement {
-        // Nothing else knows of it yet.
+        // This cannot fail: the cell is new and not shared yet.
         let _ = launch.served.set(kept.types.clone());
     }
     let supervisor = Arc::new(Supervisor::new(launch));
-    let mut fault = inspected.silence.as_ref().and_then(Silence::told);
+    let mut fault = inspected.silence.as_ref().and_then(HandshakeTimeout::fault);
     if inspected.announcement.is_none() && fault.is_none() {
         let (announcement, failed) = match supervisor.running().await {
             Ok(running) => {
@@ -400,23 +410,25 @@ async fn sound(
         };
         let is_silent = matches!(failed, Some(LaunchError::Silent { .. }));
         fault = failed.map(Fault::from);
-        inspected.silence = fault.as_ref().filter(|_| is_silent).map(|fault| Silence::now(fault.to_string()));
+        inspected.silence =
+            fault.as_ref().filter(|_| is_silent).map(|fault| HandshakeTimeout::now(fault.to_string()));
         inspected.announcement = announcement;
+        // Of the failures, only a timeout is cached. The others are quick to reproduce.
         if let Some((cache, files)) =
             cache(&installed, options).zip(files).filter(|_| is_silent || fault.is_none())
         {
-            files.keep(cache, &installed, &inspected);
+            files.write_cache(cache, &installed, &inspected);
         }
     }
     let Inspected { manifest, resources, configs, announcement, description, .. } = inspected;
-    let announcement = announcement.map(|own| said.amend(own));
+    let announcement = announcement.map(|own| plugin_options.amend(own));
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    let own = Said { announcement: announcement.clone(), description, failure: None };
+    let own = SelfReport { announcement: announcement.clone(), description, failure: None };
     let hosted = Hosted::new(
         namespace.clone(),
         Arc::clone(&supervisor),
-        Said::once(|| own),
-        said.rate_limit,
+        SelfReport::once(|| own),
+        plugin_options.rate_limit,
         Identifiers(resources.clone()),
     );
     let mut plugin = Plugin {
@@ -424,20 +436,20 @@ async fn sound(
         directory: Some(installed.directory),
         namespace,
         rate_limit: hosted.rate_limit(),
-        variables: said.variables(),
+        variables: plugin_options.variables(),
         manifest: Some(manifest),
         configs,
         hosted: Some(Arc::new(hosted)),
         supervisor: Some(supervisor),
         ..Plugin::unknown(installed.name)
     };
-    plugin.take_types(&resources, announcement.as_ref(), fault);
+    plugin.add_types(&resources, announcement.as_ref(), fault);
     plugin
 }
 
 impl Plugin {
-    /// Its types: what its schema declares, as far as its process serves it.
-    fn take_types(
+    /// Adds the types that its schema declares. Those that its process does not serve are marked unavailable.
+    fn add_types(
         &mut self,
         resources: &[Arc<formwork_forma::extract::ResourceDescriptor>],
         announcement: Option<&Announcement>,
@@ -478,7 +490,7 @@ impl Plugin {
         }
     }
 
-    /// Notes why a type can't be used; the answer is what the type says of it.
+    /// Records why a type cannot be used, and returns the message that the type reports.
     fn cannot_serve(&mut self, fault: Fault) -> String {
         let why = format!("the plugin `{}` cannot be used for this type: {fault}", self.name);
         self.faults.push(fault);
@@ -486,7 +498,7 @@ impl Plugin {
     }
 }
 
-/// Where the label of a discovered object of a type is.
+/// The query that selects the label of a discovered object of a type.
 pub(crate) fn label_query<'c>(config: &'c LabelConfig, type_name: &str) -> Option<&'c str> {
     let own = config.resource_overrides.get(type_name);
     own.or(Some(&config.default_query)).map(String::as_str).filter(|query| !query.is_empty())
@@ -496,14 +508,15 @@ fn launch(
     installed: &Installed,
     manifest: &Manifest,
     resources: &[Arc<formwork_forma::extract::ResourceDescriptor>],
-    said: &PluginOptions,
+    plugin_options: &PluginOptions,
     options: &HostOptions,
 ) -> Launch {
     let mut environment = options.environment.clone();
-    environment.extend(said.environment.clone());
-    environment.extend(said.settings.clone().map(|settings| (variable::SETTINGS.to_owned(), settings)));
+    environment.extend(plugin_options.environment.clone());
+    environment
+        .extend(plugin_options.settings.clone().map(|settings| (variable::SETTINGS.to_owned(), settings)));
     let mut limits = options.limits.clone();
-    limits.stop = said.stop_timeout.unwrap_or(limits.stop);
+    limits.stop = plugin_options.stop_timeout.unwrap_or(limits.stop);
     Launch {
         name: installed.name.as_str().into(),
         program: installed.program(),
@@ -523,8 +536,8 @@ fn launch(
     }
 }
 
-/// A plugin that can't be used claims no type that another one serves.
-fn leave_to_others(plugins: &mut [Plugin]) {
+/// Removes from broken plugins the types that a working plugin also serves, so that they cause no conflict.
+fn drop_claims_of_broken(plugins: &mut [Plugin]) {
     let (sound, broken): (Vec<_>, Vec<_>) = plugins.iter_mut().partition(|plugin| plugin.faults.is_empty());
     let served: BTreeSet<&TypeName> =
         sound.iter().flat_map(|plugin| &plugin.types).map(|rules| &rules.schema().type_name).collect();
@@ -533,9 +546,10 @@ fn leave_to_others(plugins: &mut [Plugin]) {
     }
 }
 
-/// The types by name. One that two plugins claim can't be used, and says which they are.
+/// Indexes the types by name. A type that several plugins claim is marked unavailable, with a fault that
+/// names them.
 fn by_name(plugins: &mut [Plugin]) -> BTreeMap<TypeName, Arc<PluginTypeRules>> {
-    leave_to_others(plugins);
+    drop_claims_of_broken(plugins);
     let mut types: BTreeMap<TypeName, Arc<PluginTypeRules>> = BTreeMap::new();
     let mut claims: BTreeMap<TypeName, Vec<String>> = BTreeMap::new();
     for plugin in plugins.iter() {

@@ -1,7 +1,7 @@
-//! A plugin's process that runs, and how it ends.
+//! A running plugin process, and its shutdown.
 
 use crate::launch::Client;
-use crate::output::LastWords;
+use crate::output::StderrTail;
 use formwork_plugin::wire::{Announcement, Description, FAREWELL};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::fmt;
@@ -13,26 +13,26 @@ use tokio::io::AsyncWriteExt as _;
 use tokio::process::{Child, ChildStdin};
 use tokio::sync::watch;
 
-/// A process that said what it is.
+/// A process that has completed the handshake.
 pub(crate) struct Running {
     client: Client,
     pub(crate) announcement: Announcement,
     pub(crate) description: Description,
     /// Set once it has its directory for receipts.
     pub(crate) attached: tokio::sync::OnceCell<()>,
-    pub(crate) warden: Warden,
-    last_words: LastWords,
+    pub(crate) handle: ProcessHandle,
+    last_words: StderrTail,
     pub(crate) since: Instant,
     /// Why it was killed, if this host did it.
-    condemned: OnceLock<Offence>,
+    kill_reason: OnceLock<KillReason>,
 }
 
-/// What a process did for which it is killed.
+/// The reason why the host killed a process.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Offence {
-    /// It no longer answers.
+pub(crate) enum KillReason {
+    /// It stopped responding to keep-alive pings.
     Silence,
-    /// What it sent is no conversation.
+    /// It sent data that broke the connection.
     Garbage(String),
 }
 
@@ -40,39 +40,42 @@ impl Running {
     pub(crate) fn new(
         client: Client,
         (announcement, description): (Announcement, Description),
-        warden: Warden,
-        last_words: LastWords,
+        handle: ProcessHandle,
+        last_words: StderrTail,
     ) -> Self {
-        let (attached, since, condemned) = (tokio::sync::OnceCell::new(), Instant::now(), OnceLock::new());
-        Self { client, announcement, description, attached, warden, last_words, since, condemned }
+        let attached = tokio::sync::OnceCell::new();
+        let since = Instant::now();
+        let kill_reason = OnceLock::new();
+        Self { client, announcement, description, attached, handle, last_words, since, kill_reason }
     }
 
-    /// What calls are made with.
+    /// A client for calling the process.
     pub(crate) fn client(&self) -> Client {
         self.client.clone()
     }
 
-    /// Ends it in order. One with receipts may be waiting for a create whose id would be lost, so it is left to finish.
+    /// Stops it gracefully. A process with receipts may be waiting for a create whose id would be lost, so it
+    /// is left to finish.
     pub(crate) async fn stop(&self) {
-        self.warden.order(if self.attached.initialized() { Order::Leave } else { Order::Stop });
-        self.warden.ended().await;
+        self.handle.order(if self.attached.initialized() { Order::Leave } else { Order::Stop });
+        self.handle.ended().await;
     }
 
-    /// Kills it. Whoever finds its connection broken from now on knows why, and the next one is started once it is
-    /// gone.
-    pub(crate) fn condemn(&self, fault: Offence) {
-        // The first to find it out knows best.
-        let _ = self.condemned.set(fault);
-        self.warden.kill();
+    /// Kills it and records the reason, which other calls report when they find the connection broken. A new
+    /// process is started only after it has exited.
+    pub(crate) fn kill_for(&self, fault: KillReason) {
+        // Keep the first reason: later ones may be consequences of the kill.
+        let _ = self.kill_reason.set(fault);
+        self.handle.kill();
     }
 
     /// Why it was killed, if this host did it.
-    pub(crate) fn condemned(&self) -> Option<&Offence> {
-        self.condemned.get()
+    pub(crate) fn kill_reason(&self) -> Option<&KillReason> {
+        self.kill_reason.get()
     }
 
-    /// How it ended, with its last words.
-    pub(crate) fn obituary(&self, how: Ended) -> String {
+    /// Describes its exit, with the last lines of its standard error.
+    pub(crate) fn exit_message(&self, how: Ended) -> String {
         format!("its process exited ({how}){}", self.last_words.quoted())
     }
 }
@@ -90,57 +93,59 @@ impl fmt::Display for Ended {
     }
 }
 
-/// What a process is told; never less than before.
+/// A shutdown request, in order of severity. A request can be escalated but never withdrawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Order {
-    /// To live.
+    /// Keep running.
     Live,
-    /// To finish its work and end by itself, as after the host's death. It is not killed if that takes long.
+    /// Finish the work in progress and exit, as after the host's death. The process is not killed if that
+    /// takes long.
     Leave,
-    /// To end: its standard input ends with a farewell, then it gets SIGTERM, then SIGKILL.
+    /// Stop gracefully: standard input is closed after a farewell message, then SIGTERM is sent, then
+    /// SIGKILL.
     Stop,
-    /// To be gone.
+    /// Kill immediately.
     Kill,
 }
 
-/// Who waits for a process's end and brings it about. The process is killed when nobody has its warden any more.
-pub(crate) struct Warden {
+/// A handle for stopping a process and waiting for its exit. Dropping it kills the process.
+pub(crate) struct ProcessHandle {
     orders: watch::Sender<Order>,
     ended: watch::Receiver<Option<Ended>>,
 }
 
-impl Warden {
-    /// Guards a process; `place` is removed when it has ended.
+impl ProcessHandle {
+    /// Monitors a process in a background task. `place` is removed once the process has exited.
     pub(crate) fn new(mut child: Child, place: TempDir, grace: Duration) -> Self {
         let (orders, ordered) = watch::channel(Order::Live);
         let (end, ended) = watch::channel(None);
         let input = child.stdin.take();
         tokio::spawn(async move {
-            let how = guard(child, input, ordered, grace).await;
+            let how = monitor(child, input, ordered, grace).await;
             drop(place);
             end.send_replace(Some(how));
         });
         Self { orders, ended }
     }
 
-    /// How it ended, if it did.
+    /// Its exit status, if it has exited.
     pub(crate) fn has_ended(&self) -> Option<Ended> {
         *self.ended.borrow()
     }
 
-    /// Waits for its end.
+    /// Waits for it to exit.
     pub(crate) async fn ended(&self) -> Ended {
         let mut ended = self.ended.clone();
         let how = ended.wait_for(Option::is_some).await.ok().and_then(|how| *how);
         how.unwrap_or(Ended(None))
     }
 
-    /// How it ended, if it does so in time.
+    /// Waits up to `time` for it to exit.
     pub(crate) async fn ended_within(&self, time: Duration) -> Option<Ended> {
         tokio::time::timeout(time, self.ended()).await.ok()
     }
 
-    /// Ends it at once.
+    /// Kills it immediately.
     pub(crate) fn kill(&self) {
         self.order(Order::Kill);
     }
@@ -154,26 +159,26 @@ impl Warden {
     }
 }
 
-async fn guard(
+async fn monitor(
     mut child: Child,
     input: Option<ChildStdin>,
     ordered: watch::Receiver<Order>,
     grace: Duration,
 ) -> Ended {
-    // Until it is waited for, its id, and so that of its group, is nobody else's.
+    // The process id is also its group's id, and cannot be reused until the process is reaped.
     let group = child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
     let Some(how) = ended(&mut child, group, input, ordered, grace).await else {
         // Dropping it would kill it. The host is about to exit, and the process ends its own group.
         std::mem::forget(child);
         return Ended(None);
     };
-    // What it started and left behind ends with it, however it ended. As long as one of the group lives, the id is
-    // still the group's; if none does, nobody has been given it in the moment since.
+    // Kill any children that it left behind, however it exited. While a member of the group is alive, the id
+    // still belongs to the group; if none is, the id will not have been reused this soon.
     signal(group, Signal::KILL);
     how
 }
 
-/// How the process ended; `None` if it was left to finish.
+/// Waits for the process to exit, acting on shutdown requests. Returns `None` if it was left to finish.
 async fn ended(
     child: &mut Child,
     group: Option<Pid>,
@@ -183,47 +188,54 @@ async fn ended(
 ) -> Option<Ended> {
     let order = tokio::select! {
         status = child.wait() => return Some(Ended(status.ok())),
-        order = more_than(Order::Live, &mut ordered) => order,
+        order = escalation_beyond(Order::Live, &mut ordered) => order,
     };
     if order == Order::Leave {
         drop(input);
         return tokio::time::timeout(grace, child.wait()).await.ok().map(|status| Ended(status.ok()));
     }
     if order == Order::Stop {
-        part(input).await;
-        if let Some(how) = within(child, &mut ordered, grace / 2).await {
+        close_input(input).await;
+        if let Some(how) = wait_for_exit(child, &mut ordered, grace / 2).await {
             return Some(how);
         }
         signal(group, Signal::TERM);
-        if let Some(how) = within(child, &mut ordered, grace / 2).await {
+        if let Some(how) = wait_for_exit(child, &mut ordered, grace / 2).await {
             return Some(how);
         }
     }
     signal(group, Signal::KILL);
-    // If it had no group: it alone.
+    // Kill the process directly too, in case its group id is unknown.
     let _ = child.start_kill();
     Some(Ended(child.wait().await.ok()))
 }
 
-/// Ends a process's standard input, and says before that it isn't because this host is gone.
-async fn part(input: Option<ChildStdin>) {
+/// Closes a process's standard input, after a farewell that distinguishes a requested stop from the host's
+/// death.
+async fn close_input(input: Option<ChildStdin>) {
     if let Some(mut input) = input {
-        // Who reads nothing has room for it; who is gone needs no farewell.
+        // The message fits in the pipe even if the process never reads it, and an error means that it has
+        // already exited.
         let _ = input.write_all(FAREWELL).await;
     }
 }
 
-/// Waits for the end of a process, unless it must be gone at once.
-async fn within(child: &mut Child, ordered: &mut watch::Receiver<Order>, time: Duration) -> Option<Ended> {
+/// Waits up to `time` for a process to exit. Returns `None` on timeout, or as soon as a kill is requested.
+async fn wait_for_exit(
+    child: &mut Child,
+    ordered: &mut watch::Receiver<Order>,
+    time: Duration,
+) -> Option<Ended> {
     tokio::select! {
         status = child.wait() => Some(Ended(status.ok())),
-        _ = more_than(Order::Stop, ordered) => None,
+        _ = escalation_beyond(Order::Stop, ordered) => None,
         () = tokio::time::sleep(time) => None,
     }
 }
 
-/// Waits for an order beyond one. If nobody has the warden any more, nobody calls the process either: it must go.
-async fn more_than(order: Order, ordered: &mut watch::Receiver<Order>) -> Order {
+/// Waits for a request more severe than `order`. A dropped handle counts as a kill, since the process has no
+/// callers left.
+async fn escalation_beyond(order: Order, ordered: &mut watch::Receiver<Order>) -> Order {
     ordered.wait_for(|given| *given > order).await.map_or(Order::Kill, |given| *given)
 }
 

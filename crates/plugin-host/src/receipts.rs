@@ -15,17 +15,17 @@ const SCOPE_FILE: &str = ".scope";
 
 /// Where one plugin's receipts are. Nothing is created until they are first needed.
 #[derive(Default)]
-pub(crate) struct ReceiptsPlace(Mutex<State>);
+pub(crate) struct ReceiptsDirectory(Mutex<State>);
 
 #[derive(Default)]
 struct State {
     chosen: Option<(PathBuf, InstanceKey)>,
     opened: Option<Receipts>,
-    /// The directory of a host that keeps nothing.
+    /// The temporary directory that is used if none was chosen.
     scratch: Option<TempDir>,
 }
 
-impl ReceiptsPlace {
+impl ReceiptsDirectory {
     /// Chooses the plugin's directory below `parent`, and derives its key from the instance key.
     pub(crate) fn set(&self, parent: &Path, plugin: &str, key: &InstanceKey) {
         let key = InstanceKey::from_bytes(key.token(&[b"receipts", plugin.as_bytes()]));
@@ -74,9 +74,10 @@ mod tests {
 
     #[test]
     fn the_scope_lasts_as_long_as_the_directory_and_the_key_as_long_as_the_instance() {
-        let (home, key) = (tempfile::tempdir().expect("a directory"), InstanceKey::generate());
+        let home = tempfile::tempdir().expect("a directory");
+        let key = InstanceKey::generate();
         let open = |plugin| {
-            let place = ReceiptsPlace::default();
+            let place = ReceiptsDirectory::default();
             place.set(home.path(), plugin, &key);
             place.open().expect("it opens")
         };

@@ -6,30 +6,31 @@ use std::collections::VecDeque;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many secrets are remembered, and how many bytes of them: a plugin speaks of what it does, or just did.
-const REMEMBERED: usize = 256;
-const BYTES: usize = 16 << 20;
-/// How much longer than a secret the longest of its spellings may be (escaped twice).
-const SPELLING: usize = 8;
+/// The maximum number and total size of the remembered secrets. A plugin mostly logs its current or recent
+/// work, so the oldest can be forgotten.
+const MAX_SECRETS: usize = 256;
+const MAX_BYTES: usize = 16 << 20;
+/// The maximum factor by which an encoded form of a secret (escaped twice) is longer than the secret.
+const MAX_EXPANSION: usize = 8;
 
 /// Redacts the secrets that were most recently exchanged with a plugin's processes.
 ///
 /// Like [`Redactor`], this is best effort: it misses secrets shorter than six bytes, and secrets that the plugin
 /// writes in an encoding of its own.
 #[derive(Clone, Default)]
-pub(crate) struct LogRedactor(Arc<Mutex<Told>>);
+pub(crate) struct LogRedactor(Arc<Mutex<RecentSecrets>>);
 
 #[derive(Default)]
-struct Told {
+struct RecentSecrets {
     latest: VecDeque<Secret<String>>,
-    /// How many bytes they are.
+    /// Their total size in bytes.
     bytes: usize,
-    /// Knows all of them; made when a line is written after more were told.
+    /// A redactor for all of them, rebuilt on first use after a secret is added.
     redactor: Option<Arc<Redactor>>,
 }
 
 impl LogRedactor {
-    /// Remembers what stands at some places of what a plugin is told.
+    /// Remembers the strings at these paths in the properties that are sent to a plugin.
     pub(crate) fn learn_at(&self, paths: &[Path], told: &Json) {
         if paths.is_empty() {
             return;
@@ -40,14 +41,14 @@ impl LogRedactor {
         }
     }
 
-    /// Remembers every text in a secret.
+    /// Remembers every string in a secret.
     pub(crate) fn learn(&self, secret: &Json) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for_each_text(secret, &mut |text| known.remember(text));
     }
 
-    /// A line without them. `whole`: it is all that was written; else its end may be the beginning of a secret, and is
-    /// left out.
+    /// Redacts a line. If `whole` is false, the line was truncated and may end with the start of a secret, so
+    /// its end is removed too.
     pub(crate) fn clean(&self, line: &str, whole: bool) -> String {
         let (redactor, longest) = {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -55,7 +56,7 @@ impl LogRedactor {
         };
         let mut clean = redactor.redact(line).into_owned();
         if !whole {
-            let kept = clean.len().saturating_sub(SPELLING * longest);
+            let kept = clean.len().saturating_sub(MAX_EXPANSION * longest);
             let end = (0..=kept.min(clean.len())).rev().find(|&end| clean.is_char_boundary(end));
             clean.truncate(end.unwrap_or(0));
             clean.push('…');
@@ -64,17 +65,17 @@ impl LogRedactor {
     }
 }
 
-impl Told {
+impl RecentSecrets {
     fn remember(&mut self, text: &str) {
         if let Some(known) = self.latest.iter().position(|known| known.expose() == text) {
-            // Told again, it is among the latest.
+            // Move a repeated secret to the most recent position.
             let known = self.latest.remove(known);
             self.latest.extend(known);
             return;
         }
         self.latest.push_back(Secret::new(text.to_owned()));
         self.bytes += text.len();
-        while self.latest.len() > REMEMBERED || (self.bytes > BYTES && self.latest.len() > 1) {
+        while self.latest.len() > MAX_SECRETS || (self.bytes > MAX_BYTES && self.latest.len() > 1) {
             let forgotten = self.latest.pop_front();
             self.bytes -= forgotten.map_or(0, |secret| secret.expose().len());
         }
@@ -87,7 +88,7 @@ impl Told {
             let mut redactor = Redactor::new();
             for secret in latest {
                 redactor.add(secret);
-                // What is written is cut into lines, and so is a key of many lines.
+                // Output is redacted line by line, so each line of a multi-line secret must match on its own.
                 if secret.expose().trim_end().contains('\n') {
                     secret.expose().lines().for_each(|line| redactor.add(&Secret::new(line.to_owned())));
                 }
@@ -148,7 +149,7 @@ mod tests {
     #[test]
     fn the_latest_are_remembered() {
         let log_redactor = LogRedactor::default();
-        for number in 0..=REMEMBERED {
+        for number in 0..=MAX_SECRETS {
             log_redactor.learn(&json!(format!("secret number {number};")));
             log_redactor.learn(&json!("told with each call"));
         }
@@ -157,6 +158,6 @@ mod tests {
             "secret number 0; (secret)"
         );
         assert_eq!(log_redactor.clean("secret number 256;", true), "(secret)");
-        assert_eq!(log_redactor.0.lock().unwrap().latest.len(), REMEMBERED);
+        assert_eq!(log_redactor.0.lock().unwrap().latest.len(), MAX_SECRETS);
     }
 }

@@ -1,4 +1,4 @@
-//! What formae are written with: the schema packages of a namespace, and what their classes are made of.
+//! The plugins' schema packages, which formae import, and the shapes of their classes.
 
 use crate::built_in::Generated;
 use crate::indexed::{IndexedTypes, PluginIndex};
@@ -69,11 +69,12 @@ struct Package {
     source: PackageSource,
     /// Its types, if it has an index. Only the modules of those that are needed are then evaluated.
     indexed: Option<Arc<IndexedTypes>>,
-    /// The shapes of its classes by the modules that count: a large schema takes seconds to tell them.
+    /// The shapes of its classes, cached by the selected modules' globs. Evaluating a large schema takes
+    /// seconds.
     shapes: Mutex<BTreeMap<Vec<String>, Vec<ClassShape>>>,
 }
 
-/// Where the files of a package are.
+/// The location of a package's files.
 #[derive(Debug)]
 enum Files {
     In(PathBuf),
@@ -127,7 +128,8 @@ impl Plugins {
                 Some(generated) => Files::Generated(Arc::clone(generated)),
                 None => Files::In(Some(plugin.directory.as_ref()?.join(SCHEMA)).filter(|it| it.is_dir())?),
             };
-            let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
+            let name = plugin.name.clone();
+            let namespace = plugin.namespace.clone();
             Some(Package {
                 name,
                 namespace,
@@ -142,7 +144,7 @@ impl Plugins {
 }
 
 impl SchemaPackages {
-    /// Those that have versions. No process is started and no schema is evaluated to find them.
+    /// Finds the packages that have API versions. No process is started and no schema is evaluated.
     pub fn versioned(options: &HostOptions) -> Self {
         let found: Vec<Installed> = installed::find(&options.directories).into_iter().flatten().collect();
         let is_enabled = |name: &str| options.plugins.get(name).is_none_or(|said| !said.disabled);
@@ -238,25 +240,25 @@ pub enum SchemaDiffError {
          `v1.2`"
     )]
     Unversioned(String),
-    /// One of the versions is not there.
+    /// One of the versions does not exist.
     #[error("the schema has no version `{}`", crate::escape::shown(version, 80))]
     Unknown {
-        /// What was asked for.
+        /// The requested version.
         version: String,
-        /// The versions that there are, lowest first.
+        /// The available versions, lowest first.
         versions: Vec<String>,
     },
     /// A version can't be evaluated.
     #[error("the schema of the version `{version}` cannot be read: {reason}")]
     Unreadable {
-        /// Which.
+        /// The version.
         version: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
 }
 
-/// What is otherwise in a later version of the schema of a plugin, which is in this directory.
+/// Compares two API versions of the schema of the plugin in `directory`.
 ///
 /// # Errors
 /// [`SchemaDiffError`].
@@ -266,7 +268,7 @@ pub fn schema_diff(
     from: &str,
     to: &str,
 ) -> Result<SchemaDiff, SchemaDiffError> {
-    // A module's URI needs the whole path.
+    // A module's URI needs an absolute path.
     let schema = std::path::absolute(directory).unwrap_or_else(|_| directory.to_owned()).join(SCHEMA);
     let manifest = versions(&schema);
     let manifest = manifest.ok_or_else(|| SchemaDiffError::Unversioned(schema.display().to_string()))?;
@@ -280,7 +282,7 @@ pub fn schema_diff(
     Ok(SchemaDiff::between(&described(from)?.resources, &described(to)?.resources))
 }
 
-/// The versions that a schema's directory has trees of.
+/// The API versions that have a subdirectory in a schema's directory.
 fn versions(directory: &Path) -> Option<SchemaManifest> {
     let entries = fs::read_dir(directory).ok()?.flatten();
     let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));

@@ -1,4 +1,4 @@
-//! A plugin that is not installed, put where one would be: a plugin directory of its own, for as long as it is tried.
+//! Stages a plugin that is not installed in a temporary plugin directory, so that it can be tested.
 
 use crate::installed::{MANIFEST, SCHEMA, is_name};
 use crate::pkl;
@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 use tempfile::TempDir;
 
-/// A plugin directory with one plugin. It is removed with this.
+/// A temporary plugin directory that holds one plugin. It is removed on drop.
 #[derive(Debug)]
 pub struct Staged {
     place: TempDir,
@@ -23,47 +23,47 @@ pub struct Staged {
     pub version: String,
 }
 
-/// Why a plugin can't be put up.
+/// Why a plugin cannot be staged.
 #[derive(Debug, thiserror::Error)]
 pub enum StageError {
-    /// Something can't be read or written.
+    /// A file or directory cannot be read or written.
     #[error("`{}` cannot be used", path.display())]
     Io {
-        /// What.
+        /// The file or directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
     /// There is no manifest.
     #[error("there is no `{MANIFEST}` in `{}`{}", path.display(), if *above { " or above it" } else { "" })]
     NoManifest {
-        /// Where it should be.
+        /// The directory that was searched.
         path: PathBuf,
-        /// Whether the directories above were looked at, too.
+        /// Whether its ancestors were searched too.
         above: bool,
     },
-    /// The manifest doesn't say what the plugin is.
+    /// The manifest cannot be evaluated, or lacks a valid name and version.
     #[error("the manifest `{}` cannot be used: {reason}", path.display())]
     Manifest {
-        /// Where it is.
+        /// The manifest.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         reason: String,
     },
     /// There is no program.
     #[error("cannot find the executable `{name}` of the plugin in `{}`", path.display())]
     NoProgram {
-        /// What it is called.
+        /// The executable's name.
         name: String,
-        /// Where the plugin is.
+        /// The plugin's directory.
         path: PathBuf,
     },
 }
 
-/// What of a manifest says where a plugin is put.
+/// The manifest fields that determine a plugin's directory.
 #[derive(Deserialize)]
-struct Named {
+struct NameAndVersion {
     name: String,
     version: String,
 }
@@ -107,10 +107,10 @@ impl Source {
         if !manifest.is_file() {
             return Err(StageError::NoManifest { path: source, above: false });
         }
-        let said: Result<Named, String> = pkl::manifest(&manifest);
-        let Named { name, version } =
+        let said: Result<NameAndVersion, String> = pkl::manifest(&manifest);
+        let NameAndVersion { name, version } =
             said.map_err(|reason| StageError::Manifest { path: manifest.clone(), reason })?;
-        // They become a directory's name.
+        // The name and the version become path components, so they must be validated.
         if !is_name(&name) {
             let reason = format!("`{}` is not a valid plugin name", crate::escape::shown(&name, 80));
             return Err(StageError::Manifest { path: manifest, reason });
@@ -127,11 +127,12 @@ impl Source {
 }
 
 impl Staged {
-    /// Puts up a plugin from the directory of its source or of an installed version, or from its program, which is
-    /// below such a directory. Of a source, the program is the one that was built last, unless it is named.
+    /// Stages a plugin from its source directory, from an installed version's directory, or from an
+    /// executable below either. Unless `program` is given, a bundled executable is used, or else the one that
+    /// Cargo built last.
     ///
     /// # Errors
-    /// [`StageError`]: something of it is missing.
+    /// [`StageError`]: the manifest or the executable is missing or unusable.
     pub fn of(path: &Path, program: Option<&Path>) -> Result<Self, StageError> {
         let Source { directory: source, program, name, version } = Source::find(path, program)?;
         let failed = |path: &Path| {

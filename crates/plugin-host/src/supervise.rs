@@ -1,5 +1,5 @@
-//! When a plugin's process runs: from the first call that needs it; again after it died, later each time that it dies
-//! soon; and no longer when the host ends.
+//! Supervises a plugin's process: starts it for the first call, restarts it after it dies, with a growing
+//! delay if it keeps dying early, and stops it when the host shuts down.
 
 use crate::error::LaunchError;
 use crate::launch::Launch;
@@ -11,38 +11,38 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// Who starts a plugin's process, and knows the one that runs.
+/// Starts a plugin's process and tracks the running one.
 pub(crate) struct Supervisor {
     launch: Launch,
-    /// Never held while anything is waited for.
+    /// Never held across an `await`.
     state: Mutex<State>,
-    /// Tells a start that nobody needs its process any more.
+    /// Set on shutdown, to cancel a start in progress.
     stopping: watch::Sender<bool>,
 }
 
-/// How a start ends, once it does.
+/// The result of a start, once it has finished.
 type Outcome = watch::Receiver<Option<Result<Arc<Running>, LaunchError>>>;
 
 enum State {
-    /// None runs, and nothing speaks against one.
+    /// No process is running, and one may be started.
     Idle { failures: u32 },
-    /// One is started, whoever waits for it.
+    /// A process is starting, whether or not a caller still waits for it.
     Starting { outcome: Outcome, failures: u32 },
-    /// One runs, or ran until just now.
+    /// A process is running, or has exited without being noticed yet.
     Running { process: Arc<Running>, failures: u32 },
-    /// None runs, and one is started only after a while.
+    /// No process is running, and none is started before `until`.
     Failed { why: LaunchError, failures: u32, until: Instant },
-    /// None will run.
+    /// The host has shut down.
     Stopped,
 }
 
-/// What there is to do for somebody who needs the process.
+/// The next step for a caller that needs the process.
 enum Next {
     Take(Arc<Running>),
     GiveUp(LaunchError),
     Await(Outcome),
-    /// This one is about to end.
-    Outlive(Arc<Running>),
+    /// Wait for this killed process to exit.
+    AwaitExit(Arc<Running>),
     Pause(Duration),
 }
 
@@ -52,7 +52,8 @@ impl Supervisor {
         Self { launch, state, stopping: watch::Sender::new(false) }
     }
 
-    /// The process that runs, started if none does. A start goes on also if nobody waits for it any more.
+    /// Returns the running process, starting one if needed. The start continues even if the caller stops
+    /// waiting.
     ///
     /// # Errors
     /// [`LaunchError`]: nothing was sent to any process.
@@ -62,11 +63,11 @@ impl Supervisor {
                 Next::Take(process) => return Ok(process),
                 Next::GiveUp(why) => return Err(why),
                 Next::Await(outcome) => {
-                    if let Some(started) = over(outcome).await {
+                    if let Some(started) = wait_for_start(outcome).await {
                         return started;
                     }
                 }
-                Next::Outlive(process) => _ = process.warden.ended().await,
+                Next::AwaitExit(process) => _ = process.handle.ended().await,
                 Next::Pause(left) => tokio::time::sleep(left).await,
             }
         }
@@ -77,8 +78,8 @@ impl Supervisor {
         loop {
             match &*state {
                 State::Stopped => return Next::GiveUp(LaunchError::Stopping),
-                State::Running { process, failures } => match process.warden.has_ended() {
-                    None if process.condemned().is_some() => return Next::Outlive(Arc::clone(process)),
+                State::Running { process, failures } => match process.handle.has_ended() {
+                    None if process.kill_reason().is_some() => return Next::AwaitExit(Arc::clone(process)),
                     None => return Next::Take(Arc::clone(process)),
                     Some(how) => *state = self.died(process, how, *failures),
                 },
@@ -92,7 +93,7 @@ impl Supervisor {
                     }
                     *state = State::Idle { failures: *failures };
                 }
-                // Its task ended without a word: it panicked.
+                // The start task panicked before sending its result.
                 State::Starting { outcome, failures }
                     if outcome.has_changed().is_err() && outcome.borrow().is_none() =>
                 {
@@ -107,13 +108,13 @@ impl Supervisor {
         }
     }
 
-    /// What follows from the death of a process.
+    /// Returns the state that follows a process's death.
     fn died(&self, process: &Running, how: Ended, failures: u32) -> State {
-        let last_words = process.obituary(how);
+        let last_words = process.exit_message(how);
         tracing::warn!(plugin = &*self.launch.name, "{last_words}");
         let forgiven = process.since.elapsed() >= self.launch.limits.healthy;
         let failures = if forgiven { 1 } else { failures + 1 };
-        // The first time, and after a long life, it is started again at once.
+        // Restart immediately after the first failure, or after a long uptime.
         if failures == 1 {
             return State::Idle { failures };
         }
@@ -121,7 +122,7 @@ impl Supervisor {
         self.failed(why, failures)
     }
 
-    /// Starts a process in a task of its own: whoever needs it may give up sooner than it takes.
+    /// Starts a process in a separate task, because the caller may time out before the start finishes.
     fn start(self: &Arc<Self>, failures: u32) -> Outcome {
         let (tell, outcome) = watch::channel(None);
         let own = Arc::clone(self);
@@ -132,7 +133,7 @@ impl Supervisor {
         outcome
     }
 
-    /// Takes in how a start ended, and says what to tell those who wait for it.
+    /// Records the result of a start, and returns the result for the waiting callers.
     async fn started(
         &self,
         started: Result<Arc<Running>, LaunchError>,
@@ -152,6 +153,7 @@ impl Supervisor {
                 return started;
             }
         }
+        // The host shut down during the start.
         if let Ok(process) = started {
             process.stop().await;
         }
@@ -167,18 +169,18 @@ impl Supervisor {
         State::Failed { why, failures, until: Instant::now() + pause }
     }
 
-    /// Ends the process, if one runs or is about to; none is started any more.
+    /// Stops the process, if one is running or starting, and prevents new ones from starting.
     pub(crate) async fn stop(&self) {
         self.stopping.send_replace(true);
         let before = std::mem::replace(&mut *self.state(), State::Stopped);
         match before {
             State::Running { process, .. } => process.stop().await,
-            State::Starting { outcome, .. } => _ = over(outcome).await,
+            State::Starting { outcome, .. } => _ = wait_for_start(outcome).await,
             State::Idle { .. } | State::Failed { .. } | State::Stopped => {}
         }
     }
 
-    /// What its processes may not repeat.
+    /// The redactor for its processes' output.
     pub(crate) fn log_redactor(&self) -> &LogRedactor {
         &self.launch.log_redactor
     }
@@ -193,13 +195,13 @@ impl Supervisor {
     }
 }
 
-/// How a start ended; `None` if its task did without a word.
-async fn over(mut outcome: Outcome) -> Option<Result<Arc<Running>, LaunchError>> {
+/// Waits for the result of a start; `None` if its task ended without sending one.
+async fn wait_for_start(mut outcome: Outcome) -> Option<Result<Arc<Running>, LaunchError>> {
     outcome.wait_for(Option::is_some).await.ok().and_then(|outcome| outcome.clone())
 }
 
-/// How long is waited after so many failures in a row: twice as long each time, and up to half of it is left to
-/// chance, so that plugins that fail for one reason don't come back at one moment.
+/// The restart delay after `failures` consecutive failures. It doubles each time, and up to half of it is
+/// jitter, so that plugins that fail for the same reason do not all restart at once.
 fn pause(limits: &HostLimits, failures: u32, chance: u8) -> Duration {
     let doublings = failures.saturating_sub(1).min(20);
     let whole = limits.first_pause.saturating_mul(1 << doublings).min(limits.longest_pause);

@@ -1,29 +1,29 @@
-//! The files of a schema's directory.
+//! Walks the files of a schema's directory.
 
 use std::fs::{self, DirEntry, FileType};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The most files of a schema.
-pub(crate) const MOST_FILES: usize = 20_000;
-/// How deep its directories are.
-const DEEPEST: usize = 16;
-/// What a schema has too much of that is deeper.
+/// The maximum number of files in a schema.
+pub(crate) const MAX_FILES: usize = 20_000;
+/// The maximum nesting depth of its directories.
+const MAX_DEPTH: usize = 16;
+/// The depth limit, as error messages state it.
 pub(crate) const TOO_DEEP: &str = "16 levels of directories";
 
-/// Why a directory can't be walked through.
+/// Why a directory cannot be walked.
 #[derive(Debug)]
 pub(crate) enum WalkError {
-    /// Something in it can't be read.
+    /// An entry cannot be read.
     Read { path: PathBuf, source: io::Error },
-    /// It is deeper than [`TOO_DEEP`] says.
+    /// Its depth exceeds [`MAX_DEPTH`].
     TooDeep,
 }
 
-/// Visits all that is below a directory and is none itself, with its path in it. Links are not followed.
+/// Visits every entry below a directory, except directories, with its relative path. Links are not followed.
 ///
 /// # Errors
-/// [`WalkError`], and what the visit answers.
+/// [`WalkError`], or the first error that `visit` returns.
 pub(crate) fn walk<E: From<WalkError>>(
     directory: &Path,
     visit: &mut dyn FnMut(&Path, &DirEntry, FileType) -> Result<(), E>,
@@ -37,7 +37,7 @@ fn walk_below<E: From<WalkError>>(
     depth: usize,
     visit: &mut dyn FnMut(&Path, &DirEntry, FileType) -> Result<(), E>,
 ) -> Result<(), E> {
-    if depth > DEEPEST {
+    if depth > MAX_DEPTH {
         return Err(WalkError::TooDeep.into());
     }
     let directory = root.join(within);

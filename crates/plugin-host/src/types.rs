@@ -1,10 +1,11 @@
-//! A plugin's types as the rest of the program knows types: its schema's descriptors as [`Schema`]s.
+//! Converts the descriptors of a plugin's types to the [`Schema`]s that the rest of the program uses.
 //!
-//! A descriptor says more than a [`Schema`] has room for: the identifier, whether a type is extracted. That stays in the descriptor, which is kept beside the schema ([`PluginTypeRules::descriptor`]).
+//! A descriptor has more information than a [`Schema`], such as the identifier and whether the type can be
+//! extracted, so it is kept beside the schema ([`PluginTypeRules::descriptor`]).
 
 use crate::error::Fault;
 use crate::identity;
-use formwork_forma::extract::{FieldHint as Described, ParentMapping, ResourceDescriptor};
+use formwork_forma::extract::{FieldHint as HintDescriptor, ParentMapping, ResourceDescriptor};
 use formwork_model::{
     Discovery, EdgeKind, FieldHint, IndexBy, Kind, ListParameter, NestedHints, NestedKey, Parent, Path,
     PropertySchema, Schema, Segment, TypeAbilities, TypeCapabilities, TypeName, TypeRules, UpdateMethod,
@@ -27,11 +28,11 @@ pub struct PluginTypeRules {
 }
 
 impl PluginTypeRules {
-    /// The rules of a type, from what its schema says of it and what serves it can. `label` is the query for the labels
-    /// of its objects; `unavailable` says why it can't be used.
+    /// Builds the rules of a type from its descriptor and its plugin's capabilities. `label` is the query for
+    /// the labels of its objects; `unavailable` is the reason why it cannot be used, if any.
     ///
     /// # Errors
-    /// [`Fault::UnknownHint`] if it is described in words that this program does not know.
+    /// [`Fault::UnknownHint`] if a hint has an unsupported value.
     pub fn new(
         descriptor: Arc<ResourceDescriptor>,
         capabilities: TypeCapabilities,
@@ -57,14 +58,14 @@ impl PluginTypeRules {
         })
     }
 
-    /// The same type, with the optional calls that its plugin answers, and the version of its provider.
+    /// The same type, with the optional calls that its plugin implements, and the version of its provider.
     #[must_use]
     pub fn served_by(self, plugin: &dyn formwork_plugin::ResourcePlugin) -> Self {
         let abilities = plugin.abilities(&self.schema.type_name);
         Self { abilities, provider_version: plugin.provider_version(), ..self }
     }
 
-    /// A type of which nothing is known but why.
+    /// A placeholder for a type that cannot be described, with the reason.
     pub(crate) fn unknown(type_name: TypeName, why: String) -> Self {
         let schema = Schema { type_name, doc: "".into(), properties: indexmap::IndexMap::new() };
         Self {
@@ -80,7 +81,7 @@ impl PluginTypeRules {
         }
     }
 
-    /// The same type, which can't be used.
+    /// A copy of the type that is marked unavailable.
     pub(crate) fn made_unavailable(&self, why: String) -> Self {
         Self {
             schema: Arc::clone(&self.schema),
@@ -109,7 +110,7 @@ impl PluginTypeRules {
         rules
     }
 
-    /// All that the plugin's schema says of the type; `None` if the schema can't be read.
+    /// The type's full descriptor; `None` if the schema cannot be read.
     pub fn descriptor(&self) -> Option<&ResourceDescriptor> {
         self.descriptor.as_deref()
     }
@@ -132,7 +133,7 @@ impl TypeRules for PluginTypeRules {
         self.provider_version.as_deref()
     }
 
-    /// Every type of a plugin lives at a target, as a forma's resources do.
+    /// Every plugin type requires a target, as a forma's resources do.
     fn target_namespace(&self) -> Option<&str> {
         self.schema.type_name.as_str().split_once("::").map(|(namespace, _)| namespace)
     }
@@ -141,7 +142,7 @@ impl TypeRules for PluginTypeRules {
         self.discovery.as_ref()
     }
 
-    /// Known of types that are not discovered as well.
+    /// Also set for types that are not discoverable.
     fn parent(&self) -> Option<&Parent> {
         self.parent.as_ref()
     }
@@ -181,7 +182,7 @@ fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
         };
         // A forma always has the value; a template that leaves it out leaves it to the provider.
         hint.required &= !descriptor.defaults.contains(key);
-        // The Pkl type of a property is checked where the forma is evaluated; descriptors don't say it.
+        // Descriptors do not include a property's Pkl type, which is checked when the forma is evaluated.
         let within = Some(Box::new(nested.remove(key.as_str()).unwrap_or_default()));
         let schema = PropertySchema { hint, within, ..PropertySchema::new(Kind::Any, doc) };
         Ok((Arc::from(key.as_str()), schema))
@@ -193,7 +194,7 @@ fn schema(descriptor: &ResourceDescriptor) -> Result<Schema, Fault> {
     })
 }
 
-/// The hints of what is within each property.
+/// The hints of the fields nested in each property.
 fn nested(descriptor: &ResourceDescriptor) -> Result<BTreeMap<&str, NestedHints>, Fault> {
     let mut nested: BTreeMap<&str, NestedHints> = BTreeMap::default();
     for (key, described) in descriptor.schema.hints.iter().chain(&descriptor.member_hints) {
@@ -220,7 +221,7 @@ fn list_parameter(mapping: &ParentMapping) -> ListParameter {
 }
 
 /// The hint of a key.
-fn hint(descriptor: &ResourceDescriptor, key: &str, described: &Described) -> Result<FieldHint, Fault> {
+fn hint(descriptor: &ResourceDescriptor, key: &str, described: &HintDescriptor) -> Result<FieldHint, Fault> {
     let unknown = |hint, found: &str| Fault::UnknownHint {
         type_name: descriptor.type_name.clone(),
         property: key.to_owned(),
@@ -242,8 +243,9 @@ fn hint(descriptor: &ResourceDescriptor, key: &str, described: &Described) -> Re
     })
 }
 
-/// How a collection compares: unordered where nothing is said. An entity set without a field that tells its entities apart is a set of values.
-fn update_method(described: &Described) -> Option<UpdateMethod> {
+/// The way in which a collection is compared; unordered by default. An entity set without an index field is a
+/// plain set.
+fn update_method(described: &HintDescriptor) -> Option<UpdateMethod> {
     Some(match described.update_method.as_str() {
         "Array" => UpdateMethod::Array,
         "EntitySet" if described.index_field.is_empty() => UpdateMethod::Set,
@@ -257,7 +259,7 @@ fn update_method(described: &Described) -> Option<UpdateMethod> {
     })
 }
 
-fn edge_kind(described: &Described) -> Option<EdgeKind> {
+fn edge_kind(described: &HintDescriptor) -> Option<EdgeKind> {
     Some(match described.edge_kind.as_str() {
         "attachesTo" => EdgeKind::AttachesTo,
         "runtimeDependency" => EdgeKind::RuntimeDependency,
@@ -272,7 +274,7 @@ mod tests {
     use super::*;
     use serde_json::{Value, json};
 
-    /// A descriptor with these fields and hints; each hint says only what differs.
+    /// A descriptor with these fields and hints. Each hint lists only the keys that differ from the defaults.
     #[expect(clippy::needless_pass_by_value, reason = "callers write the values out")]
     fn descriptor(fields: Value, hints: Value, member_hints: Value) -> ResourceDescriptor {
         let names: Value = (fields.as_array().into_iter().flatten().filter_map(Value::as_str))

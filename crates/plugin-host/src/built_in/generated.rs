@@ -18,12 +18,13 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use tempfile::TempDir;
 
-/// What evaluating a plugin's files and starting its process would give. Its schema has a tree for each API version.
+/// The data that evaluating a plugin's files and starting its process would yield. The schema has a module
+/// tree for each API version.
 #[derive(Clone, Copy, Debug)]
 pub struct GeneratedSchema {
     /// The properties of its manifest.
     pub manifest: fn() -> Json,
-    /// What its process announces, and the optional calls that it answers.
+    /// Its process's announcement, and the optional calls that it implements.
     pub announcement: fn() -> (Announcement, Description),
     /// The configuration of its targets.
     pub config: fn() -> ConfigDescriptor,

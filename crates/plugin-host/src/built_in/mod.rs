@@ -8,7 +8,7 @@ pub(crate) use generated::Generated;
 pub use generated::GeneratedSchema;
 
 use crate::error::InstallError;
-use crate::installed::{Found, Installed};
+use crate::installed::{Installed, Located};
 use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -63,9 +63,14 @@ impl BuiltInPlugins {
         }
     }
 
-    /// Writes a plugin's files unless they are there. If it needs a temporary directory, it creates one in `temporary`
-    /// and adds it to `scratch`.
-    pub(crate) fn find(&self, plugin: &BuiltInPlugin, temporary: &Path, scratch: &mut Vec<TempDir>) -> Found {
+    /// Writes a plugin's files unless they already exist. If it needs a temporary directory, it creates one
+    /// in `temporary` and adds it to `scratch`.
+    pub(crate) fn find(
+        &self,
+        plugin: &BuiltInPlugin,
+        temporary: &Path,
+        scratch: &mut Vec<TempDir>,
+    ) -> Located {
         let within = |root: &Path| -> io::Result<Installed> {
             let root = std::path::absolute(root)?;
             Ok(self.installed(plugin, unpack::into(&root, plugin)?, root))
@@ -107,7 +112,8 @@ mod tests {
     #[test]
     fn the_first_writable_directory_is_used_and_then_a_temporary_one() {
         let home = tempfile::tempdir().expect("a directory");
-        let (blocked, cache) = (home.path().join("file"), home.path().join("cache"));
+        let blocked = home.path().join("file");
+        let cache = home.path().join("cache");
         std::fs::write(&blocked, "").expect("written");
         let mut scratch = Vec::new();
         let mut find = |directories: Vec<PathBuf>, temporary: &Path| {

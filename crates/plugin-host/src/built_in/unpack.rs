@@ -114,7 +114,8 @@ mod tests {
         fs::create_dir(&outside).expect("created");
         fs::write(outside.join("mine"), "mine").expect("written");
         let directory = into(root.path(), &PLUGIN).expect("written");
-        let (file, schema) = (directory.join("schema/pkl/a.pkl"), directory.join("schema"));
+        let file = directory.join("schema/pkl/a.pkl");
+        let schema = directory.join("schema");
         let damages: [&dyn Fn() -> io::Result<()>; 8] = [
             &|| fs::write(&file, ""),
             &|| fs::write(&file, "owt"),

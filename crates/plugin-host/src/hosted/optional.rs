@@ -1,6 +1,6 @@
 //! The calls with private bytes, and the attaching of receipts that precedes all calls.
 
-use super::{Hosted, Unanswered};
+use super::{CallError, Hosted};
 use crate::launch::chain;
 use crate::process::Running;
 use formwork_plugin::wire::pb;
@@ -11,7 +11,8 @@ use formwork_plugin::{
 use std::sync::Arc;
 
 impl Hosted {
-    /// The process, once it has its directory for receipts; or why there is none.
+    /// Returns the running process, with its receipts directory attached, or the reason why it is
+    /// unavailable.
     pub(super) async fn ready(&self) -> Result<Arc<Running>, String> {
         let running = self.supervisor.running().await.map_err(|error| chain(&error))?;
         let Some(place) = self.receipts() else { return Ok(running) };
@@ -43,9 +44,9 @@ impl Hosted {
         let answered =
             self.call(context, message, async |mut client, it| client.apply_with_private(it).await);
         match (answered.await, operation) {
-            (Ok((answer, millis)), _) => answer.into_outcome(&self.named(), millis),
-            (Err(unanswered), Some(operation)) => unanswered.into_progress(operation).map(WithPrivate::from),
-            (Err(unanswered), None) => Err(unanswered.into_error()),
+            (Ok((answer, millis)), _) => answer.into_outcome(&self.plugin_name(), millis),
+            (Err(error), Some(operation)) => error.into_progress(operation).map(WithPrivate::from),
+            (Err(error), None) => Err(error.into_error()),
         }
     }
 
@@ -55,10 +56,11 @@ impl Hosted {
         request: ReadRequest,
         private: Option<Private>,
     ) -> Result<WithPrivate<ReadResult>, PluginError> {
-        let (read, private) = (Some((context, request).into()), private.map(|it| it.expose().to_vec()));
+        let read = Some((context, request).into());
+        let private = private.map(|it| it.expose().to_vec());
         let message = pb::PrivateReadRequest { read, private };
         let answered = self.call(context, message, async |mut client, it| client.read_with_private(it).await);
-        let (answer, millis) = answered.await.map_err(Unanswered::into_error)?;
-        answer.into_outcome(&self.named(), millis)
+        let (answer, millis) = answered.await.map_err(CallError::into_error)?;
+        answer.into_outcome(&self.plugin_name(), millis)
     }
 }

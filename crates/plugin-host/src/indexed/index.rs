@@ -36,7 +36,7 @@ pub struct PluginIndex {
     format: u32,
     /// The name of the [`IndexedServer`](super::IndexedServer) that serves it.
     pub server: String,
-    /// What its manifest says.
+    /// Its manifest.
     pub manifest: Manifest,
     /// The number of its types.
     pub types: usize,
@@ -113,7 +113,8 @@ impl GeneratedPlugin {
         }
         let text = |descriptor: &Json, key: &str| descriptor[key].as_str().unwrap_or_default().to_owned();
         self.types.sort_by_cached_key(|descriptor| text(descriptor, "Type"));
-        let (mut lines, mut types) = (Vec::new(), Vec::new());
+        let mut lines = Vec::new();
+        let mut types = Vec::new();
         for descriptor in &self.types {
             let start = lines.len() as u64;
             serde_json::to_writer(&mut lines, descriptor)?;
@@ -252,7 +253,9 @@ fn stamp(path: &Path) -> io::Result<String> {
 }
 
 fn sha256(path: &Path) -> io::Result<String> {
-    let (mut file, mut digest, mut buffer) = (File::open(path)?, Sha256::new(), vec![0; 1 << 18]);
+    let mut file = File::open(path)?;
+    let mut digest = Sha256::new();
+    let mut buffer = vec![0; 1 << 18];
     loop {
         match file.read(&mut buffer)? {
             0 => return Ok(hex(&digest.finalize())),

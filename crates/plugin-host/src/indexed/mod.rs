@@ -9,7 +9,7 @@ mod index;
 pub use index::{GeneratedPlugin, IndexedProgram, PluginIndex};
 
 use crate::error::{Fault, InstallError};
-use crate::hosted::{Said, SaidOnce};
+use crate::hosted::{LazySelfReport, SelfReport};
 use crate::options::PluginOptions;
 use crate::types::PluginTypeRules;
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
@@ -27,11 +27,12 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 pub struct IndexedServer {
     /// Its process is `PROGRAM SUBCOMMAND NAME`, run in the plugin's directory.
     pub name: &'static str,
-    /// Opens the plugin in a directory as that process does. The host asks it only what it serves.
+    /// Opens the plugin in a directory as that process does. The host uses the result only to describe the
+    /// plugin.
     pub inspect: fn(&Path) -> Result<Box<dyn ResourcePlugin>, String>,
 }
 
-/// The plugins of some directories that have an index, each with its own directory.
+/// Finds the indexed plugins in these directories, and returns each one's directory and index.
 pub fn indexed_plugins(directories: &[PathBuf]) -> Vec<(PathBuf, PluginIndex)> {
     let found = crate::installed::find(directories).into_iter().flatten();
     found.filter_map(|it| Some((it.directory.clone(), PluginIndex::read(&it.directory).ok()??))).collect()
@@ -41,7 +42,7 @@ pub fn indexed_plugins(directories: &[PathBuf]) -> Vec<(PathBuf, PluginIndex)> {
 pub(crate) struct IndexedTypes {
     directory: PathBuf,
     pub(crate) index: PluginIndex,
-    said: SaidOnce,
+    report: LazySelfReport,
     table: OnceLock<Result<Table, InstallError>>,
     /// Why none of its types can be used, if so.
     fault: OnceLock<Option<Fault>>,
@@ -56,28 +57,28 @@ impl IndexedTypes {
         options: PluginOptions,
     ) -> Self {
         let place = directory.clone();
-        let said = Said::once(move || match (server.inspect)(&place) {
+        let report = SelfReport::once(move || match (server.inspect)(&place) {
             Ok(plugin) => {
                 let mut announcement = Announcement::of(&*plugin, "", "");
                 announcement.types.sort_by(|left, right| left.name.cmp(&right.name));
                 let description = Description::of(&*plugin);
-                Said { announcement: Some(options.amend(announcement)), description, failure: None }
+                SelfReport { announcement: Some(options.amend(announcement)), description, failure: None }
             }
-            Err(reason) => Said { failure: Some(reason), ..Said::default() },
+            Err(reason) => SelfReport { failure: Some(reason), ..SelfReport::default() },
         });
         Self {
             directory,
             index,
-            said,
+            report,
             table: OnceLock::new(),
             fault: OnceLock::new(),
             rules: Mutex::default(),
         }
     }
 
-    /// What its server says of it.
-    pub(crate) fn said(&self) -> SaidOnce {
-        Arc::clone(&self.said)
+    /// The plugin's description of itself, obtained from its server.
+    pub(crate) fn report(&self) -> LazySelfReport {
+        Arc::clone(&self.report)
     }
 
     fn table(&self) -> Result<&Table, &InstallError> {
@@ -89,7 +90,7 @@ impl IndexedTypes {
         let find = || {
             let of_files =
                 self.table().err().cloned().or_else(|| self.index.check_program(&self.directory).err());
-            of_files.map(Fault::from).or_else(|| Some(Fault::Unseen { reason: self.said.failure.clone()? }))
+            of_files.map(Fault::from).or_else(|| Some(Fault::Unseen { reason: self.report.failure.clone()? }))
         };
         self.fault.get_or_init(find).as_ref()
     }
@@ -145,15 +146,15 @@ impl IndexedTypes {
         name: &TypeName,
         unavailable: Option<String>,
     ) -> Result<PluginTypeRules, Fault> {
-        let announcement = self.said.announcement.as_ref();
-        let types = announcement.map(|said| said.types.as_slice()).unwrap_or_default();
+        let announcement = self.report.announcement.as_ref();
+        let types = announcement.map(|report| report.types.as_slice()).unwrap_or_default();
         let mut capabilities = match types.binary_search_by(|served| served.name.cmp(name)) {
             Ok(at) => types[at].capabilities.clone(),
             Err(_) if unavailable.is_some() => formwork_model::TypeCapabilities::of_plugin(),
             Err(_) => return Err(Fault::Unserved { type_name: name.to_string() }),
         };
         let label =
-            announcement.and_then(|said| crate::plugins::label_query(&said.label_config, name.as_str()));
+            announcement.and_then(|report| crate::plugins::label_query(&report.label_config, name.as_str()));
         let descriptor = Arc::new(entry.descriptor(&self.directory)?);
         // The server would have to read every type's schema to announce these, and templates refer to them.
         capabilities.outputs = descriptor.outputs.iter().map(|name| name.as_str().into()).collect();

@@ -9,10 +9,10 @@ use std::fs::{self, File};
 use std::io::{self, BufReader, Read};
 use std::path::{Component, Path, PathBuf};
 
-/// The most entries of an archive.
-const MOST_ENTRIES: usize = 100_000;
-/// The most bytes of an unpacked archive.
-const MOST_BYTES: u64 = 4 << 30;
+/// The maximum number of entries in an archive.
+const MAX_ENTRIES: usize = 100_000;
+/// The maximum unpacked size of an archive, in bytes.
+const MAX_BYTES: u64 = 4 << 30;
 
 /// The format of an archive.
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +47,7 @@ pub(super) fn unpack(
     program: Option<&Path>,
 ) -> Result<Source, SetupError> {
     let failed = |reason: String| SetupError::Archive { path: path.to_owned(), reason };
-    let mut unpacker = Unpacker { destination, entries_left: MOST_ENTRIES, bytes_left: MOST_BYTES };
+    let mut unpacker = Unpacker { destination, entries_left: MAX_ENTRIES, bytes_left: MAX_BYTES };
     let unpacked = File::open(path).map(BufReader::new).and_then(|file| match format {
         Format::Tar => unpacker.tar(file),
         Format::TarGzip => unpacker.tar(MultiGzDecoder::new(file)),
@@ -83,10 +83,11 @@ struct Unpacker<'a> {
 impl Unpacker<'_> {
     fn tar(&mut self, archive: impl Read) -> io::Result<()> {
         // The limit also bounds the headers and the entries that are skipped.
-        let mut archive = tar::Archive::new(archive.take(MOST_BYTES));
+        let mut archive = tar::Archive::new(archive.take(MAX_BYTES));
         for entry in archive.entries()? {
             let mut entry = entry?;
-            let (name, kind) = (entry.path()?.into_owned(), entry.header().entry_type());
+            let name = entry.path()?.into_owned();
+            let kind = entry.header().entry_type();
             if !kind.is_dir() {
                 self.entry(&name, kind.is_file() || kind.is_gnu_sparse(), &mut entry)?;
             }
@@ -113,7 +114,7 @@ impl Unpacker<'_> {
         if !name.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir)) {
             return refuse("leads out of the archive");
         }
-        let too_many = || io::Error::other(format!("it has more than {MOST_ENTRIES} files"));
+        let too_many = || io::Error::other(format!("it has more than {MAX_ENTRIES} files"));
         self.entries_left = self.entries_left.checked_sub(1).ok_or_else(too_many)?;
         if !is_file {
             let is_needed = name.ancestors().any(|above| above.ends_with(SCHEMA));

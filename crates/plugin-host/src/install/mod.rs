@@ -38,7 +38,7 @@ pub enum SetupError {
     Archive {
         /// The archive.
         path: PathBuf,
-        /// What is wrong with it.
+        /// A description of the problem.
         reason: String,
     },
     /// The source has no schema.
@@ -128,9 +128,11 @@ impl PreparedPlugin {
     /// # Errors
     /// [`SetupError::Io`]. A version that was to be replaced is put back.
     pub fn install(self) -> Result<PathBuf, SetupError> {
-        let (parent, destination) = (self.plugins.join(&self.name), self.version_in(&self.plugins));
+        let parent = self.plugins.join(&self.name);
+        let destination = self.version_in(&self.plugins);
         fs::create_dir_all(&parent).map_err(cannot("create", &parent))?;
         let replaced = self.scratch.path().join("replaced");
+        // Move any existing copy aside rather than deleting it, so that it can be restored.
         match fs::rename(&destination, &replaced) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             moved => moved.map_err(cannot("replace", &destination))?,

@@ -15,7 +15,8 @@ fn files(version: &str) -> Vec<(String, String)> {
 fn tar(prefix: &str, files: &[(String, String)]) -> Vec<u8> {
     let mut archive = tar::Builder::new(Vec::new());
     for (path, text) in files {
-        let (mut header, name) = (tar::Header::new_ustar(), format!("{prefix}{path}"));
+        let mut header = tar::Header::new_ustar();
+        let name = format!("{prefix}{path}");
         // Set directly, because `set_path` refuses the names that some tests need.
         header.as_old_mut().name[..name.len()].copy_from_slice(name.as_bytes());
         header.set_size(text.len() as u64);

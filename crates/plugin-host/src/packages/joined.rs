@@ -14,7 +14,9 @@ use std::sync::Arc;
 impl PackageSource {
     /// An evaluator in which an extract imports the schemas in these directories by these names.
     pub(crate) fn joined<'a>(&self, schemas: impl Iterator<Item = (&'a str, &'a Path)>) -> EvaluatorBuilder {
-        let (mut files, mut of_projects, mut all) = (Vec::new(), Vec::new(), Vec::new());
+        let mut files = Vec::new();
+        let mut of_projects = Vec::new();
+        let mut all = Vec::new();
         for (name, directory) in schemas {
             let project = project(directory);
             let no_project = project.as_ref().err().cloned();
@@ -25,7 +27,8 @@ impl PackageSource {
             all.push(Schema { name: name.to_owned(), uri: directory_uri(directory), dependencies });
         }
         let packages = PackageReader::new(Arc::clone(&self.0));
-        let (files, of_projects) = (AnyOf("file", files), AnyOf("projectpackage", of_projects));
+        let files = AnyOf("file", files);
+        let of_projects = AnyOf("projectpackage", of_projects);
         let builder = Evaluator::builder()
             .module_reader(BuiltIn)
             .module_reader(packages.clone())
@@ -58,13 +61,15 @@ impl Dependencies for Schemas {
             let schema = self.0.iter().find(|schema| schema.name == name).ok_or(ReadError::NotFound)?;
             return Ok(schema.uri.trim_end_matches('/').to_owned());
         }
+        // A schema's own file sees only that schema's dependencies. A module in a package may belong to any
+        // schema.
         let asking =
             self.0.iter().filter(|schema| !base.starts_with("file:") || base.starts_with(&schema.uri));
         first(asking.map(|schema| schema.dependencies.locate(base, name)))
     }
 }
 
-/// Readers of one scheme, of which the first that can answer does.
+/// Several readers of one scheme. The first to succeed provides the result.
 #[derive(Clone)]
 struct AnyOf<R>(&'static str, Vec<R>);
 

@@ -1,11 +1,11 @@
-//! Loads a plugin that has an index, and answers for its types.
+//! Loads a plugin that has an index, and looks up its types.
 
 use super::{Plugin, Plugins, launch};
 use crate::error::{Fault, InstallError};
 use crate::hosted::Hosted;
 use crate::indexed::{IndexedTypes, PluginIndex};
 use crate::installed::Installed;
-use crate::launch::{Launch, is_of};
+use crate::launch::{Launch, is_in_namespace};
 use crate::native_id::Identifiers;
 use crate::options::{HostOptions, PluginOptions};
 use crate::supervise::Supervisor;
@@ -23,10 +23,10 @@ const WORKING_DIRECTORY: &str = "PWD";
 pub(super) fn load(
     installed: &Installed,
     index: PluginIndex,
-    said: &PluginOptions,
+    plugin_options: &PluginOptions,
     options: &HostOptions,
 ) -> Result<Plugin, InstallError> {
-    index.manifest.check_place(installed)?;
+    index.manifest.check_directory(installed)?;
     let server = options.built_in.servers.iter().find(|server| server.name == index.server);
     let server =
         *server.ok_or_else(|| InstallError::NoServer { server: crate::escape::shown(&index.server, 80) })?;
@@ -34,7 +34,7 @@ pub(super) fn load(
         program: options.built_in.program.clone(),
         subcommand: Some(options.built_in.subcommand),
         server: Some(server.name),
-        ..launch(installed, &index.manifest, &[], said, options)
+        ..launch(installed, &index.manifest, &[], plugin_options, options)
     };
     let is_passed = |name: &str| {
         let matches =
@@ -47,15 +47,15 @@ pub(super) fn load(
         launch.environment.insert(WORKING_DIRECTORY.to_owned(), Secret::new(directory.to_owned()));
     }
     let supervisor = Arc::new(Supervisor::new(launch));
-    let (manifest, variables) =
-        (index.manifest.clone(), [index.environment.clone(), said.variables()].concat());
+    let manifest = index.manifest.clone();
+    let variables = [index.environment.clone(), plugin_options.variables()].concat();
     let namespace = manifest.namespace.clone().unwrap_or_default();
-    let types = IndexedTypes::new(installed.directory.clone(), index, server, said.clone());
+    let types = IndexedTypes::new(installed.directory.clone(), index, server, plugin_options.clone());
     let hosted = Hosted::new(
         namespace.clone(),
         Arc::clone(&supervisor),
-        types.said(),
-        said.rate_limit,
+        types.report(),
+        plugin_options.rate_limit,
         Identifiers(Vec::new()),
     );
     let mut plugin = Plugin {
@@ -69,7 +69,7 @@ pub(super) fn load(
         indexed: Some(Arc::new(types)),
         ..Plugin::unknown(installed.name.clone())
     };
-    plugin.rate_limit.max_requests_per_second_for_namespace = said.rate_limit.unwrap_or_default();
+    plugin.rate_limit.max_requests_per_second_for_namespace = plugin_options.rate_limit.unwrap_or_default();
     Ok(plugin)
 }
 
@@ -82,7 +82,8 @@ impl Plugins {
 
     /// A type of an indexed plugin.
     pub fn indexed_type(&self, name: &TypeName) -> Option<Arc<PluginTypeRules>> {
-        let mut of_namespace = self.installed.iter().filter(|plugin| is_of(name.as_str(), &plugin.namespace));
+        let mut of_namespace =
+            self.installed.iter().filter(|plugin| is_in_namespace(name.as_str(), &plugin.namespace));
         of_namespace.find_map(|plugin| plugin.indexed.as_ref()?.get(name, plugin.hosted.as_deref()?))
     }
 }

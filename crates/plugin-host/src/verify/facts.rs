@@ -1,6 +1,7 @@
-//! What a schema declares, module by module: facts that can't be found out are mistakes, and leave the others.
+//! Gathers a schema's declarations, module by module. A fact that cannot be evaluated is reported as a
+//! mistake, and the others are still gathered.
 
-use super::{ASKING, Mistake, Root};
+use super::{FACTS_MODULE, Mistake, Root};
 use crate::installed::SCHEMA;
 use crate::packages::PackageSource;
 use crate::pkl;
@@ -11,22 +12,23 @@ use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
-/// The program that finds out about one module.
+/// The Pkl program that inspects one module.
 const PROGRAM: &str = include_str!("facts.pkl");
 
-/// What a schema declares.
+/// A schema's declarations.
 #[derive(Default)]
 pub(super) struct Facts {
     pub(super) classes: Vec<ClassFacts>,
-    /// By type: what references to it may name.
+    /// The property names that references can use, by resource type.
     pub(super) references: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// What is known of a class; nothing is said twice of what could not be found out.
+/// The facts about a class. A fact that failed to evaluate is left empty; its error has already been
+/// reported.
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts about a class")]
 pub(super) struct ClassFacts {
     pub(super) name: String,
-    pub(super) spot: Spot,
+    pub(super) location: SourceLocation,
     pub(super) is_resource: bool,
     pub(super) is_annotated: bool,
     /// Whether other classes can extend it.
@@ -36,33 +38,33 @@ pub(super) struct ClassFacts {
     pub(super) type_name: Option<String>,
     pub(super) identifier: Option<String>,
     pub(super) parent: Option<String>,
-    /// The parent's property and the child's.
+    /// Pairs of a parent's property and the child's property that holds its value.
     pub(super) parent_refs: Vec<(String, String)>,
-    /// The parent's property of the older form.
+    /// The parent's properties that are named in the older `listParam` form.
     pub(super) list_params: Vec<String>,
-    /// The names of all that its objects have.
+    /// The names of all its members.
     pub(super) members: BTreeSet<String>,
     pub(super) fields: Vec<FieldFacts>,
-    /// Whether its fields could be found out.
+    /// Whether all its fields could be evaluated.
     pub(super) knows_fields: bool,
 }
 
 pub(super) struct FieldFacts {
     pub(super) key: String,
-    pub(super) spot: Spot,
-    /// The keys of the objects in it.
+    pub(super) location: SourceLocation,
+    /// The field keys of its elements.
     pub(super) elements: Vec<String>,
     pub(super) hint: Option<FieldHint>,
 }
 
-/// A place in a file of the plugin.
+/// A source location in one of the plugin's files.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Spot {
+pub(super) struct SourceLocation {
     pub(super) file: String,
     pub(super) place: (u32, u32),
 }
 
-impl Spot {
+impl SourceLocation {
     pub(super) fn mistake(&self, message: String) -> Mistake {
         Mistake { file: self.file.clone(), place: Some(self.place), message }
     }
@@ -100,7 +102,7 @@ struct FieldHead {
     elements: Vec<String>,
 }
 
-/// Looks at each module of a schema.
+/// Gathers the facts of each module of a schema.
 pub(super) fn gather(
     root: &Root,
     packages: &PackageSource,
@@ -113,7 +115,7 @@ pub(super) fn gather(
     for module in modules {
         let file = format!("{SCHEMA}/{module}");
         let program = ModuleSource::Text {
-            uri: format!("{}{ASKING}", pkl::directory_uri(&schema)),
+            uri: format!("{}{FACTS_MODULE}", pkl::directory_uri(&schema)),
             text: PROGRAM.replace("\"formwork:subject\"", &quoted(module)),
         };
         let looked = evaluator.session(&program, |session| {
@@ -127,7 +129,7 @@ pub(super) fn gather(
     facts
 }
 
-/// A module's path as an import of Pkl.
+/// Quotes a module's path as a Pkl string literal.
 fn quoted(module: &str) -> String {
     let mut quoted = String::from("\"");
     for letter in module.chars() {
@@ -165,25 +167,25 @@ impl Gathering<'_, '_, '_, '_> {
     }
 
     fn class(&mut self, module: &str, index: usize, class: Handle) -> Option<ClassFacts> {
-        let head: Head = self.of(class, "head")?;
-        let members: Option<Vec<String>> = self.of(class, "members");
+        let head: Head = self.property(class, "head")?;
+        let members: Option<Vec<String>> = self.property(class, "members");
         let mut facts = ClassFacts {
             name: head.name,
-            spot: self.spot(&head.location),
+            location: self.source_location(&head.location),
             is_resource: head.is_resource,
             is_annotated: head.is_annotated,
             is_open: head.is_open,
             version: version_of(module),
-            type_name: self.of(class, "type").flatten(),
-            identifier: self.of(class, "identifier").flatten(),
-            parent: self.of(class, "parent").flatten(),
-            parent_refs: self.of(class, "parentRefs").unwrap_or_default(),
-            list_params: self.of(class, "listParams").unwrap_or_default(),
+            type_name: self.property(class, "type").flatten(),
+            identifier: self.property(class, "identifier").flatten(),
+            parent: self.property(class, "parent").flatten(),
+            parent_refs: self.property(class, "parentRefs").unwrap_or_default(),
+            list_params: self.property(class, "listParams").unwrap_or_default(),
             members: members.unwrap_or_default().into_iter().collect(),
             fields: Vec::new(),
             knows_fields: false,
         };
-        // A resource class without a hint of its own has no plan to be asked for.
+        // The fields of a resource class without its own `ResourceHint` cannot be listed.
         if facts.is_annotated || !facts.is_resource {
             let count: Option<usize> = self.evaluated(&format!("classes[{index}].fields.length"));
             facts.knows_fields = count.is_some();
@@ -198,18 +200,23 @@ impl Gathering<'_, '_, '_, '_> {
     }
 
     fn field(&mut self, field: Handle) -> Option<FieldFacts> {
-        let head: FieldHead = self.of(field, "head")?;
-        let spot = self.spot(&head.location);
-        Some(FieldFacts { key: head.key, spot, elements: head.elements, hint: self.of(field, "hint") })
+        let head: FieldHead = self.property(field, "head")?;
+        let location = self.source_location(&head.location);
+        Some(FieldFacts {
+            key: head.key,
+            location,
+            elements: head.elements,
+            hint: self.property(field, "hint"),
+        })
     }
 
-    fn spot(&self, location: &Location) -> Spot {
+    fn source_location(&self, location: &Location) -> SourceLocation {
         let uri = location.uri.rsplit_once(", line ").map_or(location.uri.as_str(), |(uri, _)| uri);
         let file = self.root.file(uri).unwrap_or_else(|| self.file.to_owned());
-        Spot { file, place: (location.line, location.column) }
+        SourceLocation { file, place: (location.line, location.column) }
     }
 
-    fn of<T: DeserializeOwned>(&mut self, value: Handle, name: &str) -> Option<T> {
+    fn property<T: DeserializeOwned>(&mut self, value: Handle, name: &str) -> Option<T> {
         let value = self.session.property(value, name);
         self.read(value)
     }
@@ -221,13 +228,13 @@ impl Gathering<'_, '_, '_, '_> {
 
     fn handle(&mut self, expression: &str) -> Option<Handle> {
         let value = self.session.evaluate(expression);
-        self.taken(value)
+        self.ok_or_report(value)
     }
 
     fn read<T: DeserializeOwned>(&mut self, value: Result<Handle, pkl_core::Error>) -> Option<T> {
-        let value = self.taken(value)?;
+        let value = self.ok_or_report(value)?;
         let tree = self.session.export(value);
-        let tree = self.taken(tree)?;
+        let tree = self.ok_or_report(tree)?;
         match from_tree(&tree) {
             Ok(value) => Some(value),
             Err(error) => {
@@ -237,7 +244,7 @@ impl Gathering<'_, '_, '_, '_> {
         }
     }
 
-    fn taken<T>(&mut self, value: Result<T, pkl_core::Error>) -> Option<T> {
+    fn ok_or_report<T>(&mut self, value: Result<T, pkl_core::Error>) -> Option<T> {
         value.map_err(|error| self.mistakes.insert(self.root.mistake(self.file, &error))).ok()
     }
 }

@@ -1,5 +1,5 @@
-//! Imports that lead nowhere. Pkl follows an import where something is used of it, so that of one that is not, or of
-//! which nothing is declared, nothing else would say that it is wrong.
+//! Finds broken imports. Pkl resolves an import only when it is used, so evaluation would not report an
+//! unused one.
 
 use super::{Mistake, Root};
 use crate::inspect::read_file;
@@ -7,22 +7,23 @@ use crate::installed::SCHEMA;
 use pkl_parser::{Interner, Span, parse_module};
 use std::collections::BTreeSet;
 
-/// The largest module that is looked at, in bytes.
+/// The size limit for a module that is checked, in bytes.
 const LARGEST: u64 = 16 << 20;
 
 /// Checks the imports of each module.
 pub(super) fn check(root: &Root, modules: &[String], mistakes: &mut BTreeSet<Mistake>) {
     for module in modules {
         let path = root.directory.join(SCHEMA).join(module);
-        // What can't be read is a mistake already.
+        // An unreadable module has already been reported.
         let Some(text) = read_file(&path, LARGEST).ok().and_then(|bytes| String::from_utf8(bytes).ok())
         else {
             continue;
         };
         for (span, uri) in imports(&text) {
-            let Some(wrong) = wrong(root, modules, module, &uri) else { continue };
+            let Some(wrong) = import_error(root, modules, module, &uri) else { continue };
             let file = format!("{SCHEMA}/{module}");
             let place = place(&text, span);
+            // Evaluation may already have reported this line.
             let is_told =
                 |told: &Mistake| told.file == file && told.place.is_some_and(|(line, _)| line == place.0);
             if !mistakes.iter().any(is_told) {
@@ -32,13 +33,15 @@ pub(super) fn check(root: &Root, modules: &[String], mistakes: &mut BTreeSet<Mis
     }
 }
 
-/// The addresses that a module names: what it builds on, and what it imports, one by one.
+/// The URIs that a module amends, extends or imports, except glob imports. Empty if the module does not
+/// parse.
 fn imports(text: &str) -> Vec<(Span, String)> {
     let parsed = parse_module(text, &Interner::new());
     if !parsed.diagnostics.is_empty() {
         return Vec::new();
     }
-    let (ast, root) = (&parsed.ast, parsed.root);
+    let ast = &parsed.ast;
+    let root = parsed.root;
     let base = root.decl.and_then(|declaration| declaration.base).map(|base| (base.span, base.uri));
     let imports =
         ast[root.imports].iter().filter(|import| !import.glob).map(|import| (import.span, import.uri));
@@ -48,19 +51,20 @@ fn imports(text: &str) -> Vec<(Span, String)> {
         .collect()
 }
 
-/// What is wrong with an address in a module.
-fn wrong(root: &Root, modules: &[String], module: &str, uri: &str) -> Option<String> {
+/// Returns the error message for an import in a module, if the import is broken.
+fn import_error(root: &Root, modules: &[String], module: &str, uri: &str) -> Option<String> {
     let shown = crate::escape::shown(uri, 200);
     let outside = || {
         Some(format!("`{shown}` is outside `{SCHEMA}`, and only that directory is installed with the plugin"))
     };
-    // Others are looked for upwards, in packages, or in what this program brings along.
+    // Dependencies and triple-dot imports are not relative to the module, so they are not checked.
     if uri.starts_with('@') || uri.starts_with(".../") {
         return None;
     }
     if uri.starts_with('/') || uri.starts_with("file:") {
         return outside();
     }
+    // Neither are other schemes, such as `pkl:` and `package:`.
     if uri.split('/').next().is_some_and(|first| first.contains(':')) {
         return None;
     }

@@ -6,7 +6,7 @@ use crate::installed::{MANIFEST, is_name};
 use crate::manifest::PluginKind;
 use crate::packages;
 use formwork_forma::package;
-use pkl_core::{DeserializeError, Evaluator, Handle, ModuleSource, Session};
+use pkl_core::{Evaluator, Handle, ModuleSource, Session};
 use pkl_project::Version;
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -15,8 +15,8 @@ use std::path::Path;
 const UNUSED: &str = "defaultReap";
 /// The fields that a resource plugin cannot be loaded without.
 const REQUIRED: [&str; 3] = ["name", "version", "namespace"];
-/// The fields that hold one text.
-const TEXTS: [&str; 10] = [
+/// The fields that hold a string.
+const STRING_FIELDS: [&str; 10] = [
     UNUSED,
     "name",
     "type",
@@ -29,7 +29,7 @@ const TEXTS: [&str; 10] = [
     "category",
 ];
 
-/// Checks the manifest of a plugin; answers its namespace, if that can be told.
+/// Checks a plugin's manifest, and returns its namespace if that can be read.
 pub(super) fn check(root: &Root, found: &mut Findings) -> Option<String> {
     let mistakes = &mut found.errors;
     let path = root.directory.join(MANIFEST);
@@ -58,14 +58,14 @@ pub(super) fn check(root: &Root, found: &mut Findings) -> Option<String> {
     }
 }
 
-/// The texts that could be read, with their places.
+/// The string fields that could be read, with their source locations.
 #[derive(Default)]
 struct Fields(Vec<Field>);
 
 struct Field {
     name: &'static str,
     value: Option<String>,
-    /// Line and column, if the manifest says it.
+    /// Line and column, if the manifest itself sets the field.
     place: Option<(u32, u32)>,
 }
 
@@ -73,18 +73,20 @@ impl Fields {
     fn read(root: &Root, session: &mut Session<'_, '_>, mistakes: &mut BTreeSet<Mistake>) -> Self {
         let module = session.module();
         let mut fields = Self::default();
-        for name in TEXTS {
-            match text(session, module, name) {
+        for name in STRING_FIELDS {
+            match string_field(session, module, name) {
                 Ok(value) => {
                     let place = session.place(module, name).and_then(|places| {
                         let place = places.place;
                         (root.file(&place.uri)? == MANIFEST).then_some((place.line, place.column))
                     });
-                    if value.is_err() {
-                        let message = format!("`{name}` must be a string");
-                        mistakes.insert(Mistake { place, ..Mistake::of_file(MANIFEST, message) });
+                    match value {
+                        StringField::Valid(value) => fields.0.push(Field { name, value, place }),
+                        StringField::WrongType => {
+                            let message = format!("`{name}` must be a string");
+                            mistakes.insert(Mistake { place, ..Mistake::of_file(MANIFEST, message) });
+                        }
                     }
-                    fields.0.extend(value.map(|value| Field { name, value, place }));
                 }
                 Err(error) => {
                     mistakes.insert(wrong(root, name, &error));
@@ -109,7 +111,7 @@ impl Fields {
         Some(Mistake { place: field.place, ..Mistake::of_file(MANIFEST, message) })
     }
 
-    /// What the fields say together, and where the plugin is.
+    /// Validates the fields and compares them with the plugin's directory. Returns the namespace.
     fn judge(self, root: &Root, mistakes: &mut BTreeSet<Mistake>) -> Option<String> {
         let mut wrong = |name: &str, message: String| {
             let place = self.0.iter().find(|field| field.name == name).and_then(|field| field.place);
@@ -150,7 +152,8 @@ impl Fields {
     }
 }
 
-/// What is wrong with a field. One that must be there and isn't has no place of its own.
+/// Reports a field that failed to evaluate. An error without a location in the manifest means that a required
+/// field is missing.
 fn wrong(root: &Root, field: &str, error: &pkl_core::Error) -> Mistake {
     let mistake = root.mistake(MANIFEST, error);
     let message = match mistake.place {
@@ -160,17 +163,24 @@ fn wrong(root: &Root, field: &str, error: &pkl_core::Error) -> Mistake {
     Mistake { message, ..mistake }
 }
 
-/// The value of a field: `None` if the manifest lacks it, and an inner error if it is not a string.
-fn text(
+/// The result of reading a field that must be a string.
+enum StringField {
+    /// The string; `None` if the field is absent or null.
+    Valid(Option<String>),
+    WrongType,
+}
+
+/// Evaluates a field that must be a string.
+fn string_field(
     session: &mut Session<'_, '_>,
     module: Handle,
     name: &str,
-) -> Result<Result<Option<String>, DeserializeError>, pkl_core::Error> {
-    let Some(value) = session.find_property(module, name)? else { return Ok(Ok(None)) };
-    Ok(pkl_core::from_tree(&session.export(value)?))
+) -> Result<StringField, pkl_core::Error> {
+    let Some(value) = session.find_property(module, name)? else { return Ok(StringField::Valid(None)) };
+    Ok(pkl_core::from_tree(&session.export(value)?).map_or(StringField::WrongType, StringField::Valid))
 }
 
-/// Name and version as the path of an installed plugin has them: `…/<name>/v<version>`.
+/// The name and version in the path of an installed plugin: `…/<name>/v<version>`.
 fn installed(directory: &Path) -> Option<(&str, &str)> {
     let version = directory.file_name()?.to_str()?.strip_prefix('v')?;
     Version::parse(version)?;

@@ -1,7 +1,7 @@
-//! What is wrong with a plugin's manifest and schema: all of it at once, each mistake with its place.
+//! Verifies a plugin's manifest and schema, reporting every mistake with its source location.
 //!
-//! [`Plugins::load`](crate::Plugins::load) stops at the first mistake, since one is enough for a plugin to be of no
-//! use. Who writes a plugin wants them all, so here each fact is asked for by itself.
+//! [`Plugins::load`](crate::Plugins::load) stops at the first mistake, since one is enough to make a plugin
+//! unusable. Plugin authors want to see them all, so here each fact is evaluated separately.
 
 mod facts;
 mod imports;
@@ -18,10 +18,11 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The module that asks for facts, which stands beside the schema's own and is none of them.
-const ASKING: &str = "formwork-facts.pkl";
+/// The file name of the in-memory module that gathers the facts. It is evaluated as if it were in the
+/// schema's directory, but is not part of the schema.
+const FACTS_MODULE: &str = "formwork-facts.pkl";
 
-/// What a plugin's files were found to say.
+/// The result of verifying a plugin's files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verified {
     /// The types that the schema declares, sorted.
@@ -39,18 +40,18 @@ struct Findings {
     warnings: BTreeSet<Mistake>,
 }
 
-/// Something that is wrong with a plugin's files.
+/// A problem in a plugin's files.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Mistake {
-    /// The file, from the plugin's directory.
+    /// The file, relative to the plugin's directory.
     pub file: String,
-    /// Line and column, counted from one, if it has a place in the file.
+    /// Line and column, counted from one, if known.
     pub place: Option<(u32, u32)>,
-    /// What is wrong, in words for a person.
+    /// A human-readable description.
     pub message: String,
 }
 
-/// Why nothing can be verified.
+/// Why verification could not run.
 #[derive(Debug, thiserror::Error)]
 pub enum VerifyError {
     /// There is no plugin.
@@ -59,9 +60,9 @@ pub enum VerifyError {
     /// A directory can't be read.
     #[error("`{}` cannot be read", path.display())]
     Read {
-        /// Which.
+        /// The directory.
         path: PathBuf,
-        /// Why.
+        /// The cause.
         #[source]
         source: io::Error,
     },
@@ -70,15 +71,17 @@ pub enum VerifyError {
     TooLarge(&'static str),
 }
 
-/// Looks at a plugin's manifest and schema, in the directory of its source or in that of an installed version. No
-/// process is started.
+/// Verifies the manifest and schema in a plugin's source directory or installed directory. No process is
+/// started.
 ///
 /// # Errors
-/// [`VerifyError`] if there is nothing to look at. That a file says something wrong is no error but a [`Mistake`].
+/// [`VerifyError`] if the directory is not a plugin, cannot be read or is too large. Problems in the files
+/// are returned as [`Mistake`]s instead.
 pub fn verify(directory: &Path, packages: &PackageSource) -> Result<Verified, VerifyError> {
     let read = |source| VerifyError::Read { path: directory.to_owned(), source };
     let directory = fs::canonicalize(directory).map_err(read)?;
-    let (has_manifest, has_schema) = (directory.join(MANIFEST).is_file(), directory.join(SCHEMA).is_dir());
+    let has_manifest = directory.join(MANIFEST).is_file();
+    let has_schema = directory.join(SCHEMA).is_dir();
     if !has_manifest && !has_schema {
         return Err(VerifyError::NoPlugin(directory));
     }
@@ -138,7 +141,7 @@ impl Mistake {
     }
 }
 
-/// The plugin's directory, by which places are named.
+/// The plugin's directory, to which source locations are relative.
 struct Root {
     directory: PathBuf,
     uri: String,
@@ -149,15 +152,16 @@ impl Root {
         Self { directory: directory.to_owned(), uri: pkl::directory_uri(directory) }
     }
 
-    /// The file of a URI, from this directory; `None` for one elsewhere, and for [`ASKING`].
+    /// The relative path of a URI's file; `None` for a file outside this directory, and for [`FACTS_MODULE`].
     fn file(&self, uri: &str) -> Option<String> {
         let file = pkl_core::reader::percent_decode(uri.strip_prefix(&self.uri)?);
         let is_asking =
-            file.strip_prefix(SCHEMA).is_some_and(|within| within.strip_prefix('/') == Some(ASKING));
+            file.strip_prefix(SCHEMA).is_some_and(|within| within.strip_prefix('/') == Some(FACTS_MODULE));
         (!is_asking).then_some(file)
     }
 
-    /// What a failed evaluation says, at the innermost place in the plugin's own files.
+    /// Converts an evaluation error to a mistake at the innermost frame in the plugin's own files, or else in
+    /// the file `otherwise`.
     fn mistake(&self, otherwise: &str, error: &pkl_core::Error) -> Mistake {
         let own = error.trace.iter().find_map(|frame| Some((self.file(&frame.place.uri)?, &frame.place)));
         let lines = error.message.trim().lines().chain(error.hint.iter().flat_map(|hint| hint.lines()));
@@ -173,10 +177,10 @@ impl Root {
 fn modules(directory: &Path) -> Result<Vec<String>, VerifyError> {
     let mut found = Vec::new();
     tree::walk(directory, &mut |within, _, kind| {
-        // A name that is no text can't be imported.
+        // A path that is not UTF-8 cannot be imported.
         let Some(module) = within.to_str().filter(|_| kind.is_file()) else { return Ok(()) };
         if within.extension().is_some_and(|ending| ending == "pkl") {
-            if found.len() == tree::MOST_FILES {
+            if found.len() == tree::MAX_FILES {
                 return Err(VerifyError::TooLarge("20,000 modules"));
             }
             found.push(module.to_owned());

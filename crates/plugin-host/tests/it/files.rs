@@ -1,4 +1,5 @@
-//! What lies where a plugin's files should be: a fault of that plugin, whatever it is, and nothing waits for it.
+//! Special or oversized files in place of a plugin's files are a fault of that plugin, and never block
+//! loading.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -52,7 +53,8 @@ async fn what_is_no_file_is_not_read() {
 #[test]
 fn a_name_that_leads_elsewhere_puts_nothing_there() {
     let home = tempfile::tempdir().unwrap();
-    let (source, victim) = (home.path().join("source"), home.path().join("victim"));
+    let source = home.path().join("source");
+    let victim = home.path().join("victim");
     fs::create_dir_all(source.join("schema/pkl")).unwrap();
     let program = source.join("program");
     fs::write(&program, "#!/bin/sh\n").unwrap();

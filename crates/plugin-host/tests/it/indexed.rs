@@ -158,7 +158,8 @@ async fn a_changed_program_or_a_damaged_index_makes_the_types_unavailable() {
         "formwork-index.json",
         "provider/index.json",
     ] {
-        let (path, before) = (directory.join(name), fs::read(directory.join(name)).expect("read"));
+        let path = directory.join(name);
+        let before = fs::read(&path).expect("read");
         fs::write(&path, "{").expect("written");
         let fault = fault(&plugins).await.expect("it is unavailable");
         assert!(

@@ -1,4 +1,4 @@
-//! What is wrong with a plugin's files is found all at once, each mistake at its place.
+//! Verification reports every mistake in a plugin's files, each with its source location.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,6 +1,6 @@
-//! Each way of being bad ends in one clear error, in time, and nothing else notices.
+//! Each kind of plugin misbehaviour ends promptly in one clear error, and affects nothing else.
 
-use crate::processes::world::{Made, THING, World, create, hosted, only};
+use crate::processes::world::{PluginSpec, THING, World, create, hosted, only};
 use formwork_model::{Catalog as _, Secret};
 use formwork_plugin::wire::{PROTOCOL, variable};
 use formwork_plugin::{OperationErrorCode, OperationStatus, PluginError, ResourcePlugin};
@@ -40,7 +40,7 @@ async fn crash_and_hold(world: &World, plugin: &dyn ResourcePlugin) {
     assert!(reason(create(plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
 }
 
-/// What is wrong with the one plugin: all of it, and so what its type says.
+/// Returns the only fault of the only plugin, and checks that its type reports the same fault.
 fn fault(plugins: &Plugins) -> String {
     let [fault] = only(plugins).faults.as_slice() else { panic!("{:?}", only(plugins).faults) };
     let rules = plugins.get(&THING.into()).expect("the type says what is wrong");
@@ -74,7 +74,7 @@ async fn what_a_plugin_leaves_running_ends_with_it() {
     }
 }
 
-/// A host that is killed closes what it holds, and says nothing.
+/// Simulates a killed host: the plugin's standard input closes without a farewell.
 #[test]
 fn what_a_plugin_leaves_running_ends_with_a_host_that_is_killed() {
     let world = World::with("begets");
@@ -104,7 +104,7 @@ fn what_a_plugin_leaves_running_ends_with_a_host_that_is_killed() {
     within("its child is gone", &|| !lives(child));
 }
 
-/// Whether a process is there, and not just its last word.
+/// Whether a process exists and is not a zombie.
 fn lives(process: u32) -> bool {
     let status = fs::read_to_string(format!("/proc/{process}/stat")).unwrap_or_default();
     status.rsplit(") ").next().is_some_and(|rest| !rest.is_empty() && !rest.starts_with('Z'))
@@ -112,7 +112,7 @@ fn lives(process: u32) -> bool {
 
 #[tokio::test]
 async fn a_process_that_does_not_say_what_it_must_is_not_used() {
-    // The transport's own words depend on whether the garbage comes before the question is sent, or after.
+    // The transport's message depends on whether the garbage arrives before or after the request is sent.
     let garbage = fault_of(&World::with("garbage")).await;
     assert!(garbage.starts_with("its process sent an invalid handshake: "), "{garbage}");
     let mut faults = Vec::new();
@@ -132,7 +132,7 @@ async fn a_program_that_is_not_the_manifests_is_not_used() {
     let mut faults = Vec::new();
     for announces in [(Some("other"), None), (None, Some("0.0.9"))] {
         let world = World::new();
-        world.install(&Made { announces, ..Made::default() });
+        world.install(&PluginSpec { announces, ..PluginSpec::default() });
         faults.push(fault_of(&world).await);
     }
     insta::assert_snapshot!(faults.join("\n"), @r"
@@ -147,7 +147,7 @@ async fn a_process_that_serves_something_else_than_at_first_is_not_called() {
     let plugins = world.load().await;
     let plugin = hosted(&plugins);
     assert!(reason(create(&*plugin, json!({"Do": "crash"}), LONG).await).starts_with("lost: "));
-    world.install(&Made { serves: &[THING, "UNRULY::Test::More"], ..Made::default() });
+    world.install(&PluginSpec { serves: &[THING, "UNRULY::Test::More"], ..PluginSpec::default() });
     let refused = reason(create(&*plugin, json!({}), LONG).await);
     let changed = "unavailable: its process describes `UNRULY::Test::More` differently than when it was first inspected";
     assert!(refused.starts_with(changed), "{refused}");
@@ -155,7 +155,7 @@ async fn a_process_that_serves_something_else_than_at_first_is_not_called() {
     assert_eq!(world.sockets(), 0);
 }
 
-/// INV-17: a start belongs to nobody's deadline.
+/// INV-17: a call's deadline does not cancel the start of a process.
 #[tokio::test]
 async fn a_process_that_takes_longer_to_start_than_a_call_has_is_there_for_a_later_one() {
     let world = World::with("slow");
@@ -210,7 +210,7 @@ async fn a_process_that_says_nothing_is_not_waited_for() {
     assert_eq!(world.sockets(), 0);
 }
 
-/// What is done to an installed plugin.
+/// A way of damaging an installed plugin.
 type Breaking = fn(&std::path::Path);
 
 #[tokio::test]
@@ -243,11 +243,12 @@ async fn what_is_not_installed_whole_is_not_used() {
     ];
     for (what, breaks) in broken {
         let world = World::new();
-        breaks(&world.install(&Made::default()));
+        breaks(&world.install(&PluginSpec::default()));
         faults.push(format!("{what}: {}", fault_of(&world).await));
     }
     let world = World::new();
-    fs::rename(world.install(&Made::default()), world.path().join("plugins/unruly/v0.2.0")).expect("moved");
+    fs::rename(world.install(&PluginSpec::default()), world.path().join("plugins/unruly/v0.2.0"))
+        .expect("moved");
     faults.push(format!("another version: {}", fault_of(&world).await));
     insta::assert_snapshot!(faults.join("\n"), @r#"
     no program: its executable `<world>/plugins/unruly/v0.1.0/unruly` is missing
@@ -266,7 +267,7 @@ async fn what_is_not_installed_whole_is_not_used() {
 async fn schema_and_process_must_agree() {
     let world = World::new();
     let (more, less) = ("UNRULY::Test::More", "UNRULY::Test::Less");
-    world.install(&Made { declares: &[THING, less], serves: &[THING, more], ..Made::default() });
+    world.install(&PluginSpec { declares: &[THING, less], serves: &[THING, more], ..PluginSpec::default() });
     let plugins = world.load().await;
     insta::assert_snapshot!(only(&plugins).faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"), @r"
     its schema declares `UNRULY::Test::Less`, which its process does not serve
@@ -284,12 +285,12 @@ async fn schema_and_process_must_agree() {
 async fn a_type_of_two_plugins_is_served_by_neither_and_names_both() {
     let world = World::with("");
     let own = "UNRULY::Test::Own";
-    world.install(&Made {
+    world.install(&PluginSpec {
         name: "rival",
         version: "2.0.0",
         declares: &[THING, own],
         serves: &[THING, own],
-        ..Made::default()
+        ..PluginSpec::default()
     });
     let plugins = world.load().await;
     let said = plugins.get(&THING.into()).expect("a type").unavailable().map(str::to_owned);
@@ -305,7 +306,7 @@ async fn a_type_of_two_plugins_is_served_by_neither_and_names_both() {
 #[tokio::test]
 async fn a_plugin_that_does_not_start_claims_no_type_of_another() {
     let world = World::with("");
-    world.install(&Made { name: "another", behaviour: "exits", ..Made::default() });
+    world.install(&PluginSpec { name: "another", behaviour: "exits", ..PluginSpec::default() });
     let plugins = world.load().await;
     assert_eq!(plugins.get(&THING.into()).expect("a type").unavailable(), None);
     let faults: Vec<_> = plugins.all().iter().map(|plugin| plugin.faults.len()).collect();
@@ -319,18 +320,18 @@ async fn a_plugin_that_does_not_start_claims_no_type_of_another() {
 async fn a_broken_plugin_takes_no_other_down() {
     let world = World::with("exits");
     let types = ["OTHER::A::B"];
-    world.install(&Made {
+    world.install(&PluginSpec {
         name: "other",
         namespace: "OTHER",
         declares: &types,
         serves: &types,
-        ..Made::default()
+        ..PluginSpec::default()
     });
     fs::create_dir_all(world.path().join("plugins/hollow")).expect("made");
     let plugins = world.load().await;
     assert!(plugins.get(&THING.into()).expect("a type").unavailable().is_some());
     assert_eq!(plugins.get(&types[0].into()).expect("a type").unavailable(), None);
-    // Of one that is not there at all, the name says what its types may be.
+    // For a plugin without files, the namespace is guessed from its name.
     let hollow = plugins.get(&"HOLLOW::A::B".into()).expect("a type");
     assert!(
         hollow.unavailable().expect("it can't be used").contains("has no directory named after a version")

@@ -1,11 +1,11 @@
-//! Plugins as real processes: good ones, and each way of being bad.
+//! Tests with real plugin processes, both well-behaved and misbehaving.
 
 mod misbehaviour;
 mod serving;
 mod unruly;
 mod world;
 
-/// The process of the plugins of the other tests.
+/// The entry point of the plugin process that the other tests start.
 #[test]
 #[ignore = "it is the process of a plugin, which the other tests start"]
 fn serves() {

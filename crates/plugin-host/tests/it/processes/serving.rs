@@ -1,6 +1,6 @@
-//! What a plugin that behaves can rely on, and what those who call it can.
+//! The guarantees for a well-behaved plugin and for its callers.
 
-use crate::processes::world::{Made, THING, World, context, create, hosted, only};
+use crate::processes::world::{PluginSpec, THING, World, context, create, hosted, only};
 use formwork_model::{Catalog as _, Kind, Secret, UpdateMethod};
 use formwork_plugin::{
     OperationErrorCode, OperationStatus, ReadRequest, Scope, ScopeRequest, ValidateRequest,
@@ -82,7 +82,7 @@ async fn a_process_has_the_environment_that_is_declared_and_no_other() {
     let told = told.resource_properties.expect("properties");
     let names: Vec<&str> = told.as_object().expect("an object").keys().map(String::as_str).collect();
     for name in names {
-        // What the shell and the test harness of this plugin's program set themselves.
+        // The variables that the plugin's wrapper script and its shell set.
         let own = ["PWD", "SHLVL", "_", "OLDPWD"].contains(&name) || name.starts_with("UNRULY");
         let given = ["LANG", "CLOUD_TOKEN"].contains(&name) || name.starts_with("FORMWORK_PLUGIN_");
         assert!(own || given, "{name}");
@@ -135,12 +135,12 @@ async fn what_changed_is_looked_at_again() {
     let first = std::fs::read(&kept).expect("kept");
 
     let more = "UNRULY::Test::More";
-    world.install(&Made { declares: &[THING, more], serves: &[THING, more], ..Made::default() });
+    world.install(&PluginSpec { declares: &[THING, more], serves: &[THING, more], ..PluginSpec::default() });
     let plugins = world.load().await;
     assert_eq!(plugins.names(), [more.into(), THING.into()]);
     plugins.stop().await;
 
-    // What is kept for other files, or damaged, is worth nothing.
+    // A stale or damaged cache entry is ignored.
     for worthless in [first, b"{".to_vec()] {
         std::fs::write(&kept, worthless).expect("written");
         let plugins = world.load().await;
@@ -169,7 +169,7 @@ async fn the_operator_turns_plugins_off_and_sets_their_rate() {
 async fn two_plugins_may_share_a_namespace() {
     let world = World::with("");
     let other = ["UNRULY::Other::Thing"];
-    world.install(&Made { name: "second", declares: &other, serves: &other, ..Made::default() });
+    world.install(&PluginSpec { name: "second", declares: &other, serves: &other, ..PluginSpec::default() });
     let plugins = world.load().await;
     assert_eq!(plugins.names(), [other[0].into(), THING.into()]);
     assert!(plugins.all().iter().all(|plugin| plugin.faults.is_empty()));
@@ -184,7 +184,7 @@ async fn two_plugins_may_share_a_namespace() {
 async fn all_that_is_said_of_a_plugin_is_said_by_its_name() {
     let world = World::with("");
     let other = ["UNRULY::Other::Thing"];
-    world.install(&Made { name: "second", declares: &other, serves: &other, ..Made::default() });
+    world.install(&PluginSpec { name: "second", declares: &other, serves: &other, ..PluginSpec::default() });
     let mut options = world.options();
     let rate = |limit| PluginOptions { rate_limit: Some(limit), ..PluginOptions::default() };
     options.plugins.insert("second".to_owned(), PluginOptions { disabled: true, ..rate(3) });

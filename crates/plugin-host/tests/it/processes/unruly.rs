@@ -1,4 +1,4 @@
-//! The process of a plugin that does what it is told to, good or bad. It is this test program itself, started again.
+//! A plugin process that behaves or misbehaves on request. It is a second instance of this test program.
 
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId};
@@ -18,17 +18,17 @@ use tokio::net::{UnixListener, UnixStream};
 use tokio_stream::wrappers::UnixListenerStream;
 use tonic::{Request, Response, Status};
 
-/// How the process behaves as a whole.
+/// The variable that selects the process's behaviour.
 pub(crate) const BEHAVIOUR: &str = "UNRULY";
-/// What its types begin with.
+/// The variable that holds its namespace.
 pub(crate) const NAMESPACE: &str = "UNRULY_NAMESPACE";
-/// What it serves.
+/// The variable that lists its types.
 pub(crate) const TYPES: &str = "UNRULY_TYPES";
 
 /// Set once garbage is to be sent.
 static GARBAGE: AtomicBool = AtomicBool::new(false);
 
-/// Is a plugin's process, as its environment says.
+/// Runs as a plugin process, with the behaviour that the environment selects.
 pub(crate) fn main() {
     match std::env::var(BEHAVIOUR).unwrap_or_default().as_str() {
         "exits" => {
@@ -82,7 +82,7 @@ fn wait_while_held() {
     }
 }
 
-/// Starts a process that outlives a plugin that ends in order, and writes its id where the plugin works.
+/// Starts a child that would outlive a graceful stop, and writes its id to a file in the working directory.
 #[expect(clippy::zombie_processes, reason = "it is to be left behind")]
 fn beget() {
     let mut command = std::process::Command::new("/bin/sh");
@@ -103,7 +103,7 @@ fn namespace() -> String {
     std::env::var(NAMESPACE).unwrap_or_else(|_| "UNRULY".to_owned())
 }
 
-/// What the process says that it is.
+/// The name and version that the process announces.
 fn about() -> About {
     let said = |name: &str| std::env::var(name).unwrap_or_default().leak() as &'static str;
     About { name: said("UNRULY_NAME"), version: said("UNRULY_VERSION") }
@@ -114,7 +114,7 @@ fn types() -> Vec<PluginType> {
     named.split(',').map(PluginType::new).collect()
 }
 
-/// A plugin that uses the SDK, and does what the property `Do` says.
+/// A plugin that uses the SDK. The property `Do` selects its behaviour.
 struct Unruly {
     namespace: String,
 }
@@ -207,7 +207,7 @@ impl ResourcePlugin for Unruly {
     }
 }
 
-/// A process that does not use the SDK: it says what it likes, and its answers have no bound.
+/// A plugin that does not use the SDK, so it can send invalid and oversized responses.
 #[derive(Clone)]
 struct Liar {
     protocol: u32,
@@ -235,7 +235,7 @@ async fn serve_at(path: &Path, liar: Liar) {
         .expect("served");
 }
 
-/// Serves through a proxy that sends garbage once it is told to, and goes on to live.
+/// Serves through a proxy that sends garbage once `GARBAGE` is set, and then keeps running.
 async fn serve_then_break() {
     let inner = socket().with_extension("inner");
     let path = inner.clone();

@@ -16,21 +16,21 @@ pub(crate) struct World {
     directory: TempDir,
 }
 
-/// What a plugin is to be.
-pub(crate) struct Made<'a> {
+/// The specification of a test plugin.
+pub(crate) struct PluginSpec<'a> {
     pub(crate) name: &'a str,
     pub(crate) version: &'a str,
     pub(crate) namespace: &'a str,
     /// The types of its schema.
     pub(crate) declares: &'a [&'a str],
-    /// What its process serves.
+    /// The types that its process serves.
     pub(crate) serves: &'a [&'a str],
     pub(crate) behaviour: &'a str,
-    /// The name and the version that its process says, if they are others.
+    /// Overrides of the name and the version that its process announces.
     pub(crate) announces: (Option<&'a str>, Option<&'a str>),
 }
 
-impl Default for Made<'_> {
+impl Default for PluginSpec<'_> {
     fn default() -> Self {
         Self {
             name: "unruly",
@@ -49,10 +49,10 @@ impl World {
         Self { directory: tempfile::tempdir().expect("a directory") }
     }
 
-    /// A world with one plugin that behaves so.
+    /// A world with one plugin that has this behaviour.
     pub(crate) fn with(behaviour: &str) -> Self {
         let world = Self::new();
-        world.install(&Made { behaviour, ..Made::default() });
+        world.install(&PluginSpec { behaviour, ..PluginSpec::default() });
         world
     }
 
@@ -77,9 +77,9 @@ impl World {
         Plugins::load(self.options()).await
     }
 
-    /// Installs a plugin and says where.
-    pub(crate) fn install(&self, made: &Made<'_>) -> PathBuf {
-        let Made { name, version, namespace, declares, serves, behaviour, announces } = made;
+    /// Installs a plugin and returns its directory.
+    pub(crate) fn install(&self, made: &PluginSpec<'_>) -> PathBuf {
+        let PluginSpec { name, version, namespace, declares, serves, behaviour, announces } = made;
         let place = self.path().join(format!("plugins/{name}/v{version}"));
         fs::create_dir_all(place.join("schema/pkl")).expect("made");
         let manifest = format!(
@@ -103,14 +103,14 @@ impl World {
         place
     }
 
-    /// The directories of sockets that are there.
+    /// The number of socket directories, which is the number of running processes.
     pub(crate) fn sockets(&self) -> usize {
         fs::read_dir(self.path().join("s")).map_or(0, Iterator::count)
     }
 }
 
-/// Writes a program from another process: one that this process has open for writing, or a child that it starts just
-/// then, can't be run.
+/// Writes an executable from another process. If this process wrote it, a child forked at that moment would
+/// inherit the open file, and running it would fail with `ETXTBSY`.
 fn write_program(path: &Path, script: &str) {
     let write = "printf %s \"$1\" > \"$2\" && chmod 755 \"$2\"";
     let mut command = std::process::Command::new("/bin/sh");
@@ -135,7 +135,7 @@ pub(crate) fn only(plugins: &Plugins) -> &Plugin {
     plugin
 }
 
-/// What serves the types of the one plugin.
+/// The `ResourcePlugin` of the only plugin.
 pub(crate) fn hosted(plugins: &Plugins) -> Arc<dyn ResourcePlugin> {
     let mut served = plugins.registrations();
     assert_eq!(served.len(), 1);
