@@ -1,4 +1,4 @@
-//! How long it takes to write ten thousand resources as a forma.
+//! Measures the time to write ten thousand resources as a forma.
 //!
 //! `cargo run --profile=dist -p formwork-forma --features examples --example extract_bench [RESOURCES]`
 
@@ -13,7 +13,7 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The types that the resources are of.
+/// The number of resource types.
 const TYPES: usize = 50;
 
 fn text() -> Json {
@@ -55,7 +55,8 @@ fn package() -> PackageShapes {
             (0..12).map(|it| member(&format!("field{it}"), &format!("Field{it}"), &text())).collect();
         members.push(member("tags", "Tags", &json!({ "Alternatives": [tags] })));
         members.push(member("labels", "Labels", &json!({ "Alternatives": [labels] })));
-        let (name, module) = (format!("Thing{number}"), format!("service/thing{number}.pkl"));
+        let name = format!("Thing{number}");
+        let module = format!("service/thing{number}.pkl");
         classes.push(class(&name, &name, &module, Some(&format!("CLOUD::Service::{name}")), &members));
     }
     PackageShapes { name: "cloud".to_owned(), prefix: "@cloud/".to_owned(), classes }

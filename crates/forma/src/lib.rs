@@ -1,12 +1,12 @@
 //! The formae front end.
 //!
-//! - [`package`]: the `@formae` package, which is part of the program.
-//! - [`mirror`]: the package in place of what would be downloaded.
-//! - [`library`], [`tfvars`]: what the package's `ext/` modules ask of their host.
-//! - [`extract`]: what a plugin's schema package declares, and what exists as a forma.
+//! - [`package`]: the `@formae` package, which is compiled into the program.
+//! - [`mirror`]: serves that package in place of a download.
+//! - [`library`], [`tfvars`]: the host functions that the package's `ext/` modules call.
+//! - [`extract`]: describes a plugin's schema package, and writes existing resources as a forma.
 //! - [`versions`]: packages with a tree of modules for each version of an API.
-//! - [`evaluate`]: what a module declares, as a [`Forma`]; [`wire`]: the same from JSON.
-//! - [`absorb()`]: drift, written into the modules of a forma.
+//! - [`evaluate`]: evaluates a module into a [`Forma`]; [`wire`]: reads one from JSON.
+//! - [`absorb()`]: writes drift into the modules of a forma.
 //!
 //! The data types that need no Pkl are defined in `formwork-forma-model` and re-exported here.
 

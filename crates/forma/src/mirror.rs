@@ -1,15 +1,15 @@
-//! The package as it is in the program, in place of what would be downloaded.
+//! Serves the built-in `@formae` package in place of a download.
 
 use crate::package;
 use pkl_project::{MemoryContents, Mirror, Mirrored, PackageId};
 
-/// Answers for every package whose URI's last part is `formae@…`, whatever its host and version, and for the
+/// A mirror for every package whose URI's last part is `formae@…`, whatever its host and version, and for the
 /// local projects that would be published as one (copies in a plugin's repository).
 #[derive(Clone)]
 pub struct FormaeMirror(Mirrored);
 
 impl FormaeMirror {
-    /// The package of this program.
+    /// Creates a mirror of the built-in package.
     pub fn new() -> Self {
         Self(Mirrored::new(MemoryContents::new(package::files().map(|(path, text)| (path, text.as_bytes())))))
     }

@@ -1,11 +1,11 @@
-//! The `@formae` package: its files, and a reader that answers for them.
+//! The `@formae` package: its files, and a module reader for them.
 
 use pkl_core::host::{Listed, ModuleReader, ReadError};
 
 /// The package's version.
 pub const VERSION: &str = "0.89.0";
 
-/// The scheme under which the files are read where no package is: `formae:/formae.pkl`.
+/// The scheme under which the files can be read without a project: `formae:/formae.pkl`.
 pub const SCHEME: &str = "formae";
 
 macro_rules! files {
@@ -50,7 +50,7 @@ pub fn file(path: &str) -> Option<&'static str> {
     Some(FILES[position].1)
 }
 
-/// Whether this package answers for the package at a URI: whether the URI's last part is `formae@…`.
+/// Whether this package replaces the package at a URI, which it does if the URI's last part is `formae@…`.
 ///
 /// ```
 /// use formwork_forma::package::answers;

@@ -15,10 +15,10 @@ use serde_json::{Map, Value};
 /// The scheme of the variables.
 pub const SCHEME: &str = "tfvars";
 
-/// The longest file that is read, in bytes.
-const LONGEST: u64 = 4 << 20;
-/// How deep values may nest.
-const DEEPEST: usize = 100;
+/// The maximum size of a file, in bytes.
+const MAX_BYTES: u64 = 4 << 20;
+/// The maximum nesting depth of a value.
+const MAX_DEPTH: usize = 100;
 
 /// Reads variables from the files below a directory.
 #[derive(Clone, Debug)]
@@ -27,7 +27,7 @@ pub struct TfvarsReader {
 }
 
 impl TfvarsReader {
-    /// Paths are seen from this directory, and must not lead out of it.
+    /// Creates a reader whose paths are relative to `directory` and must stay inside it.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self { directory: directory.into() }
     }
@@ -43,8 +43,8 @@ impl TfvarsReader {
         if !real.starts_with(&root) {
             return Err(ReadError::OutsideRoot);
         }
-        if fs::metadata(&real).map_err(failed)?.len() > LONGEST {
-            return Err(refused(path, &format!("it is longer than {LONGEST} bytes")));
+        if fs::metadata(&real).map_err(failed)?.len() > MAX_BYTES {
+            return Err(refused(path, &format!("it is longer than {MAX_BYTES} bytes")));
         }
         formwork_diagnostics::text::read(real).map_err(failed)
     }
@@ -95,7 +95,7 @@ pub fn variables(text: &str) -> Result<Map<String, Value>, String> {
     // A heredoc must not depend on the line ends of the checkout.
     let text = &text.replace("\r\n", "\n").replace('\r', "\n");
     if is_too_deep(text) {
-        return Err(format!("values are nested more than {DEEPEST} levels deep"));
+        return Err(format!("values are nested more than {MAX_DEPTH} levels deep"));
     }
     let body = hcl::parse(text).map_err(|error| error.to_string().trim_end().to_owned())?;
     let mut variables = Map::new();
@@ -116,28 +116,30 @@ pub fn variables(text: &str) -> Result<Map<String, Value>, String> {
     Ok(variables)
 }
 
-/// Whether brackets outside of quotes nest too deeply for a parser that calls itself.
+/// Whether brackets nest too deeply for the recursive parser. Brackets inside strings are counted too.
 fn is_too_deep(text: &str) -> bool {
-    let (mut depth, mut is_quoted, mut is_escaped) = (0_usize, false, false);
+    let mut depth = 0_usize;
+    let mut is_quoted = false;
+    let mut is_escaped = false;
     for byte in text.bytes() {
         match byte {
             _ if std::mem::take(&mut is_escaped) => {}
             b'\\' if is_quoted => is_escaped = true,
             b'"' => is_quoted = !is_quoted,
-            // A text doesn't go on in the next line, and within it only what is refused anyway nests.
+            // A quoted string cannot continue on the next line.
             b'\n' => is_quoted = false,
             b'[' | b'{' | b'(' => depth += 1,
             b']' | b'}' | b')' => depth = depth.saturating_sub(1),
             _ => {}
         }
-        if depth > DEEPEST {
+        if depth > MAX_DEPTH {
             return true;
         }
     }
     false
 }
 
-/// The value of a literal, or what else it is.
+/// Converts a literal to JSON. The error describes the kind of expression that was found instead.
 fn literal(expression: &Expression) -> Result<Value, &'static str> {
     Ok(match expression {
         Expression::Null => Value::Null,
@@ -184,7 +186,7 @@ fn numeral(number: &Number) -> Result<Value, &'static str> {
     whole.or_else(float).ok_or("an invalid number")
 }
 
-/// A text in which nothing is filled in.
+/// The text of a template that has no interpolations or directives.
 fn text(template: &TemplateExpr) -> Result<String, &'static str> {
     let template = Template::from_expr(template).map_err(|_| "a template that is not well formed")?;
     let part = |element: &Element| match element {

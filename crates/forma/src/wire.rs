@@ -9,7 +9,7 @@ use serde_json::Value;
 /// A document as YAML.
 ///
 /// # Errors
-/// Why the renderer refuses it, in words.
+/// The renderer's message, if it rejects the document.
 pub fn yaml(value: &Value) -> Result<String, String> {
     document(&tree(value), &Options::default()).map_err(|error| error.message)
 }

@@ -5,12 +5,13 @@ use pkl_core::reader::{FileReader, percent_decode};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Texts that an evaluator reads in place of files, by decoded URI, since an import may spell a path either way. Clones share them.
+/// Source text that an evaluator reads in place of files. It is keyed by decoded URI, since an import may or
+/// may not percent-encode a path. Clones share the same drafts.
 #[derive(Clone, Default)]
 pub struct Drafts(Arc<Mutex<HashMap<String, Arc<str>>>>);
 
 impl Drafts {
-    /// The reader of modules that has the drafts, and otherwise what `files` has.
+    /// Returns a module reader that serves the drafts, and falls back to `files`.
     pub fn over(&self, files: FileReader) -> impl ModuleReader + use<> {
         Reader { drafts: self.clone(), files }
     }

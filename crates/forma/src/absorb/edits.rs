@@ -1,4 +1,5 @@
-//! From a change of properties to edits of code: down the value, its places, its types and its syntax together.
+//! Converts a change of properties to source edits, by descending the value, its source map, its types and
+//! its syntax together.
 
 use super::Modules;
 use super::syntax::{Site, Syntax, bytes};
@@ -16,7 +17,7 @@ pub(super) struct Editor<'a> {
 
 /// A value that is written with a body.
 pub(super) struct Object<'a> {
-    /// Where it is among the resource's properties.
+    /// Its path in the resource's properties.
     pub(super) path: Path,
     pub(super) node: &'a SourceNode,
     pub(super) slot: Slot<'a>,
@@ -35,7 +36,7 @@ struct Part<'a, 'o> {
 }
 
 impl<'a> Editor<'a> {
-    /// The edits within an object.
+    /// Returns the edits inside an object.
     pub(super) fn within(&self, object: &Object<'a>) -> Result<Vec<Edit>, Obstacle> {
         let mut edits = Vec::new();
         for (segment, step) in steps(self.change, &object.path) {
@@ -53,7 +54,7 @@ impl<'a> Editor<'a> {
 
     fn step(&self, part: &Part<'a, '_>, step: Step<'_>) -> Result<Vec<Edit>, Obstacle> {
         let edit = match (step, self.site(part)) {
-            // It is written, as `null`.
+            // The member exists in the source, with the value `null`.
             (Step::Add(new), Some(site)) if !site.is_element() => self.replaced(part, site, new),
             (Step::Add(new), next) => self.added(part, next, new),
             (Step::Replace(new), Some(site)) => self.replaced(part, site, new),
@@ -62,14 +63,14 @@ impl<'a> Editor<'a> {
                 Some(object) => return self.within(&object),
                 None => self.replaced(part, site, &self.whole(part)?),
             },
-            // Its value is its class's, or comes from a package: the object overrides it.
+            // The value is inherited from its class or from a package, so override it in this object.
             (_, None) if matches!(part.slot, Slot::Property(_)) => self.added(part, None, &self.whole(part)?),
             (_, None) => Err(Obstacle::Generated),
         };
         Ok(vec![edit?])
     }
 
-    /// The code that defines a part.
+    /// Finds the member that defines a part.
     fn site(&self, part: &Part<'a, '_>) -> Option<Site<'a>> {
         let Object { node, syntax, body, .. } = *part.of;
         let node = node.child(part.segment);
@@ -83,6 +84,8 @@ impl<'a> Editor<'a> {
             }
             Segment::Index(index) => {
                 let elements = || syntax.sites(body).filter(|site| site.is_element());
+                // If the counts differ, a spread or a loop has shifted the indices, so match by source
+                // location instead.
                 if self.declared(&part.of.path).as_array()?.len() == elements().count() {
                     return elements().nth(*index);
                 }
@@ -92,7 +95,7 @@ impl<'a> Editor<'a> {
         }
     }
 
-    /// What a part is to become, if all of it may be written as data.
+    /// The new value of a whole part, if all of it can be written as plain data.
     fn whole(&self, part: &Part<'a, '_>) -> Result<Json, Obstacle> {
         self.modules.demand_data(self.change, |leaf| part.path.contains(leaf))?;
         let wanted = self.change.wanted(&part.path).unwrap_or_default();
@@ -145,7 +148,7 @@ impl<'a> Editor<'a> {
     }
 }
 
-/// A part as an object whose members are those that are sent; `None` if it has no body, or is transformed.
+/// Views a part as an object whose members are sent unchanged; `None` if it has no body or is transformed.
 fn entered<'a>(part: &Part<'a, '_>, site: Site<'a>) -> Option<Object<'a>> {
     if matches!(part.slot, Slot::Property(member) if member.sent != "same") {
         return None;
@@ -158,7 +161,7 @@ fn entered<'a>(part: &Part<'a, '_>, site: Site<'a>) -> Option<Object<'a>> {
     Some(Object { path: part.path.clone(), node, slot: part.slot, syntax, body, infers })
 }
 
-/// An expression in the place of a value.
+/// An edit that replaces a value with an expression.
 fn put(syntax: &Syntax, old: MemberValue, code: &str) -> Edit {
     let text = match (old, code.strip_prefix("new {")) {
         (MemberValue::Expr(_), _) => code.to_owned(),
@@ -168,7 +171,8 @@ fn put(syntax: &Syntax, old: MemberValue, code: &str) -> Edit {
     Edit::Replace { file: syntax.file, range: bytes(syntax.span(old)), text }
 }
 
-/// A text between the delimiters of the one that it replaces, where those are not the usual ones and can hold it.
+/// Quotes a string with the same multi-line or `#` delimiters as the literal that it replaces. Returns `None`
+/// if that literal has ordinary quotes, or if its delimiters cannot hold the string.
 fn requoted(syntax: &Syntax, old: MemberValue, text: &str) -> Option<String> {
     let MemberValue::Expr(expr) = old else { return None };
     let ExprKind::String(literal) = syntax.ast[expr].kind else { return None };
@@ -184,9 +188,10 @@ fn requoted(syntax: &Syntax, old: MemberValue, text: &str) -> Option<String> {
     (literal.delimiter.pounds > 0 && is_raw).then(|| format!("#\"{text}\"#"))
 }
 
-/// A fragment with each line but the first indented by a margin and by its depth.
+/// Indents each line of a fragment, except the first, by `margin` plus its nesting depth.
 pub(super) fn indented(code: &str, margin: &str) -> String {
-    let (mut out, mut depth) = (String::new(), 0_usize);
+    let mut out = String::new();
+    let mut depth = 0_usize;
     for line in code.lines() {
         depth = depth.saturating_sub(usize::from(line.starts_with('}')));
         if !out.is_empty() {
@@ -198,7 +203,7 @@ pub(super) fn indented(code: &str, margin: &str) -> String {
     out
 }
 
-/// A fragment on one line. No line break of it is within a text, where they are escaped.
+/// Joins a fragment into one line. This is safe because line breaks inside its strings are escaped.
 fn one_line(code: &str) -> String {
     code.replace("{\n", "{ ").replace("\n}", " }").replace('\n', "; ")
 }

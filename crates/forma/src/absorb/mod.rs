@@ -1,4 +1,4 @@
-//! Drift written into a forma's modules.
+//! Writes drift into a forma's modules.
 
 mod drafts;
 mod edits;
@@ -19,22 +19,22 @@ use pkl_core::reader::file_uri;
 use std::cell::OnceCell;
 use std::collections::HashMap;
 use syntax::{Site, Syntax};
-use verify::{Meant, declared};
+use verify::{IntendedChanges, declared};
 
-/// A forma, and what it takes to evaluate it again.
+/// A forma, with everything needed to evaluate it again.
 #[derive(Clone, Copy)]
 pub struct Editable<'a> {
-    /// What it declares.
+    /// The evaluated forma.
     pub forma: &'a Forma,
-    /// How it was evaluated.
+    /// The request that produced it.
     pub request: FormaRequest<'a>,
-    /// By whom.
+    /// The evaluator that produced it.
     pub evaluator: &'a Evaluator,
-    /// What that evaluator reads in place of files.
+    /// The drafts that the evaluator reads in place of files.
     pub drafts: &'a Drafts,
 }
 
-/// Edits a forma's modules so that they say what a plan of it found changed out of band. All other bytes stay.
+/// Edits a forma's modules to match the drift that a plan found. All other bytes are preserved.
 ///
 /// No file is written: the edited modules are left in the drafts.
 ///
@@ -43,6 +43,8 @@ pub struct Editable<'a> {
 pub fn absorb<'d>(editable: Editable<'_>, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, FormaError> {
     let Editable { forma, request, evaluator, drafts } = editable;
     drafts.set(std::iter::empty());
+    // A second evaluation reveals the values that differ every time, such as random ones, so that
+    // verification can ignore them.
     let (again, _) = evaluate(evaluator, &request)?;
     let names = forma.resources.iter().map(|it| [&*it.stack, it.type_name.as_str(), it.label.as_str()]);
     let modules = Modules {
@@ -60,7 +62,7 @@ pub fn absorb<'d>(editable: Editable<'_>, drifted: &'d [Drifted]) -> Result<Abso
 }
 
 impl FormaRequest<'_> {
-    /// The URI of the file that places call so; `None` for a module that is no file.
+    /// The URI of a file, given its name in source locations; `None` for a module that is not a file.
     pub fn file_uri(&self, name: &str) -> Option<String> {
         match self.base {
             _ if name.starts_with('/') => file_uri(name.as_ref()).ok(),
@@ -73,7 +75,7 @@ impl FormaRequest<'_> {
 /// The modules of a forma. Only those that are edited are parsed.
 struct Modules<'a> {
     editable: Editable<'a>,
-    /// What two evaluations of them declare.
+    /// The documents from two evaluations of the unedited modules.
     before: [Json; 2],
     /// The index of each resource by stack, type and label.
     resources: HashMap<[&'a str; 3], usize>,
@@ -92,7 +94,7 @@ impl Modules<'_> {
         self.editable.forma.source_map.node(&resource.path)?.child(&Segment::Key(part.into()))
     }
 
-    /// The member whose name or value has a span, if it is in a file.
+    /// Finds the member whose name or value starts at `span`; `None` if its module is not a file.
     fn site(&self, span: Span) -> Option<Site<'_>> {
         let number = usize::from(span.file);
         let file = self.files().get(number)?;
@@ -100,7 +102,7 @@ impl Modules<'_> {
         self.parsed[number].get_or_init(|| Syntax::parse(span.file, file.text.clone())).site(span.start)
     }
 
-    /// Where a resource is given its label: that body is its own.
+    /// The member that sets a resource's label. The body that contains it is the resource's own.
     fn label(&self, resource: &Drifted) -> Option<Site<'_>> {
         self.site(self.node(resource, "Label")?.span)
     }
@@ -109,8 +111,8 @@ impl Modules<'_> {
         Fragments::new(self.imported[usize::from(syntax.file)].get_or_init(|| self.classes(syntax)))
     }
 
-    /// The classes of what a module imports. Values whose classes are not known are written as plain data, which
-    /// verification then judges.
+    /// The classes of a module's imports. Values of unknown classes are written as plain data, and
+    /// verification then checks the result.
     fn classes(&self, syntax: &Syntax) -> Imported {
         let imports = syntax.imports();
         let formae = imports.keys().filter_map(|uri| uri.strip_suffix("/formae.pkl")).min();
@@ -124,7 +126,8 @@ impl Modules<'_> {
         Imported::new(classes, &package.formae, imports)
     }
 
-    /// Refuses to write over what is more than data, at the paths that count.
+    /// Fails if a path selected by `counts` holds a reference, a secret or a `setOnce` value, which an edit
+    /// would overwrite.
     fn demand_data(&self, change: Change<'_>, counts: impl Fn(&Path) -> bool) -> Result<(), Obstacle> {
         let (_, resource) = self.resource(change.resource).ok_or(Obstacle::Foreign)?;
         let mut found = Ok(());
@@ -140,7 +143,8 @@ impl Modules<'_> {
         found
     }
 
-    /// The code of what a plan masks of a value, and of the `local` properties that it names.
+    /// Collects the source spans of the values that the plan masks, following references to `local`
+    /// properties.
     fn masked(&self, value: &Json, node: &SourceNode, spans: &mut Vec<Span>) {
         let parts: Vec<(Segment, &Json)> = match value {
             Json::Array(items) => (0..).map(Segment::Index).zip(items).collect(),
@@ -200,12 +204,12 @@ impl Source for Modules<'_> {
     fn verify(&self, edited: &[SourceFile], changes: &[Change<'_>]) -> Result<(), Obstacle> {
         let Editable { forma, request, evaluator, drafts } = self.editable;
         let changes = changes.iter().filter_map(|it| Some((self.resource(it.resource)?.0, *it))).collect();
-        let meant = Meant { forma, changes };
-        meant.demand_unneeded()?;
+        let intended = IntendedChanges { forma, changes };
+        intended.demand_unneeded()?;
         drafts.set(edited.iter().filter_map(|file| Some((request.file_uri(&file.name)?, file.text.clone()))));
         let evaluated = evaluate(evaluator, &request);
         drafts.set(std::iter::empty());
-        meant.demand_declared(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
+        intended.demand_declared(&self.before, &evaluated.map_err(|_| Obstacle::Invalid)?.0)
     }
 
     fn fragment(&self, change: Change<'_>) -> Option<String> {

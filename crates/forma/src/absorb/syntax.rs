@@ -1,4 +1,4 @@
-//! A module's syntax, found by the places of a source map.
+//! A module's syntax tree, indexed by the spans of a source map.
 
 use formwork_absorb::{Edit, List, Obstacle, Separator};
 use pkl_parser::ast::{
@@ -11,8 +11,8 @@ use std::ops::Range;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// Through how many names a value is followed.
-const MOST_NAMES: usize = 16;
+/// The longest chain of `local` names that is followed.
+const MAX_NAMES: usize = 16;
 
 /// A module, parsed.
 pub(super) struct Syntax {
@@ -20,9 +20,10 @@ pub(super) struct Syntax {
     pub(super) text: Arc<str>,
     pub(super) ast: Ast,
     module: Module,
-    /// The body and the position of each member of an object, by the first byte of its name and of its value.
+    /// The body index and member index of each object member, keyed by the start offsets of its name and of
+    /// its value.
     members: HashMap<u32, (usize, usize)>,
-    /// The `local` properties of each name, by their positions among all properties.
+    /// The indices of the `local` properties, by name.
     locals: HashMap<Symbol, Vec<usize>>,
 }
 
@@ -67,7 +68,7 @@ impl Syntax {
         Some(Site { syntax: self, body: &self.ast.bodies()[body], index })
     }
 
-    /// What it calls the modules that it imports one by one, by their URIs as written.
+    /// The local names of the module's imports, except glob imports, by their URIs as written.
     pub(super) fn imports(&self) -> HashMap<String, String> {
         let single = self.ast[self.module.imports].iter().filter(|import| !import.glob);
         let named = single.filter_map(|import| {
@@ -79,16 +80,17 @@ impl Syntax {
         named.collect()
     }
 
-    /// The members of a body, to add to and remove from.
+    /// The members of a body, as a list that edits can add to and remove from.
     pub(super) fn list(&self, body: &Body) -> Rc<List> {
         let items = self.ast[body.members].iter().map(|member| bytes(member.span)).collect();
         let open = body.span.start as usize + 1;
         Rc::new(List { file: self.file, open, items, separator: Separator::Semicolon })
     }
 
-    /// A value, or if it only names a `local` property, what that is.
+    /// Follows a value that is just the name of a `local` property to that property's value. Other values are
+    /// unchanged.
     pub(super) fn followed(&self, mut value: MemberValue) -> MemberValue {
-        for _ in 0..MOST_NAMES {
+        for _ in 0..MAX_NAMES {
             let MemberValue::Expr(expr) = value else { break };
             let ExprKind::Name(name) = self.ast[expr].kind else { break };
             let Some(next) = self.local(name).and_then(value_of_property) else { break };
@@ -97,13 +99,13 @@ impl Syntax {
         value
     }
 
-    /// The only `local` property of a name.
+    /// The `local` property with this name, if there is exactly one.
     fn local(&self, name: Name) -> Option<&Property> {
         let [only] = self.locals.get(&name.symbol)?[..] else { return None };
         self.ast.properties().get(only)
     }
 
-    /// The body that has the last word on a value, if it is written as an object.
+    /// The last body of a value that is written as an object. It overrides any earlier ones.
     pub(super) fn body(&self, value: MemberValue) -> Option<&Body> {
         match value {
             MemberValue::Bodies(bodies) => self.ast[bodies].last().map(|body| &self.ast[*body]),
@@ -119,7 +121,7 @@ impl Syntax {
         matches!(value, MemberValue::Expr(it) if matches!(self.ast[it].kind, ExprKind::New { ty: Some(_), .. }))
     }
 
-    /// Whether a body amends another object, whose values show where it says nothing.
+    /// Whether a body amends another object, from which it inherits the members that it does not set.
     pub(super) fn amends(&self, body: &Body) -> bool {
         self.text[..body.span.start as usize].trim_end().ends_with([')', '}'])
     }
@@ -133,7 +135,7 @@ impl Syntax {
         }
     }
 
-    /// Refuses a value that is more than data: writing over it would lose what its author meant.
+    /// Fails unless the value is a literal, since overwriting an expression would lose its author's intent.
     pub(super) fn demand_literal(&self, value: MemberValue) -> Result<(), Obstacle> {
         if self.is_literal(value) {
             return Ok(());
@@ -145,7 +147,7 @@ impl Syntax {
         Err(if is_given { Obstacle::Parameter } else { self.computed(span) })
     }
 
-    /// Why code that is no literal is not edited.
+    /// The obstacle for code that is not a literal: `Generated` inside a `for` loop, otherwise `Computed`.
     fn computed(&self, span: Span) -> Obstacle {
         let mut members = self.ast.bodies().iter().flat_map(|body| &self.ast[body.members]);
         let is_looped =
@@ -183,7 +185,8 @@ impl Syntax {
         })
     }
 
-    /// Removes the object of a body: where it is listed, and the `local` property that it is listed by.
+    /// Returns the edits that remove the object with this body: its entry in the listing, and the `local`
+    /// property that the entry names, if any.
     pub(super) fn undeclared(&self, body: &Body) -> Result<Vec<Edit>, Obstacle> {
         let is_it = |value| self.body(self.followed(value)).is_some_and(|it| it.span == body.span);
         let mut sites = self.ast.bodies().iter().flat_map(|body| self.sites(body));
@@ -241,7 +244,7 @@ impl<'s> Site<'s> {
         Some(self.syntax.ast[property].name.span.text(&self.syntax.text).trim_matches('`'))
     }
 
-    /// The key of an entry, if it is written out.
+    /// The key of an entry, if it is a string literal.
     pub(super) fn key(self) -> Option<&'s str> {
         let ObjectMemberKind::Entry { key, .. } = self.member().kind else { return None };
         let ExprKind::String(text) = self.syntax.ast[key].kind else { return None };

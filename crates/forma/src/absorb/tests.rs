@@ -41,7 +41,8 @@ struct Project {
 
 impl Project {
     fn new() -> Self {
-        let (directory, drafts) = (tempfile::tempdir().unwrap(), Drafts::default());
+        let directory = tempfile::tempdir().unwrap();
+        let drafts = Drafts::default();
         std::fs::write(directory.path().join("schema.pkl"), SCHEMA).unwrap();
         let builder =
             Evaluator::builder().module_reader(drafts.over(FileReader::new())).module_reader(PackageReader);
@@ -49,7 +50,8 @@ impl Project {
         Self { directory, evaluator: crate::library::add_to(builder).build(), drafts }
     }
 
-    /// What a forma lists once some resources are amended, or with no amendment gone; or the first obstacle.
+    /// Absorbs the changes and returns the edited listing, or the first obstacle. A change without an
+    /// amendment means that the resource was deleted.
     fn absorbed(&self, listed: &str, changes: &[(&str, Option<Amendment>)]) -> Result<String, Obstacle> {
         let Self { directory, evaluator, drafts } = self;
         drafts.set(std::iter::empty());

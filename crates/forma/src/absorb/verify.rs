@@ -1,37 +1,37 @@
-//! Whether an edited forma declares what is meant.
+//! Verifies that an edited forma declares exactly the intended changes.
 
 use crate::{Forma, Resource};
 use formwork_absorb::{Change, Obstacle, difference};
 use formwork_model::{Expr, ExprLeaf, Json, Part, Path, Ref, RefTarget, Segment, amend};
 use std::collections::BTreeSet;
 
-/// All that a forma declares, secrets included: one may be made from what is edited.
+/// The forma as JSON, including its secrets, because a secret may be derived from an edited value.
 pub(super) fn declared(forma: &Forma) -> Json {
     let mut document = crate::wire::write(forma);
-    // Schemas come and go with the resources of their types.
+    // A schema disappears with the last resource of its type, so schemas are not compared.
     document["Schemas"].take();
     document
 }
 
-/// Changes of a forma.
-pub(super) struct Meant<'m> {
+/// The changes that the edits are meant to make to a forma.
+pub(super) struct IntendedChanges<'m> {
     pub(super) forma: &'m Forma,
-    /// Each with the index of its resource.
+    /// Each change, with the index of its resource.
     pub(super) changes: Vec<(usize, Change<'m>)>,
 }
 
-impl Meant<'_> {
+impl IntendedChanges<'_> {
     fn gone(&self) -> BTreeSet<usize> {
         self.changes.iter().filter(|(_, change)| change.property.is_none()).map(|(index, _)| *index).collect()
     }
 
-    /// The resources that stay, with their indices.
+    /// The resources that are not removed, with their indices.
     fn kept(&self) -> impl Iterator<Item = (usize, &Resource)> {
         let gone = self.gone();
         self.forma.resources.iter().enumerate().filter(move |(index, _)| !gone.contains(index))
     }
 
-    /// Refuses to remove what is still needed.
+    /// Fails if a removed resource is still referenced, or is the last one in its stack.
     pub(super) fn demand_unneeded(&self) -> Result<(), Obstacle> {
         for gone in self.gone().into_iter().map(|index| &self.forma.resources[index]) {
             let targets = self.forma.targets.iter().map(|it| (it.label.as_str(), &it.config));
@@ -46,7 +46,8 @@ impl Meant<'_> {
         Ok(())
     }
 
-    /// Refuses a forma that differs from two evaluations of the original in anything but the changes.
+    /// Fails if the edited forma differs from the two evaluations of the original in anything but the
+    /// changes.
     pub(super) fn demand_declared(&self, before: &[Json; 2], edited: &Forma) -> Result<(), Obstacle> {
         let expected = before.each_ref().map(|before| self.expected(before));
         difference(expected.each_ref(), &declared(edited)).map_or(Ok(()), |path| Err(self.obstacle(&path)))
@@ -66,7 +67,7 @@ impl Meant<'_> {
         expected
     }
 
-    /// What it means that the edited forma differs at a path.
+    /// The obstacle that explains an unexpected difference at `path`.
     fn obstacle(&self, path: &Path) -> Obstacle {
         let differing = match path.segments() {
             [Segment::Key(list), Segment::Index(position), _, Segment::Key(name), ..]

@@ -1,4 +1,4 @@
-//! What a plugin's schema package declares, found out by evaluating and reflecting it.
+//! Describes a plugin's schema package by evaluating it and using reflection.
 
 pub mod platform;
 pub mod write;
@@ -23,13 +23,14 @@ use std::fmt::Write as _;
 pub struct SchemaPackage {
     /// The URI of its directory, with a slash at its end.
     pub directory: String,
-    /// What the package's modules write before `formae.pkl` when they import it: `@formae/`.
+    /// The prefix with which the package's modules import `formae.pkl`, such as `@formae/`.
     ///
-    /// It must be the same module for both, since a class is another one in each module.
+    /// The extractor must import the same module as the package, since each copy of a module has distinct
+    /// classes.
     pub formae: String,
 }
 
-/// What a schema package declares.
+/// The declarations of a schema package.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PackageDescriptor {
     /// Its resource types, by module and class.
@@ -44,32 +45,33 @@ pub enum ExtractError {
     /// A module of it can't be evaluated.
     #[error("the schema package can't be evaluated")]
     Evaluate(#[source] Box<pkl_core::Error>),
-    /// What the package's extractor says isn't what this program knows.
+    /// The extractor's output does not have the expected structure.
     #[error("the `{member}` that the package declares can't be read")]
     Shape {
         /// The part of the description.
         member: &'static str,
-        /// What is wrong.
+        /// The cause.
         #[source]
         source: DeserializeError,
     },
 }
 
-/// The program that describes a package: `modules` is all that it has.
+/// The Pkl program that describes a package. Its only member is `modules`, which imports the package's
+/// modules.
 pub fn program(package: &SchemaPackage) -> ModuleSource {
-    looking_at(package, "extractor", &Narrowing::none())
+    program_for(package, "extractor", &Narrowing::none())
 }
 
-fn looking_at(package: &SchemaPackage, module: &str, narrowing: &Narrowing) -> ModuleSource {
+fn program_for(package: &SchemaPackage, module: &str, narrowing: &Narrowing) -> ModuleSource {
     let globs = narrowing.globs().into_iter().chain(narrowing.shared_globs());
     let globs = globs.fold(String::new(), |mut globs, glob| {
         _ = writeln!(globs, "  ...import*(\"{glob}\")");
         globs
     });
-    looking_with(package, module, "", &format!("modules {{\n{globs}}}\n"))
+    program_with(package, module, "", &format!("modules {{\n{globs}}}\n"))
 }
 
-fn looking_with(package: &SchemaPackage, module: &str, imports: &str, body: &str) -> ModuleSource {
+fn program_with(package: &SchemaPackage, module: &str, imports: &str, body: &str) -> ModuleSource {
     let SchemaPackage { directory, formae } = package;
     ModuleSource::Text {
         uri: format!("{directory}formae-{module}.pkl"),
@@ -77,7 +79,7 @@ fn looking_with(package: &SchemaPackage, module: &str, imports: &str, body: &str
     }
 }
 
-/// A class that has objects.
+/// A class that can be instantiated.
 #[derive(serde::Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct DeclaredClass {
@@ -86,7 +88,7 @@ struct DeclaredClass {
     resource: bool,
 }
 
-/// What the classes of a package are made of, as far as its modules count: no other module is read.
+/// Returns the shapes of the classes in the modules that `narrowing` selects. No other module is read.
 ///
 /// # Errors
 /// If one of those modules can't be evaluated.
@@ -98,7 +100,7 @@ pub fn shapes(
     evaluated(evaluator, &writer_program(evaluator, package, narrowing)?, "Classes")
 }
 
-/// One member of a program.
+/// Evaluates and deserialises one member of a program.
 fn evaluated<T: DeserializeOwned + Send>(
     evaluator: &Evaluator,
     program: &ModuleSource,
@@ -108,18 +110,18 @@ fn evaluated<T: DeserializeOwned + Send>(
     shaped(name, read.map_err(|error| ExtractError::Evaluate(Box::new(error)))?)
 }
 
-/// The same of some modules, by the URIs that a module in the package's directory imports them by.
+/// Like [`shapes`], for a list of modules given by their import URIs, relative to the package's directory.
 pub(crate) fn shapes_of(
     evaluator: &Evaluator,
     package: &SchemaPackage,
     modules: &[&str],
 ) -> Result<Vec<ClassShape>, ExtractError> {
     let listed: Vec<String> = modules.iter().map(|uri| format!("[\"{uri}\"] = import(\"{uri}\")")).collect();
-    let program = looking_with(package, "writer", "", &format!("modules {{ {} }}", listed.join("; ")));
+    let program = program_with(package, "writer", "", &format!("modules {{ {} }}", listed.join("; ")));
     evaluated(evaluator, &instantiated(evaluator, package, &program)?, "Classes")
 }
 
-/// The program that tells what the classes of a package are made of, as far as its modules count.
+/// The Pkl program that computes the shapes of the classes in the modules that `narrowing` selects.
 ///
 /// # Errors
 /// If one of those modules can't be evaluated.
@@ -128,10 +130,10 @@ pub fn writer_program(
     package: &SchemaPackage,
     narrowing: &Narrowing,
 ) -> Result<ModuleSource, ExtractError> {
-    instantiated(evaluator, package, &looking_at(package, "writer", narrowing))
+    instantiated(evaluator, package, &program_for(package, "writer", narrowing))
 }
 
-/// A writer's program with an object of each class that it finds.
+/// Evaluates a writer program to list its classes, and returns a second one that instantiates each of them.
 fn instantiated(
     evaluator: &Evaluator,
     package: &SchemaPackage,
@@ -140,7 +142,7 @@ fn instantiated(
     Ok(with_objects(package, &evaluated::<Vec<DeclaredClass>>(evaluator, program, "Declared")?))
 }
 
-/// The program that tells what classes are made of, with an object of each.
+/// The Pkl program that computes the shapes of these classes, from an instance of each.
 fn with_objects(package: &SchemaPackage, classes: &[DeclaredClass]) -> ModuleSource {
     let mut modules: IndexMap<&str, usize> = IndexMap::new();
     let mut objects = String::new();
@@ -157,10 +159,10 @@ fn with_objects(package: &SchemaPackage, classes: &[DeclaredClass]) -> ModuleSou
         _ = writeln!(imports, "import \"{module}\" as module{number}");
         _ = writeln!(listed, "  [\"{module}\"] = module{number}");
     }
-    looking_with(package, "writer", &imports, &format!("modules {{\n{listed}}}\n\nobjects {{\n{objects}}}\n"))
+    program_with(package, "writer", &imports, &format!("modules {{\n{listed}}}\n\nobjects {{\n{objects}}}\n"))
 }
 
-/// What a package declares.
+/// Describes a package's resource types and target configurations.
 ///
 /// # Errors
 /// If one of its modules can't be evaluated.
@@ -168,7 +170,7 @@ pub fn describe(evaluator: &Evaluator, package: &SchemaPackage) -> Result<Packag
     describe_within(evaluator, package, &Narrowing::none())
 }
 
-/// What a package declares, as far as its modules count: no other module is read.
+/// Like [`describe`], but only for the modules that `narrowing` selects. No other module is read.
 ///
 /// # Errors
 /// If one of those modules can't be evaluated.
@@ -178,7 +180,7 @@ pub fn describe_within(
     narrowing: &Narrowing,
 ) -> Result<PackageDescriptor, ExtractError> {
     let evaluated = |error| ExtractError::Evaluate(Box::new(error));
-    let read = evaluator.session(&looking_at(package, "extractor", narrowing), |session| {
+    let read = evaluator.session(&program_for(package, "extractor", narrowing), |session| {
         Ok((member(session, "Resources")?, member(session, "Configs")?))
     });
     let (resources, configs) = read.map_err(evaluated)?;

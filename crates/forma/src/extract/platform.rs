@@ -1,8 +1,9 @@
-//! The agent platform's types as a schema package: one module of `@formae`, with the names that the ledger has.
+//! The agent platform's types as a schema package: one module of `@formae`, with the type names that the
+//! ledger uses.
 
 use super::write::PackageShapes;
 use super::{
-    ClassShape, DeclaredClass, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, looking_with,
+    ClassShape, DeclaredClass, ExtractError, ResourceDescriptor, SchemaPackage, evaluated, program_with,
     with_objects,
 };
 use crate::package::{PackageReader, SCHEME};
@@ -11,7 +12,7 @@ use crate::platform::type_name;
 use pkl_core::host::{Dependencies, ReadError};
 use pkl_core::{Evaluator, EvaluatorBuilder, ModuleSource};
 
-/// What its classes are made of.
+/// Returns the shapes of the platform's classes.
 ///
 /// # Errors
 /// The module can't be evaluated.
@@ -26,7 +27,7 @@ pub fn shapes() -> Result<PackageShapes, ExtractError> {
     Ok(PackageShapes { name: PACKAGE.to_owned(), prefix: format!("@{PACKAGE}/"), classes })
 }
 
-/// The types that it declares.
+/// Returns the descriptors of the platform's types.
 ///
 /// # Errors
 /// The module can't be evaluated.
@@ -59,5 +60,5 @@ fn package() -> SchemaPackage {
 }
 
 fn program(module: &str) -> ModuleSource {
-    looking_with(&package(), module, "", r#"modules { ["platform.pkl"] = import("platform.pkl") }"#)
+    program_with(&package(), module, "", r#"modules { ["platform.pkl"] = import("platform.pkl") }"#)
 }

@@ -1,4 +1,4 @@
-//! A call as a URI.
+//! Parses a call from its URI.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// The call that a URI means.
+    /// Parses a `libext:` URI; `None` if it is malformed.
     pub(super) fn parse(uri: &str) -> Option<Self> {
         let rest = uri.strip_prefix("libext:///")?;
         let (path, query) = rest.split_once('?').unwrap_or((rest, ""));
@@ -27,17 +27,17 @@ impl Call {
         Some(Self { library: library.to_owned(), function: function.to_owned(), arguments })
     }
 
-    /// An argument that must be there.
+    /// A required argument.
     pub(super) fn text(&self, name: &'static str) -> Result<&str, CallError> {
         self.find(name).ok_or(CallError::Missing(name))
     }
 
-    /// An argument, if it is there.
+    /// An optional argument.
     pub(super) fn find(&self, name: &str) -> Option<&str> {
         self.arguments.get(name).map(String::as_str)
     }
 
-    /// An argument that is a whole number in a range, which `wanted` describes.
+    /// An integer argument within `range`. `wanted` describes the range for the error message.
     pub(super) fn number(
         &self,
         name: &'static str,
@@ -51,8 +51,8 @@ impl Call {
         }
     }
 
-    /// An argument that is `true` or `false`; false if it isn't there.
-    pub(super) fn truth(&self, name: &'static str) -> Result<bool, CallError> {
+    /// A boolean argument; false if it is absent.
+    pub(super) fn boolean(&self, name: &'static str) -> Result<bool, CallError> {
         match self.find(name) {
             Some("true") => Ok(true),
             Some("false") | None => Ok(false),

@@ -1,6 +1,6 @@
 //! Functions of the host, which a program calls by reading `libext:///<library>/<function>?<arguments>`.
 //!
-//! The answer is JSON: `{"Body": {…}}`, or `{"Error": "…"}` for what the caller can mend.
+//! The response is JSON: `{"Body": {…}}`, or `{"Error": "…"}` for an error that the caller can fix.
 
 mod call;
 mod crypto;
@@ -33,32 +33,32 @@ enum CallError {
     Failed(String),
 }
 
-/// Lets programs call the functions. No call's answer is kept: each is made anew.
+/// Lets programs call the functions. Results are not cached, so each read makes a new call.
 pub fn add_to(builder: EvaluatorBuilder) -> EvaluatorBuilder {
     builder.volatile_resource_reader(LibraryReader::default())
 }
 
-/// The same, noting what was drawn.
+/// Like [`add_to`], and records the generated random values in `drawn`.
 pub fn add_noting(builder: EvaluatorBuilder, drawn: &Drawn) -> EvaluatorBuilder {
     builder.volatile_resource_reader(LibraryReader { drawn: Some(drawn.clone()) })
 }
 
-/// The values that functions drew by chance, which are others at the next evaluation.
+/// The random values that functions have generated, which will differ in the next evaluation.
 #[derive(Clone, Default)]
 pub struct Drawn(Arc<Mutex<Vec<Secret<String>>>>);
 
-/// A shorter value stands in other texts by chance too.
-const TELLING: usize = 6;
-/// The most values that are noted.
-const MOST: usize = 10_000;
+/// The shortest value that is recorded. A shorter one could occur in other strings by coincidence.
+const MIN_RECORDED_LENGTH: usize = 6;
+/// The maximum number of values that are recorded.
+const MAX_RECORDED: usize = 10_000;
 
 impl Drawn {
     fn note(&self, answer: &Value) {
         match answer {
             Value::Object(members) => members.values().for_each(|member| self.note(member)),
-            Value::String(text) if text.len() >= TELLING => {
+            Value::String(text) if text.len() >= MIN_RECORDED_LENGTH => {
                 let mut drawn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-                if drawn.len() < MOST {
+                if drawn.len() < MAX_RECORDED {
                     drawn.push(Secret::new(text.clone()));
                 }
             }
@@ -66,12 +66,12 @@ impl Drawn {
         }
     }
 
-    /// Whether nothing was drawn.
+    /// Whether no value was recorded.
     pub fn is_empty(&self) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
-    /// Whether a text has a drawn value in it.
+    /// Whether a string contains a recorded value.
     pub fn is_in(&self, text: &str) -> bool {
         let drawn = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         drawn.iter().any(|value| text.contains(value.expose().as_str()))
@@ -84,7 +84,7 @@ impl fmt::Debug for Drawn {
     }
 }
 
-/// Answers calls as resources.
+/// A resource reader that runs the calls.
 #[derive(Clone, Debug, Default)]
 pub struct LibraryReader {
     drawn: Option<Drawn>,

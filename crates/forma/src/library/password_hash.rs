@@ -5,13 +5,13 @@ use serde_json::{Value, json};
 use super::CallError;
 use super::call::Call;
 
-/// How much work a hash is: 2 to the power of this many rounds.
+/// The bcrypt cost: the base-2 logarithm of the number of rounds.
 const COST: u32 = 10;
 
 /// A bcrypt hash with a random salt.
 pub(super) fn hash(call: &Call) -> Result<Value, CallError> {
     let password = call.text("password")?;
-    // bcrypt would leave out the rest without a word.
+    // bcrypt would silently truncate a longer password.
     if password.len() > 71 {
         return Err(CallError::Failed("bcrypt accepts passwords of at most 71 bytes".to_owned()));
     }

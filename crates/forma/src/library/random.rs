@@ -9,7 +9,7 @@ use formwork_secret::Draw;
 const LETTERS_AND_DIGITS: &[u8] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 const SPECIAL: &[u8] = b"!@#$%^*()_+-";
 
-/// A number with so many decimal digits.
+/// Generates a random number with `length` decimal digits.
 pub(super) fn id(call: &Call, entropy: &mut impl Draw) -> Result<Value, CallError> {
     let length = call.number("length", 1..=18, "a whole number from 1 to 18")?;
     let smallest = 10_u64.pow(u32::try_from(length - 1).expect("at most 17"));
@@ -18,11 +18,11 @@ pub(super) fn id(call: &Call, entropy: &mut impl Draw) -> Result<Value, CallErro
     Ok(json!({ "id": first + entropy.below(count) }))
 }
 
-/// A password with so many characters.
+/// Generates a random password with `length` characters.
 pub(super) fn password(call: &Call, entropy: &mut impl Draw) -> Result<Value, CallError> {
     let length = call.number("length", 8..=1024, "a whole number from 8 to 1024")?;
     let mut alphabet = LETTERS_AND_DIGITS.to_vec();
-    if call.truth("special")? {
+    if call.boolean("special")? {
         alphabet.extend_from_slice(SPECIAL);
     }
     let password: String = (0..length).map(|_| char::from(alphabet[entropy.place(alphabet.len())])).collect();
@@ -55,7 +55,7 @@ mod tests {
         assert_ne!(drawn(24, false), drawn(24, false));
     }
 
-    /// Gives these numbers, one after the other.
+    /// A source of randomness that returns these numbers in order.
     struct Given(Vec<u64>);
 
     impl Draw for Given {
@@ -77,14 +77,15 @@ mod tests {
         assert_eq!(answer["password"].as_str().unwrap().len(), 8);
         assert!(given.0.is_empty(), "both were drawn again: {:?} are left", given.0);
 
-        // And so it is of the system's own chance: no letter comes much more often than another.
+        // The system's random source is unbiased too: no letter is much more frequent than another.
         let mut counts = std::collections::BTreeMap::new();
         for letter in (0..60).flat_map(|_| drawn(1024, false).into_bytes()) {
             *counts.entry(letter).or_insert(0_u32) += 1;
         }
-        let (least, most) = (counts.values().min().unwrap(), counts.values().max().unwrap());
+        let least = counts.values().min().unwrap();
+        let most = counts.values().max().unwrap();
         assert_eq!(counts.len(), LETTERS_AND_DIGITS.len());
-        // About 991 of each; a deviation of 250 is eight times the standard one.
+        // About 991 of each are expected; 250 is eight standard deviations.
         assert!(*least > 740 && *most < 1240, "{least} to {most}");
     }
 

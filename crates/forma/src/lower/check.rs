@@ -1,6 +1,6 @@
-//! What is wrong with a forma as a whole: everything that can be known without looking at what exists.
+//! Validates a forma as a whole, as far as possible without the ledger or the live state.
 
-use super::{Found, Walk};
+use super::{ResourceHead, Walk};
 use crate::library::Drawn;
 use crate::{Forma, Named};
 use formwork_model::{
@@ -10,18 +10,18 @@ use formwork_model::{
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
-/// What a forma has of one kind of thing that resources are in.
-struct Places<'f> {
+/// The labels of a forma's stacks, or of its targets.
+struct DeclaredLabels<'f> {
     what: &'static str,
     reference: &'static str,
     declared: HashSet<&'f str>,
 }
 
 impl Walk<'_, '_, '_> {
-    /// The stack of what a reference without one is to.
+    /// Finds the stack of the resource that a reference without a stack points to.
     ///
     /// # Errors
-    /// There is no such resource in the forma, or it can't be told which of several is meant.
+    /// The forma has no such resource, or the reference is ambiguous.
     pub(super) fn stack_of(&mut self, type_name: &Arc<str>, label: &Arc<str>) -> Result<Arc<str>, String> {
         let key = (Arc::clone(type_name), Arc::clone(label));
         let found = self.stacks.get(&key).map_or(&[][..], Vec::as_slice);
@@ -29,6 +29,7 @@ impl Walk<'_, '_, '_> {
             [] => None,
             [(one, _)] => one.clone(),
             several => {
+                // Of several matches, prefer the one that sets no stack of its own.
                 let mut own = several.iter().filter(|(_, is_default)| *is_default);
                 match (own.next(), own.next()) {
                     (Some((one, _)), None) => one.clone(),
@@ -43,7 +44,7 @@ impl Walk<'_, '_, '_> {
         };
         match one {
             Some(one) => Ok(one),
-            // What failed may be the very stack; what the reference then is to, nobody will see.
+            // An earlier error may have hidden the stack. The forma is rejected anyway, so any value will do.
             None if !found.is_empty() && self.found.has_errors() => Ok(Arc::from("")),
             None if !found.is_empty() => Err(format!("The resource `{label}` has no stack")),
             None => {
@@ -59,10 +60,10 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// A resource that is in no stack, or at no target.
-    pub(super) fn homeless(&mut self, found: &Found) {
+    /// Reports a resource that has no stack or no target.
+    pub(super) fn report_unplaced(&mut self, found: &ResourceHead) {
         if self.found.has_errors() {
-            // What failed may be the very stack or target.
+            // An earlier error may have hidden the stack or target.
             return;
         }
         let stack = found.stack.is_none() && self.default_stack.is_none();
@@ -79,10 +80,10 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// Checks what was found, together.
+    /// Runs the checks that need the whole forma.
     pub(super) fn check(&mut self, forma: &Forma) {
         let mut suggest = Suggest::default();
-        self.check_places(forma, &mut suggest);
+        self.check_stacks_and_targets(forma, &mut suggest);
         for (diagnostic, first) in forma.repetitions() {
             let first = self.place_of_path(first);
             self.push_at(diagnostic.related("first here", first));
@@ -90,15 +91,15 @@ impl Walk<'_, '_, '_> {
         self.check_aliases(forma);
         self.check_references(forma, &mut suggest);
         self.check_credentials(forma);
-        self.check_chance(forma);
+        self.check_random_values(forma);
     }
 
-    /// What is drawn by chance is another value each time, unless the first one is kept.
-    fn check_chance(&mut self, forma: &Forma) {
+    /// Warns of random values without `setOnce`, which would change on every apply.
+    fn check_random_values(&mut self, forma: &Forma) {
         let Some(drawn) = self.drawn.filter(|drawn| !drawn.is_empty()) else { return };
         for resource in &forma.resources {
             let mut found = Vec::new();
-            drawn_anew(&resource.properties, &mut Path::root(), drawn, &mut found);
+            find_random(&resource.properties, &mut Path::root(), drawn, &mut found);
             let base = formwork_forma_model::properties_path(&resource.path);
             for path in found {
                 let message = "This random value changes on every apply";
@@ -108,10 +109,11 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn check_places(&mut self, forma: &Forma, suggest: &mut Suggest) {
+    fn check_stacks_and_targets(&mut self, forma: &Forma, suggest: &mut Suggest) {
         let named = |list: &'_ [Named]| list.iter().map(|named| named.label.clone()).collect::<Vec<_>>();
-        let (known_stacks, known_targets) = (named(&forma.known_stacks), named(&forma.known_targets));
-        let stacks = Places {
+        let known_stacks = named(&forma.known_stacks);
+        let known_targets = named(&forma.known_targets);
+        let stacks = DeclaredLabels {
             what: "stack",
             reference: "StackResolvable",
             declared: forma
@@ -121,7 +123,7 @@ impl Walk<'_, '_, '_> {
                 .chain(known_stacks.iter().map(|it| &**it))
                 .collect(),
         };
-        let targets = Places {
+        let targets = DeclaredLabels {
             what: "target",
             reference: "TargetResolvable",
             declared: forma
@@ -133,6 +135,7 @@ impl Walk<'_, '_, '_> {
         };
         for resource in &forma.resources {
             for (places, used) in [(&stacks, &*resource.stack), (&targets, resource.target.as_str())] {
+                // Platform resources have no target.
                 let is_nowhere = used.is_empty() && places.what == "target";
                 if !is_nowhere && !places.declared.contains(used) {
                     let key = if places.what == "stack" { "Stack" } else { "Target" };
@@ -142,8 +145,8 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    fn undeclared(&mut self, places: &Places<'_>, used: &str, path: &Path, suggest: &mut Suggest) {
-        let Places { what, reference, declared } = places;
+    fn undeclared(&mut self, places: &DeclaredLabels<'_>, used: &str, path: &Path, suggest: &mut Suggest) {
+        let DeclaredLabels { what, reference, declared } = places;
         let message = format!(
             "The {what} `{used}` isn't in the forma: declare it, or name an existing one with a `formae.{reference}`"
         );
@@ -183,7 +186,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// References within the forma's own stacks must be to what it declares, if it declares all of them.
+    /// Warns of references into the forma's own stacks that match no declared resource.
     fn check_references(&mut self, forma: &Forma, suggest: &mut Suggest) {
         let own: HashSet<&str> = forma.stacks.iter().map(|it| &*it.label).collect();
         let known: HashSet<&str> = forma.known_stacks.iter().map(|it| &*it.label).collect();
@@ -202,7 +205,8 @@ impl Walk<'_, '_, '_> {
                 else {
                     return;
                 };
-                // In a patch, or a stack that only exists elsewhere, it may be there already.
+                // The resource may already exist in a stack that the forma does not declare, or references as
+                // existing.
                 let is_elsewhere = !own.contains(&*stack.name) || known.contains(&*stack.name);
                 let found = labels.get(&(&*stack.name, type_name.as_str()));
                 if is_elsewhere || found.is_some_and(|found| found.contains_key(label.as_str())) {
@@ -225,8 +229,9 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// A target whose configuration comes from a resource at a target whose configuration comes from a resource is
-    /// refused: reaching the first would take as many calls as the chain is long.
+    /// Rejects a target whose configuration comes from a resource on the same target, or on another target
+    /// that is itself configured from a resource. Reaching such a target would take one call for each link in
+    /// the chain.
     fn check_credentials(&mut self, forma: &Forma) {
         let mut needs: HashMap<&str, Vec<&str>> = HashMap::new();
         for target in &forma.targets {
@@ -266,7 +271,7 @@ impl Walk<'_, '_, '_> {
         self.push(diagnostic.at(place));
     }
 
-    /// The place of what is declared at a path, or of the nearest that it is in.
+    /// The source location of the declaration at `path`, or of its nearest ancestor that has one.
     fn place_of_path(&self, path: &Path) -> Option<formwork_model::Place> {
         let mut segments = path.segments().iter();
         let Segment::Key(kind) = segments.next()? else { return None };
@@ -316,11 +321,11 @@ fn sorted<'a>(names: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     names
 }
 
-/// Where values stand that were drawn by chance and are not written once.
-fn drawn_anew(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
+/// Collects the paths of the random values that are not marked `setOnce`.
+fn find_random(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
     match value {
-        Expr::Plain(plain) => drawn_in(plain, path, drawn, found),
-        Expr::Leaf(ExprLeaf::Secret(secret)) => drawn_in(secret.expose(), path, drawn, found),
+        Expr::Plain(plain) => find_random_in_json(plain, path, drawn, found),
+        Expr::Leaf(ExprLeaf::Secret(secret)) => find_random_in_json(secret.expose(), path, drawn, found),
         Expr::Leaf(ExprLeaf::Template(parts)) => {
             if parts.iter().any(|part| matches!(part, Part::Text(text) if drawn.is_in(text))) {
                 found.push(path.clone());
@@ -330,34 +335,34 @@ fn drawn_anew(value: &Expr, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path
         Expr::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 path.push(Segment::Index(index));
-                drawn_anew(item, path, drawn, found);
+                find_random(item, path, drawn, found);
                 path.pop();
             }
         }
         Expr::Object(members) => {
             for (key, member) in members {
                 path.push(Segment::Key(key.clone()));
-                drawn_anew(member, path, drawn, found);
+                find_random(member, path, drawn, found);
                 path.pop();
             }
         }
     }
 }
 
-fn drawn_in(value: &Json, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
+fn find_random_in_json(value: &Json, path: &mut Path, drawn: &Drawn, found: &mut Vec<Path>) {
     match value {
         Json::String(text) if drawn.is_in(text) => found.push(path.clone()),
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 path.push(Segment::Index(index));
-                drawn_in(item, path, drawn, found);
+                find_random_in_json(item, path, drawn, found);
                 path.pop();
             }
         }
         Json::Object(members) => {
             for (key, member) in members {
                 path.push(Segment::Key(key.as_str().into()));
-                drawn_in(member, path, drawn, found);
+                find_random_in_json(member, path, drawn, found);
                 path.pop();
             }
         }

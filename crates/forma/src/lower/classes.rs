@@ -1,4 +1,4 @@
-//! What reflection tells of the classes in a forma: asked for once for each.
+//! Reflection on the classes in a forma, cached for each class.
 
 use super::Stop;
 use crate::TypeSchema;
@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// What an object of a class means in a forma.
+/// The role that instances of a class have in a forma.
 #[derive(Clone)]
 pub(super) enum Meaning {
     /// A resource.
@@ -23,9 +23,9 @@ pub(super) enum Meaning {
     StackReference,
     /// A reference to a target.
     TargetReference,
-    /// A text with references.
+    /// A string with references.
     Embedded,
-    /// A text with what must be known to handle it.
+    /// A `formae.Value`: a string that may be secret or set only once.
     Value,
     /// A stack.
     Stack,
@@ -37,11 +37,11 @@ pub(super) enum Meaning {
     Data,
 }
 
-/// What is sent of objects of a class.
+/// The fields that are sent for instances of a class.
 pub(super) struct ClassPlan {
     /// The properties that are sent, in order.
     pub(super) fields: Vec<Field>,
-    /// The plan as a value.
+    /// The plan's Pkl object.
     value: Handle,
 }
 
@@ -55,22 +55,22 @@ pub(super) struct Field {
     pub(super) opaque: bool,
     /// Whether there must be a value.
     pub(super) required: bool,
-    /// What makes of its value what is sent.
+    /// The transformation that is applied before its value is sent.
     pub(super) shaping: Option<Shaping>,
 }
 
-/// What makes of a property's value what is sent.
+/// The Pkl functions that convert a property's value to its sent form.
 #[derive(Clone, Copy)]
 pub(super) struct Shaping {
-    /// The value that is sent.
+    /// Computes the value that is sent.
     pub(super) transformation: Handle,
-    /// Whether it is sent.
+    /// Decides whether the value is sent.
     pub(super) condition: Handle,
 }
 
 /// The classes of one forma.
 pub(super) struct Classes {
-    known: Known,
+    known: FormaeClasses,
     catalog: Option<Handle>,
     contents: Handle,
     meanings: HashMap<ClassHandle, Meaning>,
@@ -78,17 +78,17 @@ pub(super) struct Classes {
     schemas: HashMap<ClassHandle, Arc<TypeSchema>>,
 }
 
-/// The vocabulary's own classes.
-struct Known {
+/// The classes that `@formae` itself defines.
+struct FormaeClasses {
     list: Vec<(ClassHandle, fn() -> Meaning)>,
     sub_resource: ClassHandle,
 }
 
 impl Classes {
-    /// `contents` is what `forma.pkl` shows of itself.
+    /// `contents` is the `$contents` property of `forma.pkl`.
     pub(super) fn new(session: &mut Session<'_, '_>, contents: Handle) -> Result<Self, Stop> {
         Ok(Self {
-            known: Known::new(session, contents)?,
+            known: FormaeClasses::new(session, contents)?,
             catalog: None,
             contents,
             meanings: HashMap::new(),
@@ -97,7 +97,7 @@ impl Classes {
         })
     }
 
-    /// Looks at the classes of a forma's resources together, since they share nested ones.
+    /// Builds one catalog for all of a forma's resource classes, since they share nested classes.
     pub(super) fn prepare(
         &mut self,
         session: &mut Session<'_, '_>,
@@ -109,7 +109,7 @@ impl Classes {
         Ok(())
     }
 
-    /// What objects of a class mean.
+    /// Returns the role of a class's instances.
     pub(super) fn meaning(
         &mut self,
         session: &mut Session<'_, '_>,
@@ -130,7 +130,7 @@ impl Classes {
         Ok(meaning)
     }
 
-    /// What is sent of objects of a class.
+    /// Returns the fields that are sent for a class's instances.
     pub(super) fn plan(
         &mut self,
         session: &mut Session<'_, '_>,
@@ -150,7 +150,7 @@ impl Classes {
         Ok(plan)
     }
 
-    /// What is known of a resource class.
+    /// Returns the schema of a resource class.
     pub(super) fn schema(
         &mut self,
         session: &mut Session<'_, '_>,
@@ -178,9 +178,9 @@ impl Classes {
     }
 }
 
-impl Known {
+impl FormaeClasses {
     fn new(session: &mut Session<'_, '_>, contents: Handle) -> Result<Self, Stop> {
-        // A subclass stands before the class that it extends.
+        // The first match wins, so a subclass must precede its superclass.
         type Named = (&'static str, fn() -> Meaning);
         const NAMES: [Named; 9] = [
             ("resource", || Meaning::Resource),
@@ -235,7 +235,7 @@ fn flag(session: &mut Session<'_, '_>, hint: Handle, name: &str) -> Result<bool,
     Ok(matches!(session.view(value)?, View::Bool(true)))
 }
 
-/// A string's text.
+/// Reads a value that must be a string.
 pub(super) fn text(session: &mut Session<'_, '_>, value: Handle) -> Result<Arc<str>, Stop> {
     match session.view(value)? {
         View::String(text) => Ok(text),

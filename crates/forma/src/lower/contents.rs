@@ -14,10 +14,10 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
     pub(super) fn run(
         session: &'w mut Session<'s, 'ir>,
         request: &'w FormaRequest<'_>,
-    ) -> Result<Result<(Forma, Diagnostics), FormaError>, Stop> {
+    ) -> Result<(Forma, Diagnostics), Stop> {
         let root = session.module();
         let Some(contents) = session.find_property(root, CONTENTS)? else {
-            return Ok(Err(FormaError::NotAForma));
+            return Err(Stop::Refused(FormaError::NotAForma));
         };
         let classes = Classes::new(session, contents)?;
         let mut walk = Self {
@@ -38,7 +38,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         };
         let forma = walk.forma()?;
         let source_map = SourceMap { files: walk.sources.into_files(), root: walk.nodes.into_root() };
-        Ok(Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found)))
+        Ok((Forma { source_map: Arc::new(source_map), ..forma }, walk.found))
     }
 
     fn forma(&mut self) -> Result<Forma, Stop> {
@@ -65,7 +65,7 @@ impl<'w, 's, 'ir> Walk<'w, 's, 'ir> {
         let mut seen = HashSet::new();
         classes.extend(resources.iter().map(|(_, class, _)| *class).filter(|class| seen.insert(*class)));
         self.classes.prepare(self.session, &classes)?;
-        let resources = self.headed(resources)?;
+        let resources = self.resource_heads(resources)?;
         self.targets(&mut forma)?;
         for found in &resources {
             let resource = self.resource(found, forma.resources.len())?;

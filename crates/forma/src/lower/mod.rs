@@ -32,55 +32,56 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path as FilePath;
 use std::sync::Arc;
 
-/// What is evaluated, and for whom.
+/// The inputs for evaluating a forma.
 #[derive(Clone, Copy, Debug)]
 pub struct FormaRequest<'a> {
     /// The module.
     pub module: &'a ModuleSource,
-    /// The directory that places are shown relative to.
+    /// The directory that source locations are shown relative to.
     pub base: Option<&'a FilePath>,
     /// The project that references are within.
     pub project: &'a ProjectId,
-    /// What the functions of the host drew by chance, if they note it.
+    /// The record of the random values that host functions generated, if one is kept.
     pub drawn: Option<&'a Drawn>,
 }
 
-/// Why a forma can't be had.
+/// Why evaluating a forma failed.
 #[derive(Debug, thiserror::Error)]
 pub enum FormaError {
     /// The module can't be evaluated.
     #[error(transparent)]
     Evaluate(Box<Error>),
-    /// The module is none that declares anything.
+    /// The module is not a forma.
     #[error("the module neither amends nor extends `@formae/forma.pkl`, so it declares nothing")]
     NotAForma,
-    /// What it declares is wrong.
+    /// Its declarations have errors.
     #[error("the forma has {} error(s)", .0.found.error_count())]
     Invalid(Box<Invalid>),
-    /// The module's version of the vocabulary isn't one that this program knows.
+    /// The module's version of the `formae` package is incompatible.
     #[error("`{what}` in the module's `formae` package is not compatible with this Formwork")]
     Vocabulary {
-        /// The part of the vocabulary.
+        /// The incompatible part of the package.
         what: &'static str,
-        /// What is wrong with it.
+        /// The cause.
         #[source]
         source: Option<DeserializeError>,
     },
 }
 
-/// What is wrong with a forma.
+/// The errors in a forma, with the sources needed to display them.
 #[derive(Debug)]
 pub struct Invalid {
-    /// What.
+    /// The errors and warnings.
     pub found: Diagnostics,
-    /// The files that it was found in.
+    /// The files that they were found in.
     pub source_map: SourceMap,
 }
 
-/// What a module declares.
+/// Evaluates a module, and returns its forma and any warnings.
 ///
 /// # Errors
-/// All that is wrong with it, as far as it can be evaluated.
+/// The module is not a forma, cannot be evaluated or is invalid. As many errors as possible are reported
+/// together.
 pub fn evaluate(
     evaluator: &Evaluator,
     request: &FormaRequest<'_>,
@@ -93,20 +94,22 @@ pub fn evaluate(
     Ok((forma, found))
 }
 
-/// The same, except that values with errors are left out and the rest is returned with the diagnostics.
+/// Like [`evaluate`], except that values with errors are left out and the rest is returned with the
+/// diagnostics.
 pub(crate) fn evaluate_partly(
     evaluator: &Evaluator,
     request: &FormaRequest<'_>,
 ) -> Result<(Forma, Diagnostics), FormaError> {
     let lowered = evaluator.session(request.module, |session| match Walk::run(session, request) {
-        Ok(lowered) => Ok(lowered),
+        Ok(lowered) => Ok(Ok(lowered)),
         Err(Stop::Evaluate(error)) => Err(*error),
         Err(Stop::Refused(error)) => Ok(Err(error)),
     });
     lowered.map_err(|error| FormaError::Evaluate(Box::new(error)))?
 }
 
-/// The values that can be given on the command line, by name, without looking at anything else.
+/// Returns the properties that can be passed on the command line, by name, without evaluating the rest of the
+/// forma.
 ///
 /// # Errors
 /// They can't be evaluated.
@@ -128,7 +131,7 @@ pub fn properties(
     read.map_err(|error| FormaError::Evaluate(Box::new(error)))?
 }
 
-/// The property in which `forma.pkl` shows what it has to those who apply it.
+/// The property through which `forma.pkl` exposes its contents to the host.
 const CONTENTS: &str = "$contents";
 
 /// Why a walk ends early.
@@ -153,8 +156,8 @@ impl Stop {
     }
 }
 
-/// A resource that was found but not looked into.
-struct Found {
+/// A resource after the first pass, whose properties have not been read yet.
+struct ResourceHead {
     value: Handle,
     class: ClassHandle,
     span: Span,
@@ -164,8 +167,8 @@ struct Found {
     target: Option<Arc<str>>,
 }
 
-/// A resource's stack, and whether it is its forma's default one because nothing is said.
-type Whereabouts = (Option<Arc<str>>, bool);
+/// A resource's stack, and whether it uses the forma's default because it sets none.
+type StackAssignment = (Option<Arc<str>>, bool);
 
 /// A walk through one forma.
 struct Walk<'w, 's, 'ir> {
@@ -176,20 +179,20 @@ struct Walk<'w, 's, 'ir> {
     classes: Classes,
     sources: Sources,
     found: Diagnostics,
-    /// What was reported already: one mistake may be met on many ways.
+    /// The diagnostics already reported, since one error may be reached by several paths.
     reported: HashSet<(Option<formwork_model::Place>, String)>,
     /// The stacks of resources by their type and label, and whether each is the forma's default one.
-    stacks: HashMap<(Arc<str>, Arc<str>), Vec<Whereabouts>>,
+    stacks: HashMap<(Arc<str>, Arc<str>), Vec<StackAssignment>>,
     default_stack: Option<Arc<str>>,
     default_target: Option<Arc<str>>,
-    /// Targets whose configuration was not looked at yet.
+    /// Targets whose configuration has not been read yet.
     pending: Vec<(Handle, Span)>,
     /// The declared stacks, whose outputs are read once the resources are known.
     stack_values: Vec<Handle>,
     nodes: Nodes,
 }
 
-/// The places of what a forma declares, by kind.
+/// The source locations of a forma's declarations, by kind.
 #[derive(Default)]
 struct Nodes {
     stacks: Vec<SourceNode>,

@@ -1,4 +1,4 @@
-//! What a forma tells Formwork rather than a provider: safeguards, imports and outputs.
+//! Reads the settings that are for Formwork rather than a provider: safeguards, imports and outputs.
 
 use super::values::{At, Lowered, object};
 use super::{Stop, Walk, children, node};
@@ -6,7 +6,7 @@ use crate::{Forma, Safeguards};
 use formwork_model::{Diagnostic, DiagnosticCode, NativeId, Path, Segment, SourceNode, Span, Suggest};
 use pkl_core::{Handle, Key, View};
 
-/// The top-level members that mean something.
+/// The top-level members that Formwork reads.
 const TOP_LEVEL: [&str; 5] = ["forma", "description", "properties", "outputs", "output"];
 
 /// The property of a resource that has its options, unless its schema has one of that name.
@@ -22,7 +22,7 @@ pub(super) struct ResourceOptions {
 }
 
 impl Walk<'_, '_, '_> {
-    /// The place of a property, if the forma's own code sets it.
+    /// The source location of a property, if the forma's own code sets it.
     pub(super) fn own_node(&mut self, object: Handle, name: &str) -> Option<SourceNode> {
         let code = self.session.code_of_property(object, name)?;
         self.sources.own(self.session, code).map(node)
@@ -108,7 +108,8 @@ impl Walk<'_, '_, '_> {
             let Key::Property(name) = &member.key else { continue };
             let span = member.place.and_then(|code| self.sources.own_name(self.session, code));
             let is_read = if &**name == "outputs" { has_outputs } else { TOP_LEVEL.contains(&&**name) };
-            // A member with a type has no place. Of those, only `outputs` is likely to be a mistake.
+            // A member with a type has no source location. Of those, only `outputs` is likely to be a
+            // mistake.
             if is_read || span.is_none() && &**name != "outputs" {
                 continue;
             }

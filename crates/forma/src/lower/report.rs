@@ -1,14 +1,15 @@
-//! What is wrong, said where it is made.
+//! Converts evaluation errors to diagnostics, located where the author can fix them.
 
 use super::{Stop, Walk};
 use formwork_model::{Diagnostic, DiagnosticCode, Path, Place, Span};
 use pkl_core::{Error, ErrorCode};
 
-/// The most lines of an error that follow its first.
-const MOST_NOTES: usize = 6;
+/// The maximum number of an error's further lines that are shown as notes.
+const MAX_NOTES: usize = 6;
 
 impl Walk<'_, '_, '_> {
-    /// What an evaluation gave; an error is reported where it happened.
+    /// Returns an evaluation's result, or reports its error and returns `None`. An exceeded limit stops the
+    /// walk.
     pub(super) fn evaluated<T>(&mut self, result: Result<T, Error>, at: Span) -> Result<Option<T>, Stop> {
         match result {
             Ok(value) => Ok(Some(value)),
@@ -16,7 +17,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// The same for what stops at an error by itself.
+    /// Like [`Self::evaluated`], for a step that returns a [`Stop`].
     pub(super) fn recovered<T>(&mut self, result: Result<T, Stop>, at: Span) -> Result<Option<T>, Stop> {
         match result {
             Ok(value) => Ok(Some(value)),
@@ -33,8 +34,8 @@ impl Walk<'_, '_, '_> {
             Some((place, is_own)) => (Some(place), is_own),
             None => (None, false),
         };
-        // A value that is not of its type is wrong where it is given, and one that is missing where it is to be
-        // given; where the vocabulary refuses something, its own lines say nothing.
+        // A wrongly typed or missing value is reported where it is set, or should be. An error thrown inside
+        // `@formae` is reported at the forma's code too, since the package's own lines would not help.
         let words = match error.code {
             ErrorCode::TypeMismatch | ErrorCode::ConstraintViolated => Some("required here"),
             ErrorCode::UndefinedValue => Some("declared here"),
@@ -45,7 +46,7 @@ impl Walk<'_, '_, '_> {
             (happened @ Some(_), reached, None) if is_own => (happened, reached, "used here"),
             (happened, reached, _) => (reached.or(happened), None, ""),
         };
-        let diagnostic = told(error);
+        let diagnostic = to_diagnostic(error);
         let related = related.filter(|related| Some(related) != place.as_ref());
         self.push(diagnostic.at(place).related(words, related));
         Ok(())
@@ -56,14 +57,14 @@ impl Walk<'_, '_, '_> {
         self.push(Diagnostic::error(code, Path::root(), message).at(place));
     }
 
-    /// Adds what was found, once: one mistake may be met on many ways.
+    /// Adds a diagnostic unless it is a duplicate: one error may be reached by several paths.
     pub(super) fn push(&mut self, diagnostic: Diagnostic) {
         if self.reported.insert((diagnostic.place.clone(), diagnostic.message.clone())) {
             self.found.push(diagnostic);
         }
     }
 
-    /// A span as a place; no place for what has none.
+    /// Converts a span to a source location; `None` for the default span.
     pub(super) fn place(&self, span: Span) -> Option<Place> {
         if span == Span::default() {
             return None;
@@ -75,8 +76,8 @@ impl Walk<'_, '_, '_> {
     }
 }
 
-/// What an error says, without its place.
-pub(super) fn told(error: &Error) -> Diagnostic {
+/// Converts an evaluation error to a diagnostic without a source location.
+pub(super) fn to_diagnostic(error: &Error) -> Diagnostic {
     let hint = error.hint.iter().flat_map(|hint| hint.lines());
     let mut lines = error.message.trim_end().lines().chain(hint);
     let message = lines.next().unwrap_or_default();
@@ -87,32 +88,32 @@ pub(super) fn told(error: &Error) -> Diagnostic {
     }
     let (code, lacking) = match error.code {
         ErrorCode::Syntax => (DiagnosticCode::SyntaxError, None),
-        ErrorCode::UndefinedValue => (DiagnosticCode::EvaluationFailed, lacking(message)),
+        ErrorCode::UndefinedValue => (DiagnosticCode::EvaluationFailed, undefined_message(message)),
         _ => (DiagnosticCode::EvaluationFailed, None),
     };
     let mut diagnostic = Diagnostic::error(code, Path::root(), lacking.unwrap_or_else(|| message.to_owned()));
     if error.code == ErrorCode::TypeMismatch && wants_reference(message) {
         diagnostic = diagnostic.hint("to refer to it, add `.res` after its name");
     }
-    for line in lines.map(str::trim).filter(|line| !line.is_empty()).take(MOST_NOTES) {
+    for line in lines.map(str::trim).filter(|line| !line.is_empty()).take(MAX_NOTES) {
         diagnostic = diagnostic.note(line);
     }
     diagnostic
 }
 
-/// The external property that was read and is not there.
+/// The name of the missing external property, if the message is about one.
 fn unread_property(message: &str) -> Option<&str> {
     message.strip_prefix("Cannot find resource `prop:")?.strip_suffix("`.")
 }
 
-/// A property that has no value, as the one who is to give it calls it.
-fn lacking(message: &str) -> Option<String> {
+/// Rewords Pkl's message about an undefined property for the author who has to set it.
+fn undefined_message(message: &str) -> Option<String> {
     let rest = message.strip_prefix("Tried to read property `")?;
     let (name, rest) = rest.split_once('`')?;
     (rest == " but its value is undefined.").then(|| format!("`{name}` is required, but has no value"))
 }
 
-/// Whether a stack, a target or the like stands where a reference to one is wanted.
+/// Whether a type mismatch is a stack, a target or the like being used where a reference to it is expected.
 fn wants_reference(message: &str) -> bool {
     let named = |text: &str| text.rsplit(['#', '.']).next().unwrap_or_default().to_owned();
     let mut quoted = message.split('`').skip(1).step_by(2);

@@ -3,7 +3,7 @@
 use super::classes::text;
 use super::options::{OPTIONS, ResourceOptions};
 use super::values::{self, At, Lowered};
-use super::{Found, Stop, Walk, children};
+use super::{ResourceHead, Stop, Walk, children};
 use crate::Resource;
 use formwork_model::{Path, ReplaceOrder, SourceNode, Span};
 use pkl_core::{ClassHandle, Handle, View};
@@ -11,7 +11,10 @@ use std::sync::Arc;
 
 impl Walk<'_, '_, '_> {
     /// The first pass: reads the type, label, stack and target of each resource, and indexes them for references.
-    pub(super) fn headed(&mut self, resources: Vec<(Handle, ClassHandle, Span)>) -> Result<Vec<Found>, Stop> {
+    pub(super) fn resource_heads(
+        &mut self,
+        resources: Vec<(Handle, ClassHandle, Span)>,
+    ) -> Result<Vec<ResourceHead>, Stop> {
         let mut headed = Vec::with_capacity(resources.len());
         for (value, class, span) in resources {
             let found = self.head(value, class, span);
@@ -26,7 +29,7 @@ impl Walk<'_, '_, '_> {
         Ok(headed)
     }
 
-    fn head(&mut self, value: Handle, class: ClassHandle, span: Span) -> Result<Found, Stop> {
+    fn head(&mut self, value: Handle, class: ClassHandle, span: Span) -> Result<ResourceHead, Stop> {
         let schema = self.classes.schema(self.session, class)?;
         let label = self.session.property(value, "label")?;
         let label = text(self.session, label)?;
@@ -34,7 +37,7 @@ impl Walk<'_, '_, '_> {
         let target = self.label_of(value, "target")?;
         let target = target.or_else(|| crate::platform::has(schema.type_name.as_str()).then(Arc::default));
         let type_name = schema.type_name.as_str().into();
-        Ok(Found { value, class, span, label, type_name, stack, target })
+        Ok(ResourceHead { value, class, span, label, type_name, stack, target })
     }
 
     /// The label of a reference to a stack or target; `None` if there is none.
@@ -51,7 +54,7 @@ impl Walk<'_, '_, '_> {
     }
 
     /// The second pass: reads a resource. Returns `None`, after reporting it, if it has no stack or no target.
-    pub(super) fn resource(&mut self, found: &Found, index: usize) -> Result<Option<Resource>, Stop> {
+    pub(super) fn resource(&mut self, found: &ResourceHead, index: usize) -> Result<Option<Resource>, Stop> {
         let schema = self.classes.schema(self.session, found.class)?;
         let plan = self.classes.plan(self.session, found.class)?;
         let at = At::new(found.span);
@@ -66,7 +69,7 @@ impl Walk<'_, '_, '_> {
         let options =
             if is_own { Ok(ResourceOptions::default()) } else { self.resource_options(found.value) };
         let options = self.recovered(options, found.span)?.unwrap_or_default();
-        // Where the planner looks for the place of an import.
+        // The planner looks up the source location of an import under this key.
         nodes.extend(options.import_node.map(|own| ("import", own)));
         let group = self.session.property(found.value, "group");
         let group = self.evaluated(group, found.span)?;
@@ -80,12 +83,14 @@ impl Walk<'_, '_, '_> {
                 _ => None,
             })
         };
-        let (group, alias, order) = (optional(group)?, optional(alias)?, optional(order)?);
+        let group = optional(group)?;
+        let alias = optional(alias)?;
+        let order = optional(order)?;
         let stack = found.stack.clone().or_else(|| self.default_stack.clone());
         let target = found.target.clone().or_else(|| self.default_target.clone());
         self.nodes.resources.push(SourceNode { span: found.span, key: None, children: children(nodes) });
         let (Some(stack), Some(target)) = (stack, target) else {
-            self.homeless(found);
+            self.report_unplaced(found);
             self.nodes.resources.pop();
             return Ok(None);
         };

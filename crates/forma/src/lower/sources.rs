@@ -7,10 +7,10 @@ use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Sources that nobody who writes a forma can change: the program's own, and those of packages.
+/// The schemes of sources that a forma's author cannot change: built-in modules and packages.
 const FOREIGN: [&str; 6] = ["pkl:", "formae:", "package:", "projectpackage:", "modulepath:", "repl:"];
 
-/// The files so far.
+/// The source files that have been seen so far.
 pub(super) struct Sources {
     files: Vec<SourceFile>,
     known: HashMap<SourceId, Option<u16>>,
@@ -28,12 +28,12 @@ impl Sources {
         self.files
     }
 
-    /// A file by its number.
+    /// The file that contains a span.
     pub(super) fn file(&self, span: Span) -> Option<&SourceFile> {
         self.files.get(usize::from(span.file))
     }
 
-    /// A span, if it stands in a file of the forma's author.
+    /// Converts a span, if it is in a file of the forma's author.
     pub(super) fn own(&mut self, session: &mut Session<'_, '_>, code: CodeSpan) -> Option<Span> {
         let file = self.number(session, code.source)?;
         Some(Span { file, start: code.start, end: code.end })
@@ -56,7 +56,8 @@ impl Sources {
         number
     }
 
-    /// Beyond the most files that a source map has, values have no places.
+    /// Adds a file and returns its number. Foreign files, and files beyond the source map's limit, get none,
+    /// so their values have no source locations.
     fn add(&mut self, uri: &str, text: Arc<str>) -> Option<u16> {
         if is_foreign(uri) {
             return None;
@@ -70,8 +71,8 @@ impl Sources {
         shown_uri(self.base.as_deref(), uri)
     }
 
-    /// Where an error happened: the innermost place in the author's files, else the innermost of all; and
-    /// whether that is one of the author's.
+    /// The location of an error, and whether it is in the author's files. It is the innermost frame in those
+    /// files, or else the innermost frame.
     pub(super) fn place_of(
         &mut self,
         session: &mut Session<'_, '_>,
@@ -83,7 +84,7 @@ impl Sources {
         if !self.files.iter().any(|known| known.name == file)
             && let Some(text) = session.source_at(&place.uri)
         {
-            // The excerpt of the error's line is cut from it.
+            // The file's text is needed for the error's source excerpt.
             self.files.push(SourceFile::new(Arc::clone(&file), text));
         }
         Some((shown_place(file, place), !is_foreign(&place.uri)))

@@ -1,4 +1,4 @@
-//! Values of the language as declared values, each with its place.
+//! Converts Pkl values to declared values, each with its source location.
 
 use super::classes::{ClassPlan, Meaning, Shaping, text};
 use super::{Stop, Walk};
@@ -8,13 +8,13 @@ use indexmap::IndexMap;
 use pkl_core::{CodeSpan, Handle, Key, Member, Members as Kind, ObjectView, View};
 use std::sync::Arc;
 
-/// How deep a value may be nested.
-const DEEPEST: usize = 200;
+/// The maximum nesting depth of a value.
+const MAX_DEPTH: usize = 200;
 
 /// The property of resources and sub-resources that names the properties which keep their stored values.
 pub(crate) const KEEP_STORED: &str = "keepStored";
 
-/// A value and its places.
+/// A value and its source locations.
 pub(super) struct Lowered {
     pub(super) value: Expr,
     pub(super) node: SourceNode,
@@ -38,7 +38,8 @@ impl Lowered {
     }
 }
 
-/// Where a value stands: what stands in it has places of its own, unless it was made from another value.
+/// The location and depth of a value. Nested values have their own locations unless it is `pinned`, as the
+/// result of a transformation is.
 #[derive(Clone, Copy)]
 pub(super) struct At {
     pub(super) span: Span,
@@ -47,22 +48,22 @@ pub(super) struct At {
 }
 
 impl At {
-    /// A value that stands at a span.
+    /// The location of a top-level value.
     pub(super) fn new(span: Span) -> Self {
         Self { span, pinned: false, depth: 0 }
     }
 
-    /// A value that was made from the one at this place.
+    /// The location for a value that is derived from the one here.
     fn made(self) -> Self {
         Self { pinned: true, ..self }
     }
 }
 
 impl Walk<'_, '_, '_> {
-    /// A value as it is sent. What of it can't be evaluated is reported, and null in its place.
+    /// Lowers a value to its sent form. Parts that cannot be evaluated are reported and become null.
     pub(super) fn value(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
-        if at.depth > DEEPEST {
-            let message = format!("A value is nested more than {DEEPEST} levels deep");
+        if at.depth > MAX_DEPTH {
+            let message = format!("A value is nested more than {MAX_DEPTH} levels deep");
             self.report(at.span, DiagnosticCode::InputTooLarge, message);
             return Ok(Lowered::null(at.span));
         }
@@ -123,7 +124,7 @@ impl Walk<'_, '_, '_> {
         Ok(object(members, at.span))
     }
 
-    /// The key of an entry, which must be a text.
+    /// Reads the key of an entry, which must be a string.
     fn key(&mut self, key: Handle, at: At) -> Result<Option<Arc<str>>, Stop> {
         if let View::String(text) = self.session.view(key)? {
             return Ok(Some(text));
@@ -161,7 +162,7 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// An object that means nothing by its class.
+    /// Lowers an object whose class has no special role.
     fn data(&mut self, object: &ObjectView, at: At) -> Result<Lowered, Stop> {
         let elements = object.members.iter().filter(|member| matches!(member.key, Key::Element(_))).count();
         let is_array = object.kind == Kind::Elements || (elements > 0 && elements == object.members.len());
@@ -193,7 +194,7 @@ impl Walk<'_, '_, '_> {
         })
     }
 
-    /// A member of an object; one that can't be evaluated is reported.
+    /// Lowers a member of an object. One that cannot be evaluated is reported and becomes null.
     fn member(&mut self, member: &Member, at: At) -> Result<Lowered, Stop> {
         let at = self.within(member.place, at);
         let value = self.session.value_of(member);
@@ -207,13 +208,14 @@ impl Walk<'_, '_, '_> {
         }
     }
 
-    /// The place of what is defined by some code within a value.
+    /// The location of a nested value that `code` defines, falling back to the enclosing value's.
     fn within(&mut self, code: Option<CodeSpan>, at: At) -> At {
         let own = code.filter(|_| !at.pinned).and_then(|code| self.sources.own(self.session, code));
         At { span: own.unwrap_or(at.span), depth: at.depth + 1, ..at }
     }
 
-    /// What is sent of an object whose class has a plan, and the first place of it.
+    /// Lowers the fields of an object whose class has a plan. Also returns the earliest span among those that
+    /// the author set.
     #[expect(clippy::type_complexity, reason = "members with their places, and a place")]
     pub(super) fn fields(
         &mut self,
@@ -235,7 +237,7 @@ impl Walk<'_, '_, '_> {
             let Some(value) = self.evaluated(value, within.span)? else { continue };
             let mistakes = self.found.error_count();
             let Some(mut lowered) = self.shaped(value, field.shaping, within)? else {
-                // What could not be made out is not missing.
+                // A value that failed to evaluate has already been reported, so do not also call it missing.
                 if field.required && self.found.error_count() == mistakes {
                     self.missing(field, at);
                 }
@@ -253,7 +255,7 @@ impl Walk<'_, '_, '_> {
         Ok((members, first))
     }
 
-    /// The properties that an object's `keepStored` names, each with the place where it does.
+    /// The properties that an object's `keepStored` names, each with the span of its entry.
     fn kept(&mut self, object: Handle, plan: &ClassPlan, at: At) -> Result<Vec<(Arc<str>, Span)>, Stop> {
         if plan.fields.iter().any(|field| &*field.name == KEEP_STORED) {
             // The schema has a property of that name.
@@ -286,13 +288,14 @@ impl Walk<'_, '_, '_> {
         Ok(kept)
     }
 
-    /// A property without a value where its hint demands one; one whose type demands it can't be evaluated.
+    /// Reports a missing property that its hint requires. One that its type requires fails to evaluate
+    /// instead.
     fn missing(&mut self, field: &super::classes::Field, at: At) {
         let message = format!("The property `{}` must have a value", field.name);
         self.report(at.span, DiagnosticCode::MissingProperty, message);
     }
 
-    /// A property's value as it is sent; `None` if it is not.
+    /// Lowers a property's value, applying its transformation; `None` if it is not sent.
     fn shaped(&mut self, value: Handle, shaping: Option<Shaping>, at: At) -> Result<Option<Lowered>, Stop> {
         if matches!(self.session.view(value)?, View::Null) {
             return Ok(None);
@@ -310,7 +313,7 @@ impl Walk<'_, '_, '_> {
         Ok(Some(self.value(made, at.made())?).filter(|lowered| !lowered.is_null()))
     }
 
-    /// A `formae.Value`: a text, maybe secret, maybe kept once it was written.
+    /// Lowers a `formae.Value`: a string that may be secret or set only once.
     fn held(&mut self, value: Handle, at: At) -> Result<Lowered, Stop> {
         let mut property = |name| -> Result<Handle, Stop> { Ok(self.session.property(value, name)?) };
         let [held, visibility, strategy, hashed] =
@@ -330,7 +333,7 @@ impl Walk<'_, '_, '_> {
         Ok(lowered)
     }
 
-    /// A text with references.
+    /// Lowers a string with references.
     fn embedded(&mut self, value: Handle, span: Span) -> Result<Lowered, Stop> {
         let template = self.session.property(value, "template")?;
         let template = text(self.session, template)?;
@@ -355,7 +358,7 @@ fn array(items: Vec<Lowered>, span: Span) -> Lowered {
     Lowered { value: Expr::array(values), node }
 }
 
-/// An object of members; of two with one key the last counts.
+/// Builds an object from its members. If a key is repeated, the last value wins.
 pub(super) fn object(members: Vec<(Arc<str>, Lowered)>, span: Span) -> Lowered {
     let mut values = IndexMap::with_capacity(members.len());
     let mut nodes = Vec::with_capacity(members.len());

@@ -1,4 +1,4 @@
-//! The `ext/` modules with functions of the host: each call is made anew.
+//! The `ext/` modules that call host functions. No call's result is cached.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,4 +1,4 @@
-//! The two ways from a module to what it declares: its values, and the JSON that it puts out. They must agree.
+//! Lowering a module's values and parsing its JSON output must give the same forma.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -23,7 +23,7 @@ fn lowered(evaluator: &Evaluator, module: &ModuleSource) -> Result<Forma, FormaE
         .map(|(forma, _)| forma)
 }
 
-/// A value in which nothing is left to be told apart by its type.
+/// A value as plain JSON, for comparison.
 fn shown(value: &Expr) -> Json {
     match value {
         Expr::Plain(plain) => plain.clone(),
@@ -50,7 +50,7 @@ fn reference_shown(reference: &Ref) -> Json {
     serde_json::to_value(reference).unwrap()
 }
 
-/// All of a forma but its places.
+/// A forma as JSON, without its source locations.
 fn told(forma: &Forma) -> Json {
     let stacks = forma.stacks.iter().map(|it| json!([it.label, it.description, it.policies]));
     let targets = forma.targets.iter().map(|it| {
@@ -80,7 +80,8 @@ fn told(forma: &Forma) -> Json {
     })
 }
 
-/// What the two ways say of a module; `None` if it is no forma, else how they differ.
+/// Compares the two ways of reading a module; `None` if it is not a forma. The error describes the
+/// difference.
 fn compared(evaluator: &Evaluator, module: &ModuleSource) -> Option<Result<(), String>> {
     let lowered = match lowered(evaluator, module) {
         Err(FormaError::NotAForma) => return None,
@@ -100,7 +101,7 @@ fn compared(evaluator: &Evaluator, module: &ModuleSource) -> Option<Result<(), S
     })
 }
 
-/// What is sent of a forma is what it is.
+/// Checks that a forma survives a round trip through the wire format.
 fn sent(lowered: &Forma) -> Result<(), String> {
     let read = wire::from_json(wire::write(lowered), &ProjectId::from("p"));
     let read = read.map_err(|error| format!("what is sent can't be read: {error:?}"))?;
@@ -120,7 +121,7 @@ fn case_evaluator(case: &Case) -> Evaluator {
     evaluator(properties)
 }
 
-/// A module that only puts out its properties is compared by those.
+/// A module that outputs only its properties is compared by those.
 fn compared_case(case: &Case) -> Option<Result<(), String>> {
     let module = ModuleSource::file(&case.path).unwrap();
     let evaluator = case_evaluator(case);

@@ -1,6 +1,6 @@
-//! What people are shown of their mistakes: each case is a forma with one, and what is said of it.
+//! The diagnostics that users see: each case is a forma with a mistake, and its expected output.
 //!
-//! `MISTAKES=bless` writes what is said.
+//! `MISTAKES=bless` rewrites the expected output.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -26,12 +26,13 @@ fn cases() -> Vec<PathBuf> {
     cases
 }
 
-/// All that is said of a forma.
+/// The rendered diagnostics of a forma.
 fn told(case: &Path) -> String {
     let builder = Evaluator::builder().files(FileReader::new()).module_reader(PackageReader);
     let drawn = Drawn::default();
     let evaluator = formwork_forma::library::add_noting(builder, &drawn).build();
-    let (directory, project) = (directory(), ProjectId::from("p"));
+    let directory = directory();
+    let project = ProjectId::from("p");
     let module = ModuleSource::file(case).unwrap();
     let request =
         FormaRequest { module: &module, base: Some(&directory), project: &project, drawn: Some(&drawn) };
@@ -58,7 +59,8 @@ fn each_mistake_is_shown_where_it_is() {
     let mut wrong = Vec::new();
     let cases = cases();
     for case in &cases {
-        let (told, expected) = (told(case), case.with_extension("expected"));
+        let told = told(case);
+        let expected = case.with_extension("expected");
         if bless {
             fs::write(&expected, &told).unwrap();
         }

@@ -14,11 +14,11 @@ use schemas::Package;
 use std::path::{Path, PathBuf};
 use std::sync::LazyLock;
 
-/// A package with what our evaluator makes of it.
+/// A package, evaluated by our evaluator.
 struct Evaluated {
     package: Package,
     extractor: PathBuf,
-    /// What the extractor puts out.
+    /// The extractor's output.
     written: String,
 }
 
@@ -31,7 +31,7 @@ static PACKAGES: LazyLock<Vec<Evaluated>> = LazyLock::new(|| {
     schemas::all().into_iter().map(evaluated).collect()
 });
 
-/// What a package declares, as its extractor's output says.
+/// A package's descriptor, parsed from its extractor's output.
 fn declared(name: &str) -> PackageDescriptor {
     #[derive(serde::Deserialize)]
     #[serde(rename_all = "PascalCase")]

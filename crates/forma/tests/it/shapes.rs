@@ -1,4 +1,4 @@
-//! What the writer is told of schema packages in the styles of real ones.
+//! The class shapes that the writer gets for schema packages in the styles of real ones.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -4,11 +4,12 @@ use super::names::free;
 use crate::versions::is_version;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// The name of each module that is imported, by its import path (`@k8s/v1.34/k8s.pkl`).
+/// Returns the alias of each imported module, by its import path (`@k8s/v1.34/k8s.pkl`).
 ///
-/// A module is called like its file. Of several files with one name, each is told apart by the directory that it is in:
-/// one of a version by the version (`k8s_v1_34`), one of another directory by that (`ecs_service`), and one in its
-/// package's root by its package, unless both have one name. Where that does not do, directories further up are added.
+/// A module is named after its file. Files with the same name are distinguished by their directory: a version
+/// becomes a suffix (`k8s_v1_34`) and any other directory a prefix (`ecs_service`). A file in its package's
+/// root is prefixed with the package's name, unless the two are equal. If aliases still collide, directories
+/// further up are added.
 pub(super) fn aliases(imports: &BTreeSet<String>) -> BTreeMap<String, String> {
     let mut files: HashMap<&str, usize> = HashMap::new();
     for import in imports {
@@ -29,7 +30,7 @@ pub(super) fn aliases(imports: &BTreeSet<String>) -> BTreeMap<String, String> {
     named
 }
 
-/// A module's name with that of `depth` directories above it.
+/// A module's name, qualified by the `depth` directories above it.
 fn candidate(import: &str, depth: usize) -> String {
     let mut segments: Vec<&str> = import.split('/').collect();
     segments.pop();
@@ -39,7 +40,7 @@ fn candidate(import: &str, depth: usize) -> String {
     let mut version = String::new();
     for segment in above {
         let name = sanitized(segment);
-        // What says most comes first: the package of a version is known, its number is not.
+        // A version goes at the end, and any other directory at the front.
         let (part, is_behind) = if is_version(segment) { (&mut version, true) } else { (&mut alias, false) };
         if is_behind {
             part.push('_');
@@ -52,19 +53,20 @@ fn candidate(import: &str, depth: usize) -> String {
     legal(format!("{alias}{base}{version}"))
 }
 
-/// A file's name without its ending.
+/// A file's name without its extension.
 fn base_name(import: &str) -> &str {
     let file = import.rsplit('/').next().unwrap_or(import);
     file.strip_suffix(".pkl").unwrap_or(file)
 }
 
-/// A segment without the `@` of a package, and `_` for what can't stand in a name.
+/// Removes a package's leading `@` from a path segment, and replaces characters that are invalid in a name
+/// with `_`.
 fn sanitized(segment: &str) -> String {
     let segment = segment.strip_prefix('@').unwrap_or(segment);
     segment.chars().map(|letter| if letter.is_ascii_alphanumeric() { letter } else { '_' }).collect()
 }
 
-/// A name that does not begin with a number and isn't empty.
+/// Prefixes `_` to a name that is empty, is `_` or begins with a digit.
 fn legal(name: String) -> String {
     if name.starts_with(|first: char| first.is_ascii_digit()) || matches!(&*name, "" | "_") {
         return format!("_{name}");

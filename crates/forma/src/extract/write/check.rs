@@ -1,12 +1,13 @@
-//! The check of an extract: its text is evaluated and compared with the data that it was written from.
+//! Checks an extract by evaluating its text and comparing the result with the data that it was written from.
 //!
-//! Properties that come back different are written once more, as keeping their stored values. Whatever still differs is
-//! reported, with its consequence if applying the forma would replace or delete something.
+//! If properties differ, the extract is written again, with those properties keeping their stored values. Any
+//! remaining difference is reported, with its consequence if applying the forma would replace or delete
+//! something.
 
 use super::declare::{Doubts, Key, sorted, target_key};
 use super::differences::{Comparison, Difference, Kind};
 use super::index::Index;
-use super::resources::about;
+use super::resources::omission_report;
 use super::values::is_below;
 use super::{ExtractRequest, Extracted, FoundTarget, Loss, Report, attempt, deletions};
 use crate::extract::{Fields, Schema};
@@ -23,21 +24,21 @@ use std::sync::Arc;
 /// The scheme under which the files of an extract are evaluated.
 pub const SCHEME: &str = "extract";
 
-/// What each secret that the forma asks for is given as.
+/// The value passed for each secret that the forma takes as input.
 const PLACEHOLDER: &str = "placeholder";
 
-/// The most evaluation errors that are reported.
-const MOST_ERRORS: usize = 10;
+/// The maximum number of evaluation errors that are reported.
+const MAX_ERRORS: usize = 10;
 
-/// What exists, as a forma that was evaluated and compared with it.
+/// Writes existing resources as a forma, and checks it by evaluating it and comparing the result with them.
 ///
 /// `evaluator` must resolve what the forma imports, for modules under [`SCHEME`].
 pub fn write_checked(request: &ExtractRequest<'_>, evaluator: &dyn Fn() -> EvaluatorBuilder) -> Extracted {
     let mut extracted = attempt(request, &Doubts::new());
-    let mut findings = Findings::of(request, &extracted, evaluator());
+    let mut findings = CheckResult::of(request, &extracted, evaluator());
     if !findings.doubts.is_empty() {
         extracted = attempt(request, &findings.doubts);
-        findings = Findings::of(request, &extracted, evaluator());
+        findings = CheckResult::of(request, &extracted, evaluator());
     }
     extracted.reports.extend(findings.reports);
     extracted.reports.extend(deletions(&extracted.reports, request.resources));
@@ -70,20 +71,20 @@ fn evaluated(extracted: &Extracted, evaluator: EvaluatorBuilder) -> Result<(Form
     evaluate_partly(&evaluator, &request).map_err(|error| error.to_string())
 }
 
-/// What one check found.
+/// The results of one check.
 #[derive(Default)]
-struct Findings {
+struct CheckResult {
     reports: Vec<Report>,
     doubts: Doubts,
 }
 
-impl Findings {
+impl CheckResult {
     fn of(request: &ExtractRequest<'_>, extracted: &Extracted, evaluator: EvaluatorBuilder) -> Self {
         let mut findings = Self::default();
         match evaluated(extracted, evaluator) {
             Err(error) => findings.invalid("main.pkl", error.lines().next().unwrap_or_default()),
             Ok((forma, found)) => {
-                for error in found.errors().take(MOST_ERRORS) {
+                for error in found.errors().take(MAX_ERRORS) {
                     let file = error
                         .place
                         .as_ref()
@@ -103,7 +104,7 @@ impl Findings {
     }
 
     fn invalid(&mut self, place: &str, error: &str) {
-        self.reports.push(about_place(place, "", Loss::Invalid, &format!("it does not evaluate: {error}")));
+        self.reports.push(report_on(place, "", Loss::Invalid, &format!("it does not evaluate: {error}")));
     }
 
     fn stacks(&mut self, request: &ExtractRequest<'_>, forma: &Forma) {
@@ -120,19 +121,14 @@ impl Findings {
                 ("Outputs", stack.outputs.iter().all(has_output)),
             ] {
                 if !is_same {
-                    self.reports.push(about_place(
-                        &stack.label,
-                        path,
-                        Loss::Differs,
-                        Kind::Changed.message(),
-                    ));
+                    self.reports.push(report_on(&stack.label, path, Loss::Differs, Kind::Changed.message()));
                 }
             }
         }
         for policy in request.policies {
             let written = forma.policies.iter().find(|it| it.label == policy.label);
             if written.is_some_and(|it| !same(&it.config, &policy.config)) {
-                self.reports.push(about_place(&policy.label, "", Loss::Differs, Kind::Changed.message()));
+                self.reports.push(report_on(&policy.label, "", Loss::Differs, Kind::Changed.message()));
             }
         }
     }
@@ -151,12 +147,13 @@ impl Findings {
         for difference in
             (Comparison { schema: None, is_read: false }).differences(&target.config, &written.config)
         {
-            let (path, message) = (Fields::within("Config", &difference.path), difference.kind.message());
+            let path = Fields::within("Config", &difference.path);
+            let message = difference.kind.message();
             self.reports.push(if is_immutable_setting(written, &difference) {
                 let message = format!("{message}, so applying it would replace the target and its resources");
-                about_place(label, &path, Loss::WouldReplace, &message)
+                report_on(label, &path, Loss::WouldReplace, &message)
             } else {
-                about_place(label, &path, Loss::Differs, message)
+                report_on(label, &path, Loss::Differs, message)
             });
             self.doubts.entry(target_key(label)).or_default().push(path);
         }
@@ -187,7 +184,7 @@ impl Findings {
             let own = own.map_or(&[][..], Vec::as_slice);
             let Some(written) = written.get(&resource.key()) else {
                 if !own.iter().any(|it| it.loss == Loss::LeftOut) {
-                    self.reports.push(about(found, "its declaration does not evaluate".to_owned()));
+                    self.reports.push(omission_report(found, "its declaration does not evaluate".to_owned()));
                 }
                 continue;
             };
@@ -222,14 +219,16 @@ fn is_immutable(schema: &Schema, field: &str) -> bool {
     immutable.any(|(key, _)| is_below(field, key) || is_below(key, field))
 }
 
-/// Whether a change of a setting makes a target another one, as it does unless a hint allows it.
+/// Whether changing a setting replaces the target, which it does unless a hint allows the change.
 fn is_immutable_setting(target: &Target, difference: &Difference) -> bool {
     let mut hints = target.config_schema.iter().flat_map(|schema| &schema.hints);
     !hints.any(|(key, hint)| !hint.create_only && is_below(&difference.field, key))
 }
 
 /// A report on a stack, a target, a policy or a file.
-fn about_place(label: &str, path: &str, loss: Loss, message: &str) -> Report {
-    let (label, path, message) = (label.to_owned(), path.to_owned(), message.to_owned());
+fn report_on(label: &str, path: &str, loss: Loss, message: &str) -> Report {
+    let label = label.to_owned();
+    let path = path.to_owned();
+    let message = message.to_owned();
     Report { label, type_name: None, stack: None, path, loss, message }
 }

@@ -1,20 +1,20 @@
-//! All that a forma declares, in its order.
+//! Builds all declarations of an extracted forma, in order.
 
 use super::index::Index;
 use super::labels::{Resource, labelled};
-use super::references::{Known, KnownResource};
-use super::resources::{Head, NOT_EXTRACTABLE, about};
+use super::references::{Referents, ResourceReferent};
+use super::resources::{Head, NOT_EXTRACTABLE, omission_report};
 use super::symbols::Symbols;
 use super::tree::{Code, Symbol};
-use super::values::{Found, Lack, Values};
+use super::values::{Findings, Unwritable, Values};
 use super::{ExtractRequest, FoundResource, FoundStack, FoundTarget, Loss, Report, UNMANAGED};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// How many classes may be tried in vain for the objects of one thing.
-pub(super) const TRIES: usize = 10_000;
+/// The maximum number of failed attempts to match a class, across all objects of one declaration.
+pub(super) const MAX_TRIES: usize = 10_000;
 
-/// Something that is declared.
+/// A declaration of a policy, a stack, a target or a resource.
 pub(super) struct Declaration {
     pub(super) symbol: Symbol,
     pub(super) kind: Kind,
@@ -22,7 +22,7 @@ pub(super) struct Declaration {
     pub(super) code: Code,
 }
 
-/// What it is.
+/// The kind of a declaration.
 pub(super) enum Kind {
     Policy,
     Stack,
@@ -30,8 +30,8 @@ pub(super) enum Kind {
     Resource { stack: Arc<str>, type_name: Arc<str> },
 }
 
-/// All that is declared.
-pub(super) struct Declared {
+/// All declarations of an extract, with their symbols and reports.
+pub(super) struct DeclarationSet {
     pub(super) symbols: Symbols,
     pub(super) declarations: Vec<Declaration>,
     pub(super) reports: Vec<Report>,
@@ -40,18 +40,18 @@ pub(super) struct Declared {
 /// A resource by the stack, type and label that it is declared with; a target has an empty stack and type.
 pub(super) type Key = [String; 3];
 
-/// For each thing, the dotted paths at which an earlier attempt did not evaluate to its values.
+/// For each resource or target, the dotted paths at which an earlier attempt evaluated to other values.
 pub(super) type Doubts = BTreeMap<Key, Vec<String>>;
 
 pub(super) fn target_key(label: &str) -> Key {
     [String::new(), String::new(), label.to_owned()]
 }
 
-pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declared {
+pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> DeclarationSet {
     let index = Index::new(request.packages);
     let mut reports = Vec::new();
     let resources = sorted(request, &index, &mut reports);
-    let places = Places::of(request, &resources);
+    let places = StacksAndTargets::of(request, &resources);
     let mut symbols = Symbols::new(request.formae);
     let mut known = places.known(&mut symbols, request);
     for resource in &resources {
@@ -59,7 +59,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declare
         let symbol = symbols.declare(&resource.label, class.map_or("", |class| class.shape.name.as_str()));
         let observed = (resource.observed_stack(), resource.found.label.as_str().into());
         known.by_label.entry(observed).or_default().push(known.resources.len());
-        known.resources.push(KnownResource {
+        known.resources.push(ResourceReferent {
             symbol,
             type_name: resource.found.type_name.as_str().into(),
             stack: Arc::clone(&resource.stack),
@@ -67,7 +67,7 @@ pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declare
             references: class.map(|class| class.shape.references.clone()).unwrap_or_default(),
         });
     }
-    let mut writing = Writing { request, index, symbols, known, flags: BTreeSet::new(), doubts };
+    let mut writing = DeclarationWriter { request, index, symbols, known, flags: BTreeSet::new(), doubts };
     let mut declarations = writing.policies(&mut reports);
     // First, because outputs and configurations refer only to resources that can be written.
     let written = writing.resources(&resources, &places);
@@ -85,14 +85,14 @@ pub(super) fn declared(request: &ExtractRequest<'_>, doubts: &Doubts) -> Declare
                 notes: Vec::new(),
                 code,
             }),
-            Err(lack) => reports.push(left_out(resource.found, lack)),
+            Err(error) => reports.push(left_out(resource.found, error)),
         }
     }
-    Declared { symbols: writing.symbols, declarations, reports }
+    DeclarationSet { symbols: writing.symbols, declarations, reports }
 }
 
-fn left_out(resource: &FoundResource, lack: Lack) -> Report {
-    Report { path: lack.path.join("."), ..about(resource, lack.message) }
+fn left_out(resource: &FoundResource, error: Unwritable) -> Report {
+    Report { path: error.path.join("."), ..omission_report(resource, error.message) }
 }
 
 /// The resources that are extracted, in order.
@@ -105,19 +105,19 @@ pub(super) fn sorted<'a>(
         index.of_type(resource.type_name.as_str()).first().is_none_or(|class| class.shape.extractable)
     });
     others.sort_by_key(|it| (&it.stack, &it.type_name, &it.label));
-    reports.extend(others.into_iter().map(|it| about(it, NOT_EXTRACTABLE.to_owned())));
+    reports.extend(others.into_iter().map(|it| omission_report(it, NOT_EXTRACTABLE.to_owned())));
     labelled(extracted.into_iter(), request.new_stack, reports)
 }
 
-/// The stacks and targets, those that are only named included.
-struct Places {
+/// The stacks and targets. Those that are only referenced by label have the value `None`.
+struct StacksAndTargets {
     stacks: BTreeMap<Arc<str>, Option<FoundStack>>,
     targets: BTreeMap<Arc<str>, Option<FoundTarget>>,
-    /// The stack that is new, if anything is in it.
+    /// The new stack for unmanaged resources, if there are any.
     new: Option<Arc<str>>,
 }
 
-impl Places {
+impl StacksAndTargets {
     fn of(request: &ExtractRequest<'_>, resources: &[Resource<'_>]) -> Self {
         let is_managed = |stack: &&FoundStack| *stack.label != *UNMANAGED;
         let mut stacks: BTreeMap<Arc<str>, Option<FoundStack>> = request
@@ -147,9 +147,9 @@ impl Places {
         Self { stacks, targets, new }
     }
 
-    /// The symbols of everything but resources.
-    fn known(&self, symbols: &mut Symbols, request: &ExtractRequest<'_>) -> Known {
-        let mut known = Known::default();
+    /// Declares the symbols of everything except resources.
+    fn known(&self, symbols: &mut Symbols, request: &ExtractRequest<'_>) -> Referents {
+        let mut known = Referents::default();
         let policies: BTreeSet<&Arc<str>> = request.policies.iter().map(|policy| &policy.label).collect();
         for label in policies {
             known.policies.insert(Arc::clone(label), symbols.declare(label, "policy"));
@@ -172,26 +172,26 @@ impl Places {
     }
 }
 
-type WrittenResource = (Result<Code, Lack>, Found);
+type WrittenResource = (Result<Code, Unwritable>, Findings);
 
-/// What is being written.
-struct Writing<'w, 'a> {
+/// The state that is shared while writing all declarations.
+struct DeclarationWriter<'w, 'a> {
     request: &'w ExtractRequest<'a>,
     index: Index<'a>,
     symbols: Symbols,
-    known: Known,
+    known: Referents,
     flags: BTreeSet<String>,
     doubts: &'w Doubts,
 }
 
-impl Writing<'_, '_> {
-    /// Writes one thing. Each is alone: what it tries does not count for others.
+impl DeclarationWriter<'_, '_> {
+    /// Writes one declaration, with its own findings and its own budget of attempts.
     fn values<T>(
         &mut self,
         label: &str,
         resource: Option<&Resource<'_>>,
         write: impl FnOnce(&mut Values<'_, '_>) -> T,
-    ) -> (T, Found) {
+    ) -> (T, Findings) {
         let stack = resource.map(Resource::observed_stack);
         let key = resource.map_or_else(|| target_key(label), Resource::key);
         let mut values = Values {
@@ -205,8 +205,8 @@ impl Writing<'_, '_> {
             managed: resource.is_some_and(|it| it.found.managed_stack().is_some()),
             doubts: self.doubts.get(&key).map_or(&[], Vec::as_slice),
             path: Vec::new(),
-            found: Found::default(),
-            tries: TRIES,
+            found: Findings::default(),
+            tries: MAX_TRIES,
         };
         let written = write(&mut values);
         (written, values.found)
@@ -224,23 +224,23 @@ impl Writing<'_, '_> {
                     notes: Vec::new(),
                     code,
                 }),
-                (Err(lack), _) => {
+                (Err(error), _) => {
                     self.known.policies.remove(label);
-                    reports.push(of(label, lack));
+                    reports.push(left_out_report(label, error));
                 }
             }
         }
         declared
     }
 
-    fn stacks(&mut self, places: &Places, reports: &mut Vec<Report>) -> Vec<Declaration> {
+    fn stacks(&mut self, places: &StacksAndTargets, reports: &mut Vec<Report>) -> Vec<Declaration> {
         let mut declared = Vec::new();
         for (label, stack) in &places.stacks {
             let (code, found) = self.values(label, None, |values| match stack {
                 Some(stack) => values.stack_of(stack),
                 None => values.existing("StackResolvable", label),
             });
-            reports.extend(of_place(label, &found));
+            reports.extend(loss_reports(label, &found));
             let is_new = places.new.as_ref() == Some(label);
             let note = "The resources in this stack were unmanaged: give the stack a name.".to_owned();
             let notes = if is_new { vec![note] } else { Vec::new() };
@@ -249,21 +249,21 @@ impl Writing<'_, '_> {
         declared
     }
 
-    fn targets(&mut self, places: &Places, reports: &mut Vec<Report>) -> Vec<Declaration> {
+    fn targets(&mut self, places: &StacksAndTargets, reports: &mut Vec<Report>) -> Vec<Declaration> {
         let mut declared = Vec::new();
         for (label, target) in &places.targets {
             let (code, found) = self.values(label, None, |values| match target {
                 Some(target) => values.target_of(target),
                 None => Ok(values.existing("TargetResolvable", label)),
             });
-            reports.extend(of_place(label, &found));
+            reports.extend(loss_reports(label, &found));
             let mut notes = Vec::new();
-            let code = code.unwrap_or_else(|lack| {
+            let code = code.unwrap_or_else(|error| {
                 notes.push(format!(
                     "It is referenced as existing, because it cannot be declared: {}.",
-                    lack.message
+                    error.message
                 ));
-                reports.push(of(label, lack));
+                reports.push(left_out_report(label, error));
                 self.values(label, None, |values| values.existing("TargetResolvable", label)).0
             });
             declared.push(Declaration { symbol: self.known.targets[label], kind: Kind::Target, notes, code });
@@ -271,8 +271,9 @@ impl Writing<'_, '_> {
         declared
     }
 
-    /// The resources. One that can't be written is not referred to, so that those which do are written again.
-    fn resources(&mut self, resources: &[Resource<'_>], places: &Places) -> Vec<WrittenResource> {
+    /// Writes the resources. If one cannot be written, those that refer to it are written again without its
+    /// symbol.
+    fn resources(&mut self, resources: &[Resource<'_>], places: &StacksAndTargets) -> Vec<WrittenResource> {
         let mut written: Vec<WrittenResource> = Vec::with_capacity(resources.len());
         let mut users: HashMap<usize, Vec<usize>> = HashMap::new();
         let mut failed = Vec::new();
@@ -301,7 +302,7 @@ impl Writing<'_, '_> {
         written
     }
 
-    fn forget_flags(&mut self, found: &Found) {
+    fn forget_flags(&mut self, found: &Findings) {
         for (_, loss, _) in &found.losses {
             if let Loss::Secret { flag: Some(flag) } = loss {
                 self.flags.remove(flag);
@@ -309,7 +310,7 @@ impl Writing<'_, '_> {
         }
     }
 
-    fn resource(&mut self, resource: &Resource<'_>, places: &Places) -> WrittenResource {
+    fn resource(&mut self, resource: &Resource<'_>, places: &StacksAndTargets) -> WrittenResource {
         let reference = |symbol: Option<&Symbol>| symbol.map(|symbol| self.known.reference(*symbol));
         let target = reference(self.known.targets.get(resource.found.target.as_str()));
         let stack = reference(self.known.stacks.get(&resource.stack));
@@ -318,7 +319,7 @@ impl Writing<'_, '_> {
             alias: resource.alias.as_deref(),
             safeguards: self.request.safeguards_of(resource.found),
             import_id: resource.found.native_id.as_ref().filter(|_| self.request.import_ids),
-            // With one of a kind, nothing need be said.
+            // If there is only one stack or target, it is the default and can be omitted.
             stack: stack.filter(|_| places.stacks.len() > 1),
             target: target.filter(|_| places.targets.len() > 1),
         };
@@ -326,20 +327,20 @@ impl Writing<'_, '_> {
     }
 }
 
-/// That a stack, target or policy is not told.
-fn of(label: &str, lack: Lack) -> Report {
+/// A report that a stack, target or policy is left out.
+fn left_out_report(label: &str, error: Unwritable) -> Report {
     Report {
         label: label.to_owned(),
         type_name: None,
         stack: None,
-        path: lack.path.join("."),
+        path: error.path.join("."),
         loss: Loss::LeftOut,
-        message: lack.message,
+        message: error.message,
     }
 }
 
-/// What was found out about a stack or target.
-fn of_place<'f>(label: &'f str, found: &'f Found) -> impl Iterator<Item = Report> + 'f {
+/// The reports for the losses in a stack or target.
+fn loss_reports<'f>(label: &'f str, found: &'f Findings) -> impl Iterator<Item = Report> + 'f {
     found.losses.iter().map(move |(path, loss, message)| Report {
         label: label.to_owned(),
         type_name: None,

@@ -1,4 +1,4 @@
-//! Where an evaluated declaration differs from the values that it was written from.
+//! Finds the differences between an evaluated declaration and the values that it was written from.
 
 use super::{Observed, ObservedLeaf, ObservedPart, UNMANAGED, elements, from_declared};
 use crate::extract::{FieldHint, Fields};
@@ -6,7 +6,7 @@ use formwork_forma_model::references::dotted;
 use formwork_model::{Expr, Json, Ref, RefPath, RefTarget, same};
 use indexmap::IndexMap;
 
-/// One place that differs.
+/// One difference.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Difference {
     /// Keys and indices, dotted.
@@ -16,7 +16,7 @@ pub(super) struct Difference {
     pub(super) kind: Kind,
 }
 
-/// How a place differs. No value is named, since one may be a secret.
+/// The kind of a difference. It includes no value, since that may be a secret.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {
     Missing,
@@ -38,7 +38,7 @@ impl Kind {
 pub(super) struct Comparison<'a> {
     /// The fields and hints of its type; `None` for a target's configuration.
     pub(super) schema: Option<(&'a Fields, &'a IndexMap<String, FieldHint>)>,
-    /// Whether the source is what a provider returned, which has outputs at any depth.
+    /// Whether the source was read from a provider, and so may have outputs at any depth.
     pub(super) is_read: bool,
 }
 
@@ -52,14 +52,15 @@ impl Comparison<'_> {
 
     fn compare(&self, source: &Observed, written: &Observed, at: (&str, &str), found: &mut Vec<Difference>) {
         let (path, field) = at;
-        let (source, written) = (without_once(source), without_once(written));
+        let source = without_once(source);
+        let written = without_once(written);
         let kind = match (source, written) {
             (Observed::Plain(source), Observed::Plain(written)) if self.is_same(source, written, field) => {
                 return;
             }
             _ if is_null(source) => Kind::Added,
             _ if is_null(written) => Kind::Missing,
-            // A placeholder stands for whatever is there.
+            // A secret's placeholder matches any value.
             (Observed::Leaf(ObservedLeaf::Secret), _) | (_, Observed::Leaf(ObservedLeaf::Secret)) => return,
             (Observed::Leaf(leaf), written) if is_same_leaf(leaf, written) => return,
             _ => {
@@ -100,7 +101,8 @@ impl Comparison<'_> {
             let is_output = self.schema.is_some_and(|(fields, _)| {
                 (self.is_read || field.is_empty()) && fields.is_object(field) && !fields.contains(&inner)
             });
-            // A provider never returns a write-only value, so one that the class requires is asked for.
+            // A provider never returns a write-only value, so one that the class requires becomes an input of
+            // the forma.
             let is_unread =
                 self.is_read && self.hint(&inner).is_some_and(|hint| hint.write_only || hint.opaque);
             if !(is_output && written.is_none() || is_unread && source.is_none()) {
@@ -138,7 +140,7 @@ fn without_once(value: &Observed) -> &Observed {
     }
 }
 
-/// Whether a reference or a template is written as itself, or as the value that it gave.
+/// Whether a reference or a template is written as itself, or as its resolved value.
 fn is_same_leaf(source: &ObservedLeaf, written: &Observed) -> bool {
     match (source, written) {
         (

@@ -1,7 +1,7 @@
 //! Converts existing resources to the JSON document of an evaluated forma.
 
 use super::labels::{Resource, labelled};
-use super::resources::{NOT_EXTRACTABLE, about, no_schema};
+use super::resources::{NOT_EXTRACTABLE, no_schema, omission_report};
 use super::{
     ExtractRequest, FoundResource, Loss, Observed, ObservedLeaf, ObservedPart, Report, UNMANAGED, elements,
 };
@@ -13,20 +13,29 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// The resources whose types are extracted, each with the properties that can be set. The others are reported.
+/// Whether a type can be extracted, with its settable fields if so.
+enum Extractable {
+    Yes(Fields),
+    No,
+}
+
+/// Returns the resources of extractable types, with only their settable properties, and reports the others.
 pub fn declarable(
     resources: Vec<FoundResource>,
     types: &[ResourceDescriptor],
     reports: &mut Vec<Report>,
 ) -> Vec<FoundResource> {
-    let fields = ByType::new(types, |it| it.schema.extractable.then(|| Fields::of(&it.schema)));
+    let fields = ByType::new(types, |it| {
+        if it.schema.extractable { Extractable::Yes(Fields::of(&it.schema)) } else { Extractable::No }
+    });
     let mut kept = Vec::with_capacity(resources.len());
     for resource in resources {
         match fields.get(&resource) {
-            None => reports.push(about(&resource, no_schema(&resource))),
-            Some(None) => reports.push(about(&resource, NOT_EXTRACTABLE.to_owned())),
-            Some(Some(_)) if resource.managed_stack().is_some() => kept.push(resource),
-            Some(Some(fields)) => {
+            None => reports.push(omission_report(&resource, no_schema(&resource))),
+            Some(Extractable::No) => reports.push(omission_report(&resource, NOT_EXTRACTABLE.to_owned())),
+            // A managed resource's properties were declared, so they need no filtering.
+            Some(Extractable::Yes(_)) if resource.managed_stack().is_some() => kept.push(resource),
+            Some(Extractable::Yes(fields)) => {
                 kept.push(FoundResource {
                     properties: settable(&resource.properties, "", fields),
                     ..resource
@@ -37,7 +46,7 @@ pub fn declarable(
     kept
 }
 
-/// A value without what only its provider says.
+/// Removes from a value the fields that only the provider sets.
 fn settable(value: &Observed, field: &str, fields: &Fields) -> Observed {
     if let Some(items) = elements(value) {
         return Observed::array(items.iter().map(|item| settable(item, field, fields)).collect());
@@ -51,7 +60,7 @@ fn settable(value: &Observed, field: &str, fields: &Fields) -> Observed {
     Observed::object(kept.collect())
 }
 
-/// Something for each version of each type.
+/// A map from type name and API version to a value.
 struct ByType<'a, T>(HashMap<&'a str, Vec<(Option<&'a str>, T)>>);
 
 impl<'a, T> ByType<'a, T> {
@@ -69,15 +78,16 @@ impl<'a, T> ByType<'a, T> {
     }
 }
 
-/// The document of a request whose resources are [`declarable`]. A document can't ask for a secret: each stands as the
-/// one that is there already.
+/// Builds the document of a request whose resources are [`declarable`]. A document cannot take secrets as
+/// input, so each secret keeps its current value.
 pub fn document(
     request: &ExtractRequest<'_>,
     types: &[ResourceDescriptor],
     reports: &mut Vec<Report>,
 ) -> Json {
     let schemas = ByType::new(types, |it| {
-        let (type_name, schema) = (it.type_name.as_str().into(), it.schema.clone());
+        let type_name = it.type_name.as_str().into();
+        let schema = it.schema.clone();
         Arc::new(TypeSchema { type_name, schema, member_hints: IndexMap::new(), names: IndexMap::new() })
     });
     let resources = labelled(request.resources.iter(), request.new_stack, reports);
@@ -116,7 +126,7 @@ fn report_secrets(resource: &FoundResource, reports: &mut Vec<Report>) {
     });
 }
 
-/// A forma with all but its resources.
+/// Builds a forma with the stacks, targets and policies, but no resources.
 fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Adopted<'_>) -> Forma {
     let mut stacks: BTreeMap<_, _> = resources.iter().map(|it| (&it.stack, None)).collect();
     stacks.extend(request.stacks.iter().map(|it| (&it.label, Some(it))));
@@ -160,7 +170,8 @@ fn places(request: &ExtractRequest<'_>, resources: &[Resource<'_>], adopted: &Ad
     }
 }
 
-/// What nobody was in charge of, by the type and label that it was found with. What several have names nothing.
+/// The unmanaged resources, by the type and label that they were discovered with. An ambiguous key maps to
+/// `None`.
 struct Adopted<'a>(HashMap<(&'a TypeName, &'a str), Option<&'a Resource<'a>>>);
 
 impl<'a> Adopted<'a> {
@@ -173,14 +184,15 @@ impl<'a> Adopted<'a> {
         Self(all)
     }
 
-    /// A reference as the forma says it; `None` if it is to something that stays unmanaged.
+    /// Rewrites a reference to use the forma's stack and label; `None` if its resource stays unmanaged.
     fn reference(&self, reference: &Ref) -> Option<Ref> {
         let mut reference = reference.clone();
         if let RefTarget::Resource { stack: Some(stack), type_name, label } = &mut reference.to
             && *stack.name == *UNMANAGED
         {
             let resource = (*self.0.get(&(type_name.as_ref()?, label.as_str()))?)?;
-            (stack.name, *label) = (Arc::clone(&resource.stack), resource.label.as_str().into());
+            stack.name = Arc::clone(&resource.stack);
+            *label = resource.label.as_str().into();
         }
         Some(reference)
     }

@@ -1,36 +1,36 @@
-//! The text: in which file what is, what it is called there, and how it is laid out.
+//! Assigns declarations to files, chooses their names in each file, and prints and formats the text.
 
 use super::aliases::aliases;
 use super::declare::{Declaration, Kind};
 use super::names::{RESERVED, free, from_label, numbered};
 use super::print::{Printer, quoted};
 use super::symbols::{Meaning, Symbols};
-use super::tree::{Code, Symbol, What, names_in};
+use super::tree::{Code, MemberKind, Symbol, names_in};
 use super::{ExtractRequest, ExtractedFile, Loss, Report, Split};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// The file that declares everything, or spreads what others declare.
+/// The main file, which either declares everything or spreads the other files' declarations.
 const MAIN: &str = "main.pkl";
-/// The file of what all resources need, where there are several.
+/// The file with the stacks, targets and policies, if the extract is split.
 const BASE: &str = "base.pkl";
-/// What a file other than [`MAIN`] calls all that it declares.
+/// The property under which each file other than [`MAIN`] lists its declarations.
 const DECLARED: &str = "declared";
 
-/// A file with what it declares.
+/// A file and its declarations.
 struct File<'d> {
     path: String,
     declarations: Vec<&'d Declaration>,
 }
 
-/// What the names in a file are.
+/// The names in one file.
 struct Names {
-    /// The name of each module, by what is written of it.
+    /// The alias of each imported module, by its import URI.
     modules: BTreeMap<String, String>,
-    /// The name of each thing that the file declares.
+    /// The name of each of the file's own declarations.
     own: HashMap<Symbol, String>,
 }
 
-/// The files.
+/// Returns the formatted files of an extract.
 pub(super) fn laid_out(
     request: &ExtractRequest<'_>,
     symbols: &Symbols,
@@ -54,7 +54,7 @@ pub(super) fn laid_out(
         if let Ok(text) = pkl_format::format(&text) {
             return ExtractedFile { path, text };
         }
-        // The text is legal by how it is made; if it were not, whoever reads it would say where.
+        // The text should be valid by construction. If it is not, evaluating it will show where.
         reports.push(Report {
             label: path.clone(),
             type_name: None,
@@ -86,7 +86,7 @@ fn files(split: Split, declarations: &[Declaration]) -> Vec<File<'_>> {
     let mut taken = BTreeSet::new();
     let mut files = vec![base];
     for (name, declarations) in parts {
-        // Some file systems take `A` and `a` for one name.
+        // The names are in lower case, because some file systems are case-insensitive.
         let name = free(file_name(&name), &taken, &BTreeSet::new());
         files.push(File { path: format!("{directory}/{name}.pkl"), declarations });
         taken.insert(name);
@@ -94,7 +94,7 @@ fn files(split: Split, declarations: &[Declaration]) -> Vec<File<'_>> {
     files
 }
 
-/// A name that any file system takes.
+/// Converts a name to one that is valid on any file system.
 fn file_name(name: &str) -> String {
     let mut file = String::new();
     for letter in name.to_lowercase().chars().take(100) {
@@ -115,14 +115,14 @@ struct Layout<'l, 'd> {
     homes: HashMap<Symbol, usize>,
 }
 
-/// A module that a file imports: the path that names it, and what is written.
+/// An imported module: the path from which its alias is derived, and its import URI.
 struct Imported {
     path: String,
     written: String,
 }
 
 impl Layout<'_, '_> {
-    /// What a symbol needs to be imported in a file; `None` if it is the file's own.
+    /// The import that a file needs for a symbol; `None` if the file declares the symbol itself.
     fn imported(&self, symbol: Symbol, file: usize) -> Option<Imported> {
         match self.symbols.meaning(symbol) {
             Meaning::Import(import) => {
@@ -142,6 +142,7 @@ impl Layout<'_, '_> {
     }
 
     fn names(&self, file: usize) -> Names {
+        // For each symbol, the property names that would shadow it where it is used.
         let mut hidden: HashMap<Symbol, BTreeSet<String>> = HashMap::new();
         for declaration in &self.files[file].declarations {
             names_in(&declaration.code, &mut Vec::new(), &mut |symbol, around| {
@@ -166,7 +167,8 @@ impl Layout<'_, '_> {
         mut taken: BTreeSet<String>,
     ) -> HashMap<Symbol, String> {
         taken.extend(RESERVED.map(str::to_owned));
-        // The next number of each name, so that many things of one name don't each try all numbers.
+        // The last number tried for each name, so that many declarations with one name do not each start
+        // again from 1.
         let mut numbers: HashMap<String, u64> = HashMap::new();
         let none = BTreeSet::new();
         let mut own = HashMap::new();
@@ -178,7 +180,8 @@ impl Layout<'_, '_> {
             let base = from_label(label, otherwise);
             let number = numbers.entry(base.clone()).or_insert(1);
             let is_free = |name: &str| !taken.contains(name) && !hidden.contains(name);
-            // If the label's name is taken, the kind of the declaration says more than a number: `shopDatabase`.
+            // If the label's name is taken, adding the kind of declaration is more readable than a number:
+            // `shopDatabase`.
             let readable = [base.clone(), from_label(&format!("{label} {otherwise}"), otherwise)];
             let name = readable.into_iter().find(|name| is_free(name));
             let name = name.unwrap_or_else(|| numbered(&base, number, is_free));
@@ -188,7 +191,7 @@ impl Layout<'_, '_> {
         own
     }
 
-    /// The text of a file that declares something.
+    /// The text of a file with declarations.
     fn text(&self, file: usize, names: &[Names]) -> String {
         let is_main = self.files[file].path == MAIN;
         let name = |symbol: Symbol| {
@@ -227,7 +230,7 @@ impl Layout<'_, '_> {
         let listed: Vec<_> = self.files[file]
             .declarations
             .iter()
-            .map(|it| What::Element(Code::Name(it.symbol)).into())
+            .map(|it| MemberKind::Element(Code::Name(it.symbol)).into())
             .collect();
         printer.body(&listed);
         printer.out.push('\n');
@@ -238,18 +241,18 @@ impl Layout<'_, '_> {
         format!("amends \"{}forma.pkl\"\n\n", self.request.formae)
     }
 
-    /// The text of the file that spreads what others declare.
+    /// The text of a main file that spreads the other files' declarations.
     fn spread(&self) -> String {
         let files = (0..self.files.len()).map(|file| {
             let Imported { path, written } = self.file_import(file, MAIN);
             (path, (written, BTreeSet::new()))
         });
         let (modules, _) = module_names(files.collect());
-        // Here a symbol is a file.
+        // Here a symbol is the index of a file.
         let name = |symbol: Symbol| quoted(&modules[&self.files[symbol.0].path]).into_owned();
         let mut printer = Printer { out: self.amends(), name: &name, multiline: true };
         imports(&modules, &mut printer);
-        let spread = |file| What::Spread(Code::Name(Symbol(file)).member(DECLARED)).into();
+        let spread = |file| MemberKind::Spread(Code::Name(Symbol(file)).member(DECLARED)).into();
         printer.out.push_str("\nforma ");
         printer.body(&(0..self.files.len()).map(spread).collect::<Vec<_>>());
         printer.out.push('\n');
@@ -257,8 +260,8 @@ impl Layout<'_, '_> {
     }
 }
 
-/// The name of each module by what is written of it, and all those names. `imports` has what is written by the path that
-/// names it, and the names by which properties would hide it.
+/// Returns the alias of each module by its import URI, and the set of names that are then taken. `imports`
+/// maps each module's path to its import URI and to the property names that would shadow its alias.
 fn module_names(
     imports: BTreeMap<String, (String, BTreeSet<String>)>,
 ) -> (BTreeMap<String, String>, BTreeSet<String>) {
@@ -282,7 +285,7 @@ fn imports(modules: &BTreeMap<String, String>, printer: &mut Printer<'_>) {
     }
 }
 
-/// An import, with a name where the module's file says another one.
+/// An import clause, with an alias if `name` differs from the module's file name.
 fn import(written: &str, name: &str) -> String {
     let file = written.rsplit('/').next().unwrap_or(written);
     let mut text = String::from("import \"");

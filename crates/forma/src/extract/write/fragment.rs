@@ -1,11 +1,11 @@
-//! Single values, for source that somebody else wrote: classes are named by the imports that it has.
+//! Writes single values for insertion into existing source, naming classes through that source's own imports.
 
 use super::index::{ANYTHING, Class, Index};
 use super::print::{Printer, escape};
-use super::references::Known;
+use super::references::Referents;
 use super::symbols::{Meaning, Symbols};
-use super::tree::{ClassName, Code, Member, What};
-use super::values::{At, Found, Lack, Values};
+use super::tree::{ClassName, Code, Member, MemberKind};
+use super::values::{Context, Findings, Unwritable, Values};
 use super::{Observed, PackageShapes, SecretsAs};
 use crate::extract::{ClassShape, MemberShape, TypeShape};
 use formwork_model::{Json, Segment};
@@ -14,9 +14,9 @@ use std::collections::{BTreeSet, HashMap};
 /// The classes that a module can name.
 pub(crate) struct Imported {
     package: [PackageShapes; 1],
-    /// What it writes before `formae.pkl`.
+    /// The prefix with which it imports `formae.pkl`.
     formae: String,
-    /// What it calls its imports, by their URIs as written.
+    /// The local names of its imports, by their URIs as written.
     aliases: HashMap<String, String>,
 }
 
@@ -30,14 +30,14 @@ impl Imported {
     }
 }
 
-/// What a value is a value of.
+/// The position that a value fills, which determines its type.
 #[derive(Clone, Copy)]
 pub(crate) enum Slot<'a> {
     /// The properties of a resource of a type.
     Resource(&'a str),
     /// A property of a class.
     Property(&'a MemberShape),
-    /// An entry, an element, or something of which nothing is known.
+    /// An entry, an element, or a member of an unknown class.
     Item(&'a TypeShape),
 }
 
@@ -91,10 +91,10 @@ impl<'a> Fragments<'a> {
         }
     }
 
-    /// A value for a slot. `infers`: whether an item's class is better left to its place.
+    /// Writes a value for a slot. `infers` is whether to prefer leaving an item's class to type inference.
     ///
     /// # Errors
-    /// Why it can't be written whole.
+    /// The reason why the value cannot be written in full.
     pub(crate) fn write(
         &self,
         slot: Slot<'_>,
@@ -116,7 +116,7 @@ impl<'a> Fragments<'a> {
         let mut values = Values {
             index: &self.index,
             symbols: &mut symbols,
-            known: &Known::default(),
+            known: &Referents::default(),
             secrets: SecretsAs::default(),
             flags: &mut BTreeSet::new(),
             label: "",
@@ -124,17 +124,17 @@ impl<'a> Fragments<'a> {
             managed: false,
             doubts: &[],
             path: Vec::new(),
-            found: Found::default(),
-            tries: super::declare::TRIES,
+            found: Findings::default(),
+            tries: super::declare::MAX_TRIES,
         };
-        let what = member(&mut values, slot, segment, value, infers).map_err(|lack| lack.message)?;
+        let what = member(&mut values, slot, segment, value, infers).map_err(|error| error.message)?;
         match values.found.losses.pop() {
             Some((.., why)) => Err(why),
             None => Ok(self.printed(what, &symbols)),
         }
     }
 
-    fn printed(&self, what: What, symbols: &Symbols) -> Fragment {
+    fn printed(&self, what: MemberKind, symbols: &Symbols) -> Fragment {
         let name = |symbol| match symbols.meaning(symbol) {
             Meaning::Import(import) => {
                 let alias = self.imported.aliases.get(&import.written).map(String::as_str);
@@ -144,13 +144,16 @@ impl<'a> Fragments<'a> {
         };
         let mut printer = Printer { out: String::new(), name: &name, multiline: false };
         match &what {
-            What::Property(_, code) | What::Entry(_, code) | What::Element(code) | What::Spread(code) => {
+            MemberKind::Property(_, code)
+            | MemberKind::Entry(_, code)
+            | MemberKind::Element(code)
+            | MemberKind::Spread(code) => {
                 printer.code(code);
             }
-            What::Amended(_, body) | What::AmendedEntry(_, body) => {
+            MemberKind::Amended(_, body) | MemberKind::AmendedEntry(_, body) => {
                 printer.code(&Code::New(ClassName::Inferred, body.clone()));
             }
-            What::Nothing => {}
+            MemberKind::Nothing => {}
         }
         let value = std::mem::take(&mut printer.out);
         printer.member(&Member::from(what));
@@ -164,23 +167,27 @@ fn member(
     segment: &Segment,
     value: &Json,
     infers: bool,
-) -> Result<What, Lack> {
+) -> Result<MemberKind, Unwritable> {
     let value = Observed::Plain(value.clone());
     let shape = match slot {
-        Slot::Property(member) => return Ok(values.member(member, &value, At::default())?.what),
+        Slot::Property(member) => return Ok(values.member(member, &value, Context::default())?.what),
         Slot::Item(shape) => shape,
         Slot::Resource(_) => &ANYTHING,
     };
     let code = values
-        .write(&value, shape, At { infers: infers && shape.alternatives.len() == 1, ..At::default() })?
+        .write(
+            &value,
+            shape,
+            Context { infers: infers && shape.alternatives.len() == 1, ..Context::default() },
+        )?
         .code;
     Ok(match segment {
-        Segment::Key(key) => What::Entry(key.clone(), code),
-        Segment::Index(_) => What::Element(code),
+        Segment::Key(key) => MemberKind::Entry(key.clone(), code),
+        Segment::Index(_) => MemberKind::Element(code),
     })
 }
 
-/// A line as it stands between triple quotes.
+/// Escapes a line for use between triple quotes.
 pub(crate) fn multiline(line: &str) -> String {
     let escaped = |piece| {
         let mut out = String::new();

@@ -1,11 +1,11 @@
-//! The known classes, found by their ids and by the types of resources.
+//! An index of the known classes, by id and by resource type.
 
 use super::{FoundResource, PackageShapes};
 use crate::extract::{ClassShape, TypeShape};
 use crate::versions::{Narrowing, version_order};
 use std::collections::{BTreeMap, HashMap};
 
-/// A type that takes anything.
+/// A type that accepts any value.
 pub(super) static ANYTHING: TypeShape = TypeShape { alternatives: Vec::new() };
 
 /// A class with the package that has it.
@@ -18,10 +18,10 @@ pub(super) struct Class<'a> {
 /// The known classes.
 pub(super) struct Index<'a> {
     by_id: HashMap<&'a str, Class<'a>>,
-    /// Of each class, those of its objects: itself and what extends it.
+    /// For each class, the concrete classes among itself and its subclasses.
     concrete: HashMap<&'a str, Vec<Class<'a>>>,
     by_type: HashMap<&'a str, Vec<Class<'a>>>,
-    /// The classes that may be those of configurations, by the namespace that they say.
+    /// The candidate classes for target configurations, by namespace.
     configs: BTreeMap<String, Vec<Class<'a>>>,
 }
 
@@ -69,17 +69,18 @@ impl<'a> Index<'a> {
         found
     }
 
-    /// The classes that objects of a class can have.
+    /// The concrete classes that an instance of this class can have.
     pub(super) fn concrete(&self, id: &str) -> &[Class<'a>] {
         self.concrete.get(id).map_or(&[], Vec::as_slice)
     }
 
-    /// The classes of a resource type, of the latest version first.
+    /// The classes of a resource type, latest version first.
     pub(super) fn of_type(&self, type_name: &str) -> &[Class<'a>] {
         self.by_type.get(type_name).map_or(&[], Vec::as_slice)
     }
 
-    /// The classes that a resource may be written with: none of another version than its target speaks.
+    /// The classes that a resource may be written with. Those for another API version than its target's are
+    /// excluded.
     pub(super) fn of_resource(&self, resource: &FoundResource) -> Vec<Class<'a>> {
         let classes = self.of_type(resource.type_name.as_str()).iter().copied();
         classes
@@ -107,8 +108,8 @@ impl Class<'_> {
         }
     }
 
-    /// The namespace that a configuration of this class says. A provider's `Config` does not send its namespace, which
-    /// is the name of its package.
+    /// The namespace of a configuration class. A provider's `Config` does not send its namespace, which is
+    /// the name of its package.
     fn namespace(&self) -> Option<String> {
         let source = self.shape.sources.iter().find(|source| source.key.eq_ignore_ascii_case("type"));
         let module = self.shape.module.as_deref().and_then(|module| module.strip_suffix(".pkl"));

@@ -1,21 +1,22 @@
-//! Objects of plain classes, such as tags and configurations, whose keys are computed from hidden properties.
+//! Writes objects of plain classes, such as tags and configurations, whose keys are computed from hidden
+//! properties.
 
 use super::Observed;
 use super::index::Class;
-use super::objects::{Members, key_of, untold, value_of};
-use super::tree::{Code, Member, What};
-use super::values::{At, Lack, Values};
+use super::objects::{Members, key_of, parse_scalar, value_of};
+use super::tree::{Code, Member, MemberKind};
+use super::values::{Context, Unwritable, Values};
 use formwork_model::same;
 use std::collections::HashSet;
 
 impl Values<'_, '_> {
-    /// The hidden properties that an object's keys are computed from, each once.
+    /// Writes the hidden properties that an object's keys are computed from, each once.
     pub(super) fn inputs(
         &mut self,
         members: &Members,
         class: Class<'_>,
-        at: At,
-    ) -> Result<Vec<Member>, Lack> {
+        at: Context,
+    ) -> Result<Vec<Member>, Unwritable> {
         let shape = class.shape;
         let mut body = Vec::new();
         // A property that is sent itself is written from its own key.
@@ -34,7 +35,7 @@ impl Values<'_, '_> {
             let key = key_of(member, at.keys);
             let Some(value) = value_of(members, &key) else {
                 if member.required {
-                    return Err(Lack::new(format!("`{name}` must have a value, and none is known")));
+                    return Err(Unwritable::new(format!("`{name}` must have a value, and none is known")));
                 }
                 // Without it the property would have its default, or be undefined, as one of type `Any` is.
                 let is_needed = member.valued || !member.amendable && shape.module.is_some();
@@ -45,29 +46,29 @@ impl Values<'_, '_> {
             if !secret && value.as_plain().is_some_and(|plain| same(plain, &source.bare)) {
                 continue;
             }
-            let within = At {
+            let within = Context {
                 secret,
                 write_only: at.write_only,
                 transformed: at.transformed,
                 depth: at.depth + 1,
-                ..At::default()
+                ..Context::default()
             };
             let written = self.within(&key, |values| {
-                let input = without(value, prefix, suffix)
-                    .ok_or_else(|| Lack::new("its class cannot produce this value"))?;
-                values.write(&untold(&input, takes), takes, within)
+                let input = strip_affixes(value, prefix, suffix)
+                    .ok_or_else(|| Unwritable::new("its class cannot produce this value"))?;
+                values.write(&parse_scalar(&input, takes), takes, within)
             })?;
             body.push(Member {
                 notes: written.notes,
-                what: What::Property(name.as_str().into(), written.code),
+                what: MemberKind::Property(name.as_str().into(), written.code),
             });
         }
         Ok(body)
     }
 }
 
-/// A value without what its key has around it.
-fn without(value: &Observed, prefix: &str, suffix: &str) -> Option<Observed> {
+/// Removes from a value the prefix and suffix that its class adds.
+fn strip_affixes(value: &Observed, prefix: &str, suffix: &str) -> Option<Observed> {
     if prefix.is_empty() && suffix.is_empty() {
         return Some(value.clone());
     }

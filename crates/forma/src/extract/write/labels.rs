@@ -1,12 +1,12 @@
-//! In which stack each resource is declared, and under which label.
+//! Chooses the stack and the label under which each resource is declared.
 
 use super::names::numbered;
-use super::resources::about;
+use super::resources::omission_report;
 use super::{FoundResource, Loss, Report, UNMANAGED};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// A resource with where and what it is called in the forma.
+/// A resource with its stack and label in the forma.
 pub(super) struct Resource<'a> {
     pub(super) found: &'a FoundResource,
     pub(super) stack: Arc<str>,
@@ -24,7 +24,7 @@ impl Resource<'_> {
     }
 }
 
-/// The resources in order, each with a label that no other of its type and stack has.
+/// Sorts the resources, and gives each a label that is unique within its type and stack.
 pub(super) fn labelled<'a>(
     resources: impl Iterator<Item = &'a FoundResource>,
     new_stack: &str,
@@ -37,18 +37,19 @@ pub(super) fn labelled<'a>(
         alias: found.alias.as_ref().map(|alias| alias.as_str().to_owned()),
     };
     let mut resources: Vec<Resource<'a>> = resources.map(placed).collect();
-    // What is managed comes first, and so keeps its label.
+    // Managed resources sort first, so that they keep their labels.
     resources.sort_by_cached_key(|Resource { found: it, stack, .. }| {
         (Arc::clone(stack), &it.type_name, &it.label, it.managed_stack().is_none(), &it.native_id, &it.target)
     });
     for alike in resources.chunk_by_mut(|a, b| a.stack == b.stack && a.found.type_name == b.found.type_name) {
-        tell_apart(alike, reports);
+        deduplicate_labels(alike, reports);
     }
     resources
 }
 
-/// Renames those of one type and stack whose label is empty or the one before has too.
-fn tell_apart(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
+/// Renames the resources whose label is empty or repeats the previous one. `alike` is sorted, and of one type
+/// and stack.
+fn deduplicate_labels(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
     let mut taken: BTreeSet<String> = alike.iter().map(|it| it.label.clone()).collect();
     let mut numbers: HashMap<&str, u64> = HashMap::new();
     let mut before = "";
@@ -70,6 +71,6 @@ fn tell_apart(alike: &mut [Resource<'_>], reports: &mut Vec<Report>) {
                 message += "; it is not adopted under that label: extract its target into a stack of its own";
             }
         }
-        reports.push(Report { loss: Loss::Renamed, ..about(found, message) });
+        reports.push(Report { loss: Loss::Renamed, ..omission_report(found, message) });
     }
 }

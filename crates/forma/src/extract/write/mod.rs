@@ -1,9 +1,10 @@
-//! What exists, as a forma that declares it.
+//! Writes existing resources as a forma that declares them.
 //!
-//! [`write`] makes a syntax tree of what was observed, guided by what is known of the classes, and lays it out with the
-//! formatter. It reads and writes no files. A property that can't be written is reported and noted in the text: a
-//! managed resource keeps its stored value, and another resource that needs it is left out, alone. [`write_checked`] also
-//! evaluates the text and compares it with its source.
+//! [`write`] builds a syntax tree from the observed values, guided by the shapes of the classes, and formats
+//! it. It reads and writes no files. A property that cannot be written is reported and noted in the text. A
+//! managed resource then keeps the stored value; an unmanaged resource that requires the property is left
+//! out, and the others are still written. [`write_checked`] also evaluates the text and compares it with its
+//! source.
 
 mod aliases;
 mod check;
@@ -36,10 +37,10 @@ pub use formwork_forma_model::extract::{
 };
 pub use parents::refer_to_parents;
 
-use declare::Declared;
+use declare::DeclarationSet;
 use formwork_forma_model::extract::elements;
 
-/// What exists, as a forma.
+/// Writes existing resources as a forma.
 ///
 /// The same request gives the same text, whatever order its parts come in.
 pub fn write(request: &ExtractRequest<'_>) -> Extracted {
@@ -47,7 +48,7 @@ pub fn write(request: &ExtractRequest<'_>) -> Extracted {
 }
 
 fn attempt(request: &ExtractRequest<'_>, doubts: &declare::Doubts) -> Extracted {
-    let Declared { symbols, declarations, mut reports } = declare::declared(request, doubts);
+    let DeclarationSet { symbols, declarations, mut reports } = declare::declared(request, doubts);
     let files = files::laid_out(request, &symbols, &declarations, &mut reports);
     Extracted { files, reports }
 }

@@ -1,9 +1,9 @@
-//! Names for what is declared: legal for any label, unique, and never hidden by a property of the same name.
+//! Chooses names for declarations: valid for any label, unique, and never shadowed by a property.
 
 use pkl_data::identifier::is_identifier;
 use std::collections::BTreeSet;
 
-/// The names that a forma has by itself, or that its text needs for something else.
+/// The names that every forma defines, or that the generated text uses for something else.
 pub(super) const RESERVED: [&str; 14] = [
     "forma",
     "properties",
@@ -21,7 +21,7 @@ pub(super) const RESERVED: [&str; 14] = [
     "read",
 ];
 
-/// A label as a name: its words in camel case, or `otherwise` if there is nothing in it that can be in a name.
+/// Converts a label to a name in camel case. Falls back to `otherwise` if the label has no usable characters.
 pub(super) fn from_label(label: &str, otherwise: &str) -> String {
     let mut name = String::new();
     for word in label.split(|letter| letter == '_' || !is_part(letter)) {
@@ -32,7 +32,7 @@ pub(super) fn from_label(label: &str, otherwise: &str) -> String {
         if name.is_empty() {
             name.extend(first.to_lowercase());
         } else {
-            // Numbers have no case to tell them apart by.
+            // Digits have no case to mark a word boundary.
             if first.is_numeric() && name.ends_with(char::is_numeric) {
                 name.push('_');
             }
@@ -40,7 +40,7 @@ pub(super) fn from_label(label: &str, otherwise: &str) -> String {
         }
         name.extend(letters);
     }
-    // The case of some letters is written with signs that no name has.
+    // Changing the case of some letters produces combining marks, which are invalid in a name.
     name.retain(is_part);
     if is_identifier(&name) {
         return name;
@@ -57,18 +57,19 @@ pub(super) fn from_label(label: &str, otherwise: &str) -> String {
 }
 
 fn is_part(letter: char) -> bool {
-    // Not `$`, which reads as part of the language, and none beyond the plane that the language's names are of.
+    // This excludes `$`, which looks like syntax, and characters outside the Basic Multilingual Plane, which
+    // Pkl names cannot contain.
     letter == '_'
         || (letter.is_alphanumeric() && letter <= '\u{ffff}' && is_identifier(&format!("aa{letter}")))
 }
 
-/// A name that is not taken nor hidden where it is used.
+/// Returns `name`, or a numbered form of it, that is neither taken nor shadowed.
 pub(super) fn free(name: String, taken: &BTreeSet<String>, hidden: &BTreeSet<String>) -> String {
     let is_free = |name: &str| !taken.contains(name) && !hidden.contains(name);
     if is_free(&name) { name } else { numbered(&name, &mut 1, is_free) }
 }
 
-/// The next of a name's numbered forms that is free: `number` is the last that was tried.
+/// The next free numbered form of a name. `number` is the last one that was tried.
 pub(super) fn numbered(name: &str, number: &mut u64, is_free: impl Fn(&str) -> bool) -> String {
     loop {
         *number += 1;

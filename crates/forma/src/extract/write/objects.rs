@@ -1,9 +1,11 @@
-//! Objects: which class one is of, and what of its properties is said.
+//! Writes objects: chooses the class of each, and the properties to set.
 
 use super::elements;
 use super::index::Class;
-use super::tree::{ClassName, Code, Member, What};
-use super::values::{At, Keys, Lack, Values, Writing, Written, alternatives, has_one_kind, takes};
+use super::tree::{ClassName, Code, Member, MemberKind};
+use super::values::{
+    Context, Keys, Unwritable, Values, WriteResult, Written, alternatives, has_one_kind, takes,
+};
 use super::{Loss, Observed};
 use crate::extract::{Alternative, Kind, MemberShape, TypeShape};
 use crate::lower::KEEP_STORED;
@@ -14,20 +16,21 @@ use std::sync::Arc;
 
 pub(super) type Members = Vec<(Arc<str>, Observed)>;
 
-/// How badly an object's keys fit a class: less is better, what is first counts most.
+/// How badly an object fits a class, as counts of wrongly typed values, unknown keys, missing required
+/// properties and absent properties. It is compared in that order, and lower is better.
 type Misfit = (usize, usize, usize, usize);
 
-/// How an object may be written.
+/// A way to write an object.
 enum Way<'a> {
-    /// By a class, and whether that follows from the place.
+    /// As an instance of a class. The flag is whether that class can be inferred.
     Typed(Class<'a>, bool),
     /// As a mapping, or as an object without a class.
     Untyped(&'a Alternative),
 }
 
 impl Values<'_, '_> {
-    /// An object as one of the classes that its place takes, the one that fits best first.
-    pub(super) fn object(&mut self, value: &Observed, shape: &TypeShape, at: At) -> Writing {
+    /// Writes an object as one of the classes that `shape` accepts, trying the best fit first.
+    pub(super) fn object(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
         let members = value.members().unwrap_or_default();
         let is_only = has_one_kind(shape);
         let mut candidates: Vec<(Misfit, Class<'_>, bool)> = Vec::new();
@@ -44,7 +47,7 @@ impl Values<'_, '_> {
             candidates.into_iter().map(|(_, class, infers)| Way::Typed(class, infers)).collect();
         let is_open =
             |it: &&Alternative| matches!(it.kind, Kind::Mapping | Kind::Map | Kind::Dynamic | Kind::Any);
-        // A mapping takes any keys: it comes before a class that does not know them all.
+        // A mapping accepts any keys, so it is preferred to a class that does not fit exactly.
         ways.splice(fitting..fitting, alternatives(shape).iter().filter(is_open).map(Way::Untyped));
         let written = self.best_of(&ways, |values, way| match *way {
             Way::Typed(class, infers) => values.of_class(&members, class, infers, at),
@@ -53,10 +56,10 @@ impl Values<'_, '_> {
                 values.entries(&members, open, infers, at)
             }
         });
-        written.unwrap_or_else(|| Err(Lack::new("its type does not accept an object with these keys")))
+        written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept an object with these keys")))
     }
 
-    fn of_class(&mut self, members: &Members, class: Class<'_>, infers: bool, at: At) -> Writing {
+    fn of_class(&mut self, members: &Members, class: Class<'_>, infers: bool, at: Context) -> WriteResult {
         let body = self.body(members, class, at)?;
         if infers {
             return Ok(Code::New(ClassName::Inferred, body).into());
@@ -65,23 +68,32 @@ impl Values<'_, '_> {
         Ok(Code::New(name, body).into())
     }
 
-    /// A class as it is named where it must be said.
-    pub(super) fn class_name(&mut self, class: Class<'_>) -> Result<ClassName, Lack> {
+    /// The qualified name of a class, for positions where it cannot be inferred.
+    pub(super) fn class_name(&mut self, class: Class<'_>) -> Result<ClassName, Unwritable> {
         if class.shape.module.is_none() && class.shape.id.ends_with("/formae.pkl#Tag") {
             return Ok(ClassName::Of(self.symbols.formae(), "Tag".into()));
         }
         let Some(module) = &class.shape.module else {
-            return Err(Lack::new(format!("no package has the module of its class `{}`", class.shape.name)));
+            return Err(Unwritable::new(format!(
+                "no package has the module of its class `{}`",
+                class.shape.name
+            )));
         };
         let module = self.symbols.module(class.package, module);
         Ok(ClassName::Of(module, class.shape.name.as_str().into()))
     }
 
-    /// What an object of a class says.
-    pub(super) fn body(&mut self, members: &Members, class: Class<'_>, at: At) -> Result<Vec<Member>, Lack> {
+    /// Writes the members of an instance of `class`.
+    pub(super) fn body(
+        &mut self,
+        members: &Members,
+        class: Class<'_>,
+        at: Context,
+    ) -> Result<Vec<Member>, Unwritable> {
         self.found.misses += misses(members, class, at.keys);
         let mut body = self.inputs(members, class, at)?;
-        let (mut said, mut kept) = (HashSet::new(), Vec::new());
+        let mut said = HashSet::new();
+        let mut kept = Vec::new();
         for member in class.shape.members.iter().filter(|member| member.settable) {
             let key = key_of(member, at.keys);
             let value = value_of(members, &key).filter(|_| said.insert(key.clone()));
@@ -92,77 +104,87 @@ impl Values<'_, '_> {
                 Some(value) => self.within(&key, |values| {
                     let written = values.member(member, value, at)?;
                     if values.is_doubted(mark) {
-                        return Err(Lack::new("no expression was found that evaluates to its value"));
+                        return Err(Unwritable::new("no expression was found that evaluates to its value"));
                     }
                     Ok(Some(written))
                 }),
             };
-            let lack = match written {
+            let error = match written {
                 Ok(written) => {
                     body.extend(written);
                     continue;
                 }
-                Err(lack) => lack,
+                Err(error) => error,
             };
             let keeps = self.managed && value.is_some() && class.shape.keeps && !at.transformed;
-            // Of a managed resource nothing is left out: an object further out keeps the stored value.
+            // A managed resource must not lose a property: fail, so that an enclosing object keeps the stored
+            // value.
             if !keeps && (self.managed && value.is_some() || member.required && !member.valued) {
-                return Err(lack);
+                return Err(error);
             }
-            self.give_up(mark);
-            self.found.misses += usize::from(!(keeps && lack.is_secret));
+            self.roll_back(mark);
+            self.found.misses += usize::from(!(keeps && error.is_secret));
             if keeps {
-                kept.push(self.kept(member, key, &lack));
+                kept.push(self.kept(member, key, &error));
             } else {
                 body.push(
-                    Member::from(What::Nothing)
-                        .noted(format!("`{}` is left out: {}.", member.name, lack.message)),
+                    Member::from(MemberKind::Nothing)
+                        .noted(format!("`{}` is left out: {}.", member.name, error.message)),
                 );
-                self.lost(&lack.path, Loss::PropertyLeftOut, lack.message);
+                self.record_loss(&error.path, Loss::PropertyLeftOut, error.message);
             }
         }
-        body.extend((!kept.is_empty()).then(|| What::Amended(KEEP_STORED.into(), kept).into()));
+        body.extend((!kept.is_empty()).then(|| MemberKind::Amended(KEEP_STORED.into(), kept).into()));
         Ok(body)
     }
 
     /// The element of `keepStored` for a property whose value can't be written.
-    fn kept(&mut self, member: &MemberShape, key: String, lack: &Lack) -> Member {
-        let (loss, why) = if lack.is_secret {
+    fn kept(&mut self, member: &MemberShape, key: String, error: &Unwritable) -> Member {
+        let (loss, why) = if error.is_secret {
             (Loss::Secret { flag: None }, "it is a secret")
         } else {
-            (Loss::PropertyLeftOut, lack.message.as_str())
+            (Loss::PropertyLeftOut, error.message.as_str())
         };
-        self.lost(&[key], loss, format!("{why}, so the resource keeps the stored value"));
+        self.record_loss(&[key], loss, format!("{why}, so the resource keeps the stored value"));
         let note = format!("`{}` keeps its stored value: {why}.", member.name);
-        Member::from(What::Element(Code::text(member.name.as_str()))).noted(note)
+        Member::from(MemberKind::Element(Code::text(member.name.as_str()))).noted(note)
     }
 
-    /// A property that has no value.
-    fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Lack> {
+    /// Writes a property that has no observed value, if the class requires it to be set.
+    fn absent(&mut self, member: &MemberShape, class: Class<'_>) -> Result<Option<Member>, Unwritable> {
         if !member.valued && member.required {
             if !(member.opaque || member.write_only && takes(&member.takes, &[Kind::Text])) {
-                return Err(Lack::new(format!("`{}` must have a value, and none is known", member.name)));
+                return Err(Unwritable::new(format!(
+                    "`{}` must have a value, and none is known",
+                    member.name
+                )));
             }
-            let at = At { secret: member.opaque, write_only: member.write_only, ..At::default() };
+            let at = Context { secret: member.opaque, write_only: member.write_only, ..Context::default() };
             let Written { code, notes } = self.secret(&member.takes, false, at)?;
-            return Ok(Some(Member { notes, what: What::Property(member.name.as_str().into(), code) }));
+            return Ok(Some(Member { notes, what: MemberKind::Property(member.name.as_str().into(), code) }));
         }
-        // Without it the property would have what its class says, or be undefined, as one of type `Any` is.
+        // If omitted, the property would have its class's default, or be undefined, as one of type `Any` is.
         let is_undefined = !member.amendable && class.shape.module.is_some();
         let is_null = (member.valued || is_undefined) && !member.required;
         Ok(is_null.then(|| Member::property(member.name.as_str(), Code::Null)))
     }
 
-    /// A property that has a value.
-    pub(super) fn member(&mut self, member: &MemberShape, value: &Observed, at: At) -> Result<Member, Lack> {
-        let mut within = At {
+    /// Writes a property that has a value.
+    pub(super) fn member(
+        &mut self,
+        member: &MemberShape,
+        value: &Observed,
+        at: Context,
+    ) -> Result<Member, Unwritable> {
+        let mut within = Context {
             infers: member.amendable && member.takes.alternatives.len() == 1 || member.amends_union,
             secret: at.secret || member.opaque,
             write_only: at.write_only || member.write_only,
             transformed: at.transformed || member.sent != "same",
             depth: at.depth + 1,
-            ..At::default()
+            ..Context::default()
         };
+        // Undo the transformation that the property's value goes through when it is sent.
         let mut words = member.sent.split(' ');
         let value = match (words.next(), words.next(), words.next()) {
             (Some("capitalized"), ..) => {
@@ -175,7 +197,7 @@ impl Values<'_, '_> {
             }
             (Some("json"), ..) => parsed(value)?,
             (Some("base64"), ..) => decoded(value)?,
-            (Some("text"), ..) => untold(value, &member.takes),
+            (Some("text"), ..) => parse_scalar(value, &member.takes),
             (Some("pairs"), Some(key), Some(held)) => paired(value, key, held)?,
             (Some("unit"), Some(unit), _) => {
                 return Ok(Member::property(member.name.as_str(), measured(value)?.member(unit)));
@@ -187,16 +209,18 @@ impl Values<'_, '_> {
         let Written { code, notes } = self.write(&value, &member.takes, within)?;
         let name: Arc<str> = member.name.as_str().into();
         let what = match code {
-            Code::New(ClassName::Inferred, body) => What::Amended(name, body),
-            code => What::Property(name, code),
+            Code::New(ClassName::Inferred, body) => MemberKind::Amended(name, body),
+            code => MemberKind::Property(name, code),
         };
         Ok(Member { notes, what })
     }
 }
 
-/// How many of an object's keys a class does not send, and how many it sends that the object has not.
+/// Counts the object's keys that a class would not send, plus the keys that it would send and the object
+/// lacks.
 fn misses(members: &Members, class: Class<'_>, keys: Keys) -> usize {
-    let (mut met, mut added) = (0, 0);
+    let mut met = 0;
+    let mut added = 0;
     for member in &class.shape.members {
         let key = key_of(member, keys);
         if value_of(members, &key).is_some() {
@@ -231,9 +255,12 @@ pub(super) fn key_of(member: &MemberShape, keys: Keys) -> String {
     }
 }
 
-/// How badly an object fits a class; `None` if it can't be of it, since what its class fixes is otherwise.
+/// How badly an object fits a class; `None` if it contradicts one of the class's fixed values.
 fn misfit(members: &Members, class: &Class<'_>, keys: Keys) -> Option<Misfit> {
-    let (mut wrong, mut missing, mut extra, mut met) = (0, 0, 0, 0);
+    let mut wrong = 0;
+    let mut missing = 0;
+    let mut extra = 0;
+    let mut met = 0;
     for member in &class.shape.members {
         let key = key_of(member, keys);
         let Some(value) = value_of(members, &key) else {
@@ -248,13 +275,13 @@ fn misfit(members: &Members, class: &Class<'_>, keys: Keys) -> Option<Misfit> {
         {
             return None;
         }
-        wrong += usize::from(!is_taken(value, &member.takes) && member.sent == "same");
+        wrong += usize::from(!is_accepted(value, &member.takes) && member.sent == "same");
     }
     Some((wrong, members.len().saturating_sub(met), missing, extra))
 }
 
-/// Whether a type takes a value, as far as can be seen without looking into it.
-fn is_taken(value: &Observed, shape: &TypeShape) -> bool {
+/// Whether a type accepts a value, judging only by the value's top level.
+fn is_accepted(value: &Observed, shape: &TypeShape) -> bool {
     match value {
         Observed::Plain(Json::String(text)) => {
             takes(shape, &[Kind::Text, Kind::Secret, Kind::Embedded, Kind::Other])
@@ -274,9 +301,10 @@ fn is_taken(value: &Observed, shape: &TypeShape) -> bool {
     }
 }
 
-/// The number of a duration or a data size.
-fn measured(value: &Observed) -> Result<Code, Lack> {
-    let number = value.as_plain().and_then(Json::as_number).ok_or_else(|| Lack::new("it is not a number"))?;
+/// Writes the numeric part of a duration or a data size.
+fn measured(value: &Observed) -> Result<Code, Unwritable> {
+    let number =
+        value.as_plain().and_then(Json::as_number).ok_or_else(|| Unwritable::new("it is not a number"))?;
     let number = super::values::number_of(number, &TypeShape::default())?;
     Ok(match number {
         Code::Float(float) => super::values::whole(float).map_or(number, Code::Int),
@@ -284,15 +312,17 @@ fn measured(value: &Observed) -> Result<Code, Lack> {
     })
 }
 
-/// The data that a JSON text is.
-fn parsed(value: &Observed) -> Result<Observed, Lack> {
+/// Parses a string that holds JSON.
+fn parsed(value: &Observed) -> Result<Observed, Unwritable> {
     let text = value.as_plain().and_then(Json::as_str);
     let parsed = text.and_then(|text| serde_json::from_str(text).ok());
-    parsed.map(Observed::Plain).ok_or_else(|| Lack::new("it is not a JSON string, which its type sends"))
+    parsed
+        .map(Observed::Plain)
+        .ok_or_else(|| Unwritable::new("it is not a JSON string, which its type sends"))
 }
 
-/// An object of texts in base64 as what they say.
-fn decoded(value: &Observed) -> Result<Observed, Lack> {
+/// Decodes an object whose values are base64 strings.
+fn decoded(value: &Observed) -> Result<Observed, Unwritable> {
     let decode = |value: &Json| {
         let bytes = base64::engine::general_purpose::STANDARD.decode(value.as_str()?).ok()?;
         String::from_utf8(bytes).ok().map(Json::String)
@@ -303,18 +333,18 @@ fn decoded(value: &Observed) -> Result<Observed, Lack> {
     });
     decoded
         .map(|members| Observed::Plain(Json::Object(members)))
-        .ok_or_else(|| Lack::new("its strings are not in base64, which its type sends"))
+        .ok_or_else(|| Unwritable::new("its strings are not in base64, which its type sends"))
 }
 
-/// A text as the number that it was made of, where no text can be.
-pub(super) fn untold(value: &Observed, shape: &TypeShape) -> Observed {
+/// Parses a string back into the number or boolean that it was converted from, if the type accepts no string.
+pub(super) fn parse_scalar(value: &Observed, shape: &TypeShape) -> Observed {
     let text = value.as_plain().and_then(Json::as_str).filter(|_| !takes(shape, &[Kind::Text]));
     let told = text.and_then(|text| serde_json::from_str::<Json>(text).ok());
     told.filter(|it| it.is_number() || it.is_boolean()).map_or_else(|| value.clone(), Observed::Plain)
 }
 
-/// A list of objects with a key and a value as an object.
-fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Lack> {
+/// Converts a list of key-value objects to a single object.
+fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Unwritable> {
     let pair = |item: &Observed| {
         let members = item.members().filter(|members| members.len() == 2)?;
         let find = |name: &str| members.iter().find(|(it, _)| **it == *name).map(|(_, value)| value.clone());
@@ -323,9 +353,9 @@ fn paired(value: &Observed, key: &str, held: &str) -> Result<Observed, Lack> {
     let pairs: Option<Members> = elements(value).and_then(|items| items.iter().map(pair).collect());
     let count = pairs.as_ref().map(Vec::len);
     let object: Option<indexmap::IndexMap<_, _>> = pairs.map(|pairs| pairs.into_iter().collect());
-    // Two of one key can't both be in a mapping.
+    // A mapping cannot hold duplicate keys.
     object
         .filter(|object| Some(object.len()) == count)
         .map(Observed::object)
-        .ok_or_else(|| Lack::new("it is not a list of keys and values, which its type sends"))
+        .ok_or_else(|| Unwritable::new("it is not a list of keys and values, which its type sends"))
 }

@@ -1,5 +1,6 @@
-//! What nobody is in charge of says what it is part of by plain values. Those become references to what is extracted too,
-//! so that it comes and goes in the right order, and follows.
+//! An unmanaged resource identifies its parent by plain values. If the parent is extracted too, those values
+//! become references, so that the child is created and deleted in the right order and follows changes to its
+//! parent.
 
 use super::index::Index;
 use super::values::takes;
@@ -13,11 +14,12 @@ use std::collections::{BTreeMap, HashMap};
 use std::iter::successors;
 use std::sync::Arc;
 
-/// How many resources may be within each other.
-const MOST_LEVELS: usize = 64;
+/// The longest chain of parents that is followed.
+const MAX_LEVELS: usize = 64;
 
-/// Lets what nobody is in charge of refer to what it is part of, where that is among the resources, at the same target,
-/// and all that tells it apart says so, and where the properties' types take references.
+/// Makes each unmanaged resource refer to its parent. The parent must be among `resources`, on the same
+/// target, and the only match for all identifying values. Properties whose types do not accept references are
+/// unchanged.
 pub fn refer_to_parents(
     resources: &mut [FoundResource],
     parents: &Parents,
@@ -25,12 +27,12 @@ pub fn refer_to_parents(
     project: &ProjectId,
 ) {
     let index = Index::new(packages);
-    let mut known = Known { resources: &*resources, by_value: HashMap::new() };
+    let mut known = ParentIndex { resources: &*resources, by_value: HashMap::new() };
     let mut links = Links::new();
     for (at, resource) in resources.iter().enumerate().filter(|(_, it)| it.managed_stack().is_none()) {
-        // If the parent is not extracted, as a system object is not, the nearest ancestor that is stands in for it.
+        // If the parent is not extracted, as with a system object, use the nearest ancestor that is.
         let ancestors = successors(parents.get(&resource.type_name).cloned(), |it| grandparent(it, parents));
-        let nearest = ancestors.take(MOST_LEVELS).find_map(|parent| {
+        let nearest = ancestors.take(MAX_LEVELS).find_map(|parent| {
             let whole = known.parent_of(resource, &parent).filter(|whole| *whole != at)?;
             Some((parent, whole))
         });
@@ -38,10 +40,11 @@ pub fn refer_to_parents(
         let Some(class) = index.of_resource(resource).first().copied() else { continue };
         for mapping in &parent.list_parameters {
             let member = class.shape.members.iter().find(|member| member.key == *mapping.parameter);
-            // A nested property that takes no reference is written with its value.
+            // A nested property that does not accept a reference is written with its value.
             let is_nested = mapping.parameter.contains('.');
             if member.map_or(is_nested, |member| takes(&member.takes, &[Kind::Reference])) {
-                let (own, there) = (Arc::clone(&mapping.parameter), Arc::clone(&mapping.parent_property));
+                let own = Arc::clone(&mapping.parameter);
+                let there = Arc::clone(&mapping.parent_property);
                 links.insert((at, own), (whole, there));
             }
         }
@@ -68,14 +71,14 @@ fn grandparent(parent: &Parent, parents: &Parents) -> Option<Parent> {
     Some(above)
 }
 
-/// Of a resource and its property, the one that it is part of and the property of that which says the same.
+/// Maps a child's index and property to its parent's index and the property that holds the same value.
 type Links = BTreeMap<(usize, Arc<str>), (usize, Arc<str>)>;
 
-/// Where a value comes from in the end: what something is part of may have it of what that is part of itself. `None` where
-/// they go round in a circle.
+/// Follows links to the ancestor where a value originates, since a parent may take it from its own parent.
+/// Returns `None` if they form a cycle.
 fn source<'l>(links: &'l Links, link: &(usize, Arc<str>)) -> Option<&'l (usize, Arc<str>)> {
     let mut found = links.get(link)?;
-    for _ in 0..MOST_LEVELS {
+    for _ in 0..MAX_LEVELS {
         match links.get(found) {
             Some(next) => found = next,
             None => return Some(found),
@@ -113,19 +116,19 @@ fn refer(properties: &mut Observed, parameter: &str, to: &Ref) {
     *properties = Observed::object(referring.collect());
 }
 
-/// A type and its properties that tell its resources apart.
-type Kept = (TypeName, Vec<Arc<str>>);
+/// A type and the properties that identify its resources.
+type IdentifyingProperties = (TypeName, Vec<Arc<str>>);
 /// A target and the values of those properties.
-type Place = (Arc<str>, Vec<String>);
+type IdentifyingValues = (Arc<str>, Vec<String>);
 
-/// What can be part of something, by what tells it apart.
-struct Known<'a> {
+/// Finds parents by their identifying values. It is built lazily for each type.
+struct ParentIndex<'a> {
     resources: &'a [FoundResource],
-    /// The resources by what tells them apart. What several have tells nothing.
-    by_value: HashMap<Kept, HashMap<Place, Option<usize>>>,
+    /// The index of each resource, by its identifying values. Ambiguous values map to `None`.
+    by_value: HashMap<IdentifyingProperties, HashMap<IdentifyingValues, Option<usize>>>,
 }
 
-impl Known<'_> {
+impl ParentIndex<'_> {
     fn parent_of(&mut self, resource: &FoundResource, parent: &Parent) -> Option<usize> {
         if parent.list_parameters.is_empty() {
             return None;
@@ -148,7 +151,7 @@ impl Known<'_> {
     }
 }
 
-/// The plain values of properties, as text that tells them apart; `None` if one has none.
+/// The plain values of these properties, as JSON text; `None` if one is missing or null.
 fn values<'n>(resource: &FoundResource, names: impl Iterator<Item = &'n Arc<str>>) -> Option<Vec<String>> {
     let value = |name: &Arc<str>| match plain(&resource.properties, &parsed_path(name))? {
         Json::Null => None,

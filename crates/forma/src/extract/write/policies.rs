@@ -1,13 +1,13 @@
-//! Stacks, their policies and outputs, and when targets are given up.
+//! Writes stacks, their policies and outputs, and the `reap` settings of targets.
 
-use super::tree::{ClassName, Code, Member, What};
-use super::values::{At, Lack, Values};
+use super::tree::{ClassName, Code, Member, MemberKind};
+use super::values::{Context, Unwritable, Values};
 use super::{FoundPolicy, FoundStack, from_declared};
 use crate::extract::{Alternative, Kind};
 use formwork_model::{Expr, Json};
 use std::sync::Arc;
 
-/// How a stack refers to a policy that has a name.
+/// The prefix with which a stack refers to a named policy.
 const POLICY: &str = "policy://";
 
 impl Values<'_, '_> {
@@ -15,7 +15,7 @@ impl Values<'_, '_> {
         Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
     }
 
-    /// A stack.
+    /// Writes a stack.
     pub(super) fn stack_of(&mut self, stack: &FoundStack) -> Code {
         let mut members = vec![Member::property("label", Code::text(&*stack.label))];
         if let Some(description) = &stack.description {
@@ -26,19 +26,23 @@ impl Values<'_, '_> {
             let mut body = Vec::new();
             for policy in policies {
                 match self.policy_of_stack(policy) {
-                    Ok(code) => body.push(What::Element(code).into()),
-                    Err(lack) => {
-                        let note = format!("A policy is left out: {}.", lack.message);
-                        body.push(Member::from(What::Nothing).noted(note));
-                        self.lost(&["Policies".to_owned()], super::Loss::PropertyLeftOut, lack.message);
+                    Ok(code) => body.push(MemberKind::Element(code).into()),
+                    Err(error) => {
+                        let note = format!("A policy is left out: {}.", error.message);
+                        body.push(Member::from(MemberKind::Nothing).noted(note));
+                        self.record_loss(
+                            &["Policies".to_owned()],
+                            super::Loss::PropertyLeftOut,
+                            error.message,
+                        );
                     }
                 }
             }
-            members.push(What::Amended("policies".into(), body).into());
+            members.push(MemberKind::Amended("policies".into(), body).into());
         }
         let outputs: Vec<Member> =
             stack.outputs.iter().flat_map(|(name, value)| self.output(name, value)).collect();
-        members.extend((!outputs.is_empty()).then(|| What::Amended("outputs".into(), outputs).into()));
+        members.extend((!outputs.is_empty()).then(|| MemberKind::Amended("outputs".into(), outputs).into()));
         self.of_formae("Stack", members)
     }
 
@@ -46,23 +50,23 @@ impl Values<'_, '_> {
     fn output(&mut self, name: &Arc<str>, value: &Expr) -> Vec<Member> {
         let dynamic = Alternative { kind: Kind::Dynamic, class: None, literal: None, element: None };
         let written =
-            self.entries(&[(Arc::clone(name), from_declared(value))], &dynamic, true, At::default());
+            self.entries(&[(Arc::clone(name), from_declared(value))], &dynamic, true, Context::default());
         match written.map(|written| written.code) {
             Ok(Code::New(_, members)) => members,
             Ok(_) => unreachable!("the entries of a `Dynamic` are written as an object"),
-            Err(lack) => {
-                let note = format!("The output `{name}` is left out: {}.", lack.message);
-                self.lost(
+            Err(error) => {
+                let note = format!("The output `{name}` is left out: {}.", error.message);
+                self.record_loss(
                     &["Outputs".to_owned(), name.to_string()],
                     super::Loss::PropertyLeftOut,
-                    lack.message,
+                    error.message,
                 );
-                vec![Member::from(What::Nothing).noted(note)]
+                vec![Member::from(MemberKind::Nothing).noted(note)]
             }
         }
     }
 
-    fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Lack> {
+    fn policy_of_stack(&mut self, policy: &Json) -> Result<Code, Unwritable> {
         let label = policy.get("$ref").and_then(Json::as_str).and_then(|it| it.strip_prefix(POLICY));
         match label {
             Some(label) => Ok(match self.known.policies.get(label) {
@@ -73,12 +77,12 @@ impl Values<'_, '_> {
         }
     }
 
-    /// A policy that has a name.
-    pub(super) fn policy_of(&mut self, policy: &FoundPolicy) -> Result<Code, Lack> {
+    /// Writes a named policy.
+    pub(super) fn policy_of(&mut self, policy: &FoundPolicy) -> Result<Code, Unwritable> {
         self.policy(&policy.config)
     }
 
-    fn policy(&mut self, policy: &Json) -> Result<Code, Lack> {
+    fn policy(&mut self, policy: &Json) -> Result<Code, Unwritable> {
         let text = |key: &str| policy.get(key).and_then(Json::as_str).map(Code::text);
         let seconds = |key: &str| policy.get(key).and_then(Json::as_i64).map(Code::Seconds);
         let (class, said) = match policy.get("Type").and_then(Json::as_str) {
@@ -95,14 +99,14 @@ impl Values<'_, '_> {
                 "AutoReconcilePolicy",
                 [("label", text("Label")), ("interval", seconds("IntervalSeconds")), ("", None), ("", None)],
             ),
-            Some(other) => return Err(Lack::new(format!("its type `{other}` is not known"))),
-            None => return Err(Lack::new("it has no type")),
+            Some(other) => return Err(Unwritable::new(format!("its type `{other}` is not known"))),
+            None => return Err(Unwritable::new("it has no type")),
         };
         let members = said.into_iter().filter_map(|(name, value)| Some(Member::property(name, value?)));
         Ok(self.of_formae(class, members.collect()))
     }
 
-    /// When a target's resources are given up.
+    /// Writes a target's `reap` setting; `None` if it is not recognised.
     pub(super) fn reaping(&mut self, reaping: &Json) -> Option<Code> {
         match reaping.get("Kind").and_then(Json::as_str)? {
             "never" => Some(self.of_formae("NeverReap", Vec::new())),

@@ -1,12 +1,12 @@
-//! From the syntax to text. How it is laid out is the formatter's concern.
+//! Prints the syntax tree as text. The layout is left to the formatter.
 
 use super::fragment::multiline;
-use super::tree::{ClassName, Code, Member, Piece, Symbol, What};
+use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
 use pkl_data::identifier;
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// Writes expressions, with the names that symbols have.
+/// Prints expressions, using `name` to resolve symbols.
 pub(super) struct Printer<'a> {
     pub(super) out: String,
     pub(super) name: &'a dyn Fn(Symbol) -> String,
@@ -65,14 +65,14 @@ impl Printer<'_> {
 
     fn int(&mut self, value: i64) {
         if value == i64::MIN {
-            // Its magnitude is no integer of the language.
+            // Its magnitude does not fit in a Pkl integer literal.
             self.out.push_str("(-9223372036854775807 - 1)");
         } else {
             _ = write!(self.out, "{value}");
         }
     }
 
-    /// What is asked for a member: an object that is made there needs parentheses.
+    /// Prints the receiver of a member access. A `new` expression needs parentheses there.
     fn subject(&mut self, subject: &Code) {
         let is_made = matches!(subject, Code::New(..));
         if is_made {
@@ -105,7 +105,7 @@ impl Printer<'_> {
         self.out.push_str("new ");
         match class {
             ClassName::Inferred => {}
-            ClassName::Known(name) => {
+            ClassName::BuiltIn(name) => {
                 self.out.push_str(name);
                 self.out.push(' ');
             }
@@ -134,32 +134,32 @@ impl Printer<'_> {
             self.note(note);
         }
         match &member.what {
-            What::Property(name, value) => {
+            MemberKind::Property(name, value) => {
                 self.out.push_str(&quoted(name));
                 self.out.push_str(" = ");
                 self.value(value);
             }
-            What::Amended(name, members) => {
+            MemberKind::Amended(name, members) => {
                 self.out.push_str(&quoted(name));
                 self.out.push(' ');
                 self.body(members);
             }
-            What::Entry(key, value) => {
+            MemberKind::Entry(key, value) => {
                 self.key(key);
                 self.out.push_str(" = ");
                 self.value(value);
             }
-            What::AmendedEntry(key, members) => {
+            MemberKind::AmendedEntry(key, members) => {
                 self.key(key);
                 self.out.push(' ');
                 self.body(members);
             }
-            What::Element(value) => self.value(value),
-            What::Spread(value) => {
+            MemberKind::Element(value) => self.value(value),
+            MemberKind::Spread(value) => {
                 self.out.push_str("...");
                 self.code(value);
             }
-            What::Nothing => return,
+            MemberKind::Nothing => return,
         }
         self.out.push('\n');
     }
@@ -187,7 +187,7 @@ impl Printer<'_> {
         self.out.push_str("\"]");
     }
 
-    /// A comment; whatever is in it stays on its line.
+    /// Prints a comment. Line breaks and control characters become spaces, so that it stays on one line.
     pub(super) fn note(&mut self, note: &str) {
         self.out.push_str("// ");
         self.out.extend(
@@ -197,7 +197,8 @@ impl Printer<'_> {
     }
 }
 
-/// Whether a string is a JSON document that can stand between `#"` and `"#`, where its quotes need no escape.
+/// Whether a string is a JSON document that can be written between `#"` and `"#`, where its quotes need no
+/// escape.
 fn is_raw_json(pieces: &[Piece]) -> bool {
     let is_raw = |text: &str| multiline(text) == text && !text.contains("\"#") && !text.starts_with('#');
     matches!(pieces.first(), Some(Piece::Text(text)) if text.starts_with("{\"") || text.starts_with("[{\""))
@@ -208,7 +209,7 @@ fn is_line_end(letter: char) -> bool {
     matches!(letter, '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// A text as it stands between quotes. What can't be seen is written by its number.
+/// Escapes a string for use between quotes. Invisible characters are written as code points.
 pub(super) fn escape(text: &str, out: &mut String) {
     for letter in text.chars() {
         match letter {
@@ -217,7 +218,7 @@ pub(super) fn escape(text: &str, out: &mut String) {
             '\n' => out.push_str("\\n"),
             '\r' => out.push_str("\\r"),
             '\t' => out.push_str("\\t"),
-            letter if letter.is_control() || is_line_end(letter) || is_unseen(letter) => {
+            letter if letter.is_control() || is_line_end(letter) || is_invisible(letter) => {
                 _ = write!(out, "\\u{{{:x}}}", u32::from(letter));
             }
             letter => out.push(letter),
@@ -225,24 +226,25 @@ pub(super) fn escape(text: &str, out: &mut String) {
     }
 }
 
-/// Letters without a shape that change what is around them: text must read as it is.
-fn is_unseen(letter: char) -> bool {
+/// Whether this is a zero-width or bidirectional control character, which could make the source misleading.
+fn is_invisible(letter: char) -> bool {
     matches!(letter, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
-/// Whether all letters are of the plane that names are of.
-fn is_of_names(name: &str) -> bool {
+/// Whether all characters are in the Basic Multilingual Plane, as those of an unquoted Pkl name must be.
+fn is_in_basic_plane(name: &str) -> bool {
     name.chars().all(|letter| letter <= '\u{ffff}')
 }
 
-/// A name as source needs it.
+/// Encloses a name in backticks if needed.
 pub(super) fn quoted(name: &str) -> Cow<'_, str> {
-    if is_of_names(name) { identifier::quoted(name) } else { Cow::Owned(format!("`{name}`")) }
+    if is_in_basic_plane(name) { identifier::quoted(name) } else { Cow::Owned(format!("`{name}`")) }
 }
 
-/// Whether a key can be the name of a property: no backquote or line end can stand in one.
+/// Whether a key can be a property name, with backticks if needed. It cannot contain a backtick or a line
+/// break.
 pub(super) fn is_name(key: &str) -> bool {
-    (identifier::is_identifier(key) && is_of_names(key))
+    (identifier::is_identifier(key) && is_in_basic_plane(key))
         || (!key.is_empty()
             && key.chars().all(|letter| {
                 letter.is_ascii_alphanumeric()

@@ -1,7 +1,7 @@
-//! References, to what is extracted too and to what isn't.
+//! Writes references, both to declarations in the extract and to resources outside it.
 
-use super::tree::{ClassName, Code, Member, Piece, Symbol, What};
-use super::values::{At, Lack, Values, Writing, Written, takes};
+use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
+use super::values::{Context, Unwritable, Values, WriteResult, Written, takes};
 use super::{ObservedPart, UNMANAGED};
 use crate::extract::{Kind, ReferenceKind, ReferenceShape, TypeShape};
 use crate::platform;
@@ -10,35 +10,35 @@ use formwork_model::{Json, Path, Ref, RefPath, RefTarget, Segment, TypeName, Vis
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
-/// The things that are declared, as references find them.
+/// The declarations that references can point to.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct Referents {
     pub(super) stacks: HashMap<Arc<str>, Symbol>,
     pub(super) targets: HashMap<Arc<str>, Symbol>,
     pub(super) policies: HashMap<Arc<str>, Symbol>,
-    /// Stacks and targets that are named as existing: their symbols are references already.
+    /// Stacks and targets that are only referenced as existing. Their symbols are already references.
     pub(super) existing: HashSet<Symbol>,
     /// The resources.
-    pub(super) resources: Vec<KnownResource>,
-    /// Where they are among those, by the stack that is observed and label.
+    pub(super) resources: Vec<ResourceReferent>,
+    /// Indices into `resources`, by observed stack and label.
     pub(super) by_label: HashMap<(Arc<str>, Arc<str>), Vec<usize>>,
-    /// Those that can't be written.
+    /// The indices of the resources that cannot be written.
     pub(super) failed: HashSet<usize>,
 }
 
 /// A resource that can be referred to.
 #[derive(Debug)]
-pub(super) struct KnownResource {
+pub(super) struct ResourceReferent {
     pub(super) symbol: Symbol,
     pub(super) type_name: Arc<str>,
-    /// The stack and the label that it is declared with, which may be others than it has.
+    /// The stack and the label that it is declared with, which may differ from the observed ones.
     pub(super) stack: Arc<str>,
     pub(super) label: Arc<str>,
-    /// What can be asked of it, by what its class says.
+    /// The reference accessors that its class provides.
     pub(super) references: Vec<ReferenceShape>,
 }
 
-impl Known {
+impl Referents {
     /// A reference to a stack or a target.
     pub(super) fn reference(&self, symbol: Symbol) -> Code {
         let name = Code::Name(symbol);
@@ -57,33 +57,33 @@ impl Known {
 }
 
 impl Values<'_, '_> {
-    /// A reference, or what it gave where there can be none.
-    pub(super) fn reference(&mut self, to: &Ref, gave: Option<&Json>, shape: &TypeShape) -> Writing {
+    /// Writes a reference, or its resolved value if the reference cannot be expressed.
+    pub(super) fn reference(&mut self, to: &Ref, gave: Option<&Json>, shape: &TypeShape) -> WriteResult {
         let takes_references = takes(shape, &[Kind::Reference]);
         let why = match self.referred(to) {
             Ok(written) if takes_references => return Ok(written),
             Ok(_) => format!("It was a reference to `{to}`, which its type does not accept."),
-            Err(lack) => lack,
+            Err(error) => error,
         };
         let Some(gave) = gave.filter(|_| to.visibility == Visibility::Clear) else {
-            return Err(Lack::new(format!(
+            return Err(Unwritable::new(format!(
                 "it refers to `{to}`, which cannot be expressed, and its value is not known"
             )));
         };
-        let at = At::default();
+        let at = Context::default();
         let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
         written.notes.push(why);
         Ok(written)
     }
 
-    /// A text with references in it, or what it gave where there can be none.
+    /// Writes a string with references, or its resolved value if the references cannot be expressed.
     pub(super) fn embed(
         &mut self,
         parts: &[ObservedPart],
         gave: Option<&Json>,
         shape: &TypeShape,
-        at: At,
-    ) -> Writing {
+        at: Context,
+    ) -> WriteResult {
         match (self.template(parts, shape), gave) {
             (Err(_), Some(gave)) => {
                 let mut written = self.write(&super::Observed::Plain(gave.clone()), shape, at)?;
@@ -96,20 +96,20 @@ impl Values<'_, '_> {
         }
     }
 
-    fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> Writing {
+    fn template(&mut self, parts: &[ObservedPart], shape: &TypeShape) -> WriteResult {
         if !takes(shape, &[Kind::Embedded]) {
-            return Err(Lack::new("it is a string with references, which its type does not accept"));
+            return Err(Unwritable::new("it is a string with references, which its type does not accept"));
         }
         let mut pieces = Vec::with_capacity(parts.len());
         let mut notes = Vec::new();
         for part in parts {
             pieces.push(match part {
                 ObservedPart::Text(text) if formwork_forma_model::references::has_frame(text) => {
-                    return Err(Lack::new("it contains a separator that is reserved for references"));
+                    return Err(Unwritable::new("it contains a separator that is reserved for references"));
                 }
                 ObservedPart::Text(text) => Piece::Text(Arc::clone(text)),
                 ObservedPart::Reference(to) => {
-                    let written = self.referred(to).map_err(Lack::new)?;
+                    let written = self.referred(to).map_err(Unwritable::new)?;
                     notes.extend(written.notes);
                     Piece::Code(written.code)
                 }
@@ -118,9 +118,9 @@ impl Values<'_, '_> {
         Ok(Written { code: self.formae("embed", Code::Interpolated(pieces)), notes })
     }
 
-    /// A reference as an expression, or why there is none.
+    /// Writes a reference as an expression, or returns the reason why it cannot be.
     fn referred(&mut self, to: &Ref) -> Result<Written, String> {
-        let named = |found: Option<&Symbol>, known: &Known| found.map(|symbol| known.reference(*symbol));
+        let named = |found: Option<&Symbol>, known: &Referents| found.map(|symbol| known.reference(*symbol));
         let (stack, type_name, label) = match &to.to {
             RefTarget::Stack(stack) => {
                 let found = named(self.known.stacks.get(&stack.name), self.known);
@@ -176,11 +176,12 @@ impl Values<'_, '_> {
         Code::New(ClassName::Of(self.symbols.formae(), class.into()), members)
     }
 
-    /// A reference that says everything by itself.
+    /// Writes a reference as an explicit `Resolvable`, which needs no declaration of its resource.
     fn resolvable(&self, label: &str, type_name: &str, stack: &str, path: &Path, to: &Ref) -> Code {
         let class = if to.json.is_some() { "SecretValueResolvable" } else { "Resolvable" };
         let mut members = Vec::new();
-        let mut say = |name: &str, value| members.push(Member::from(What::Property(name.into(), value)));
+        let mut say =
+            |name: &str, value| members.push(Member::from(MemberKind::Property(name.into(), value)));
         say("label", Code::text(label));
         let prefix = if platform::has(type_name) { platform::PREFIX } else { "" };
         say("type", Code::text(format!("{prefix}{type_name}")));
@@ -197,8 +198,9 @@ impl Values<'_, '_> {
     }
 }
 
-/// A reference by what the resource's class has for the property, or for one that the property is in.
-fn by_property(resource: &KnownResource, path: &Path, to: &Ref) -> Option<Code> {
+/// Writes a reference using the class's accessor for the property, or for the nearest property that contains
+/// it.
+fn by_property(resource: &ResourceReferent, path: &Path, to: &Ref) -> Option<Code> {
     let res = || Code::Name(resource.symbol).member("res");
     let Some(wanted) = keys(path) else {
         // The resource's native id. A class without references may have no `res`.
@@ -233,7 +235,7 @@ fn by_property(resource: &KnownResource, path: &Path, to: &Ref) -> Option<Code> 
     }
 }
 
-/// A path's segments as texts.
+/// A path's segments as strings; `None` for the root.
 fn keys(path: &Path) -> Option<Vec<String>> {
     let segment = |segment: &Segment| match segment {
         Segment::Key(key) => key.to_string(),

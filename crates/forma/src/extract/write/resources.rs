@@ -1,57 +1,61 @@
-//! Resources as they are declared.
+//! Writes resource declarations.
 
 use super::index::Class;
-use super::tree::{Code, Member, What};
-use super::values::{At, Found, Lack, Values};
+use super::tree::{Code, Member, MemberKind};
+use super::values::{Context, Findings, Unwritable, Values};
 use super::{FoundResource, Observed, Report};
 use crate::Safeguards;
 use formwork_model::{Json, NativeId, ReplaceOrder};
 
-/// Why a resource is left out whose type says `extractable = false`.
+/// The reason for leaving out a resource whose type sets `extractable = false`.
 pub(super) const NOT_EXTRACTABLE: &str = "its schema marks its type as not extractable";
 
-/// What of a resource its class does not decide.
+/// The parts of a resource's declaration that do not depend on its class.
 pub(super) struct Head<'h> {
     pub(super) label: &'h str,
     pub(super) alias: Option<&'h str>,
     pub(super) safeguards: Safeguards,
     pub(super) import_id: Option<&'h NativeId>,
-    /// Its stack and target, where they must be said.
+    /// Its stack and target, if they must be set explicitly.
     pub(super) stack: Option<Code>,
     pub(super) target: Option<Code>,
 }
 
 impl Values<'_, '_> {
-    /// A resource, by the first of its type's classes that can say it.
-    pub(super) fn resource_of(&mut self, resource: &FoundResource, head: &Head<'_>) -> Result<Code, Lack> {
+    /// Writes a resource with the first of its type's classes that can express it.
+    pub(super) fn resource_of(
+        &mut self,
+        resource: &FoundResource,
+        head: &Head<'_>,
+    ) -> Result<Code, Unwritable> {
         let properties = resource.properties.members();
         let Some(properties) = properties.or_else(|| is_nothing(&resource.properties).then(Vec::new)) else {
-            return Err(Lack::new("its properties are not an object"));
+            return Err(Unwritable::new("its properties are not an object"));
         };
-        let mut lack = None;
+        let mut error = None;
         for class in self.index.of_resource(resource) {
             let mark = self.mark();
             match self
-                .body(&properties, class, At::default())
-                .and_then(|body| self.made(resource, class, head, body))
+                .body(&properties, class, Context::default())
+                .and_then(|body| self.declaration(resource, class, head, body))
             {
                 Ok(code) => return Ok(code),
                 Err(found) => {
-                    self.give_up(mark);
-                    lack.get_or_insert(found);
+                    self.roll_back(mark);
+                    error.get_or_insert(found);
                 }
             }
         }
-        Err(lack.unwrap_or_else(|| Lack::new(no_schema(resource))))
+        Err(error.unwrap_or_else(|| Unwritable::new(no_schema(resource))))
     }
 
-    fn made(
+    fn declaration(
         &mut self,
         resource: &FoundResource,
         class: Class<'_>,
         head: &Head<'_>,
         body: Vec<Member>,
-    ) -> Result<Code, Lack> {
+    ) -> Result<Code, Unwritable> {
         let name = self.class_name(class)?;
         let order = resource.replace_order.map(|order| match order {
             ReplaceOrder::DeleteFirst => Code::text("deleteFirst"),
@@ -65,18 +69,18 @@ impl Values<'_, '_> {
             ("alias", head.alias.map(Code::text)),
             ("replaceOrder", order),
         ];
-        // A type may have a property of such a name, which is then said by its own value.
+        // A type may have its own property with one of these names, which then takes precedence.
         let is_own = |name: &str| {
-            body.iter().any(|member| matches!(&member.what, What::Property(own, _) if **own == *name))
+            body.iter().any(|member| matches!(&member.what, MemberKind::Property(own, _) if **own == *name))
         };
         let said: Vec<_> = said.into_iter().filter(|(name, _)| !is_own(name)).collect();
         let said = said
             .into_iter()
-            .filter_map(|(name, value)| Some(Member::from(What::Property(name.into(), value?))));
+            .filter_map(|(name, value)| Some(Member::from(MemberKind::Property(name.into(), value?))));
         let mut options = flags(head.safeguards);
         options.extend(head.import_id.map(|id| Member::property("importId", Code::text(id.as_str()))));
         let has_options = !options.is_empty() && !is_own("formwork");
-        let options = has_options.then(|| What::Amended("formwork".into(), options).into());
+        let options = has_options.then(|| MemberKind::Amended("formwork".into(), options).into());
         Ok(Code::New(name, said.chain(options).chain(body).collect()))
     }
 }
@@ -87,7 +91,7 @@ pub(super) fn flags(safeguards: Safeguards) -> Vec<Member> {
     flags.filter_map(|(name, flag)| Some(Member::property(name, Code::Bool(flag?)))).collect()
 }
 
-/// Why a resource is left out whose type is not known.
+/// The reason for leaving out a resource whose type is unknown.
 pub(super) fn no_schema(resource: &FoundResource) -> String {
     format!("no schema has its type `{}`", resource.type_name)
 }
@@ -96,17 +100,17 @@ fn is_nothing(properties: &Observed) -> bool {
     matches!(properties, Observed::Plain(Json::Null))
 }
 
-/// What was found out about a resource, for people.
-pub(super) fn reports(resource: &FoundResource, found: &Found) -> Vec<Report> {
+/// The reports for the losses in a resource.
+pub(super) fn reports(resource: &FoundResource, found: &Findings) -> Vec<Report> {
     let report = |(path, loss, message): &(String, super::Loss, String)| Report {
         path: path.clone(),
         loss: loss.clone(),
-        ..about(resource, message.clone())
+        ..omission_report(resource, message.clone())
     };
     found.losses.iter().map(report).collect()
 }
 
-/// That a resource is left out.
-pub(super) fn about(resource: &FoundResource, message: String) -> Report {
+/// A report that a resource is left out.
+pub(super) fn omission_report(resource: &FoundResource, message: String) -> Report {
     resource.report(String::new(), super::Loss::LeftOut, message)
 }

@@ -1,24 +1,24 @@
-//! What has a name in the text.
+//! The symbols of the generated text: imports and declarations.
 
 use super::PackageShapes;
 use super::tree::Symbol;
 use std::collections::HashMap;
 
-/// What a symbol stands for.
+/// The import or declaration that a symbol represents.
 #[derive(Clone, Debug)]
 pub(super) enum Meaning {
     /// A module.
     Import(Import),
-    /// A thing that is declared: its label, and what it is called if no name can be made of that.
+    /// A declaration: its label, and a fallback name in case the label cannot be converted to one.
     Declared { label: String, otherwise: String },
 }
 
 /// A module that is imported.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Import {
-    /// The path that its name is made of: `@aws/s3/bucket.pkl`.
+    /// The path from which its alias is derived: `@aws/s3/bucket.pkl`.
     pub(super) path: String,
-    /// What is written.
+    /// The URI as written in the import clause.
     pub(super) written: String,
 }
 
@@ -37,7 +37,7 @@ impl Symbols {
         symbols
     }
 
-    /// The vocabulary.
+    /// The symbol of the `formae.pkl` module.
     pub(super) fn formae(&self) -> Symbol {
         self.formae
     }

@@ -1,9 +1,8 @@
-//! The syntax that is written: as much of the language as a forma that was extracted needs.
+//! The syntax tree of the generated text: the subset of Pkl that an extracted forma needs.
 
 use std::sync::Arc;
 
-/// Something with a name in the text: an import, or a thing that is declared. The name is chosen when all of its uses
-/// are known.
+/// An import or a declaration. Its name is chosen once all of its uses are known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(super) struct Symbol(pub(super) usize);
 
@@ -15,48 +14,48 @@ pub(super) enum Code {
     Int(i64),
     Float(f64),
     Text(Arc<str>),
-    /// A text with expressions in it.
+    /// A string with interpolated expressions.
     Interpolated(Vec<Piece>),
     Name(Symbol),
     /// A duration in seconds.
     Seconds(i64),
     /// `subject.name`.
     Member(Box<Code>, Arc<str>),
-    /// `subject.name(arguments)`, or a function of the language.
+    /// `subject.name(arguments)`, or a call of a built-in function.
     Call(Option<Box<Code>>, Arc<str>, Vec<Code>),
     /// `read("uri")`.
     Read(Arc<str>),
     New(ClassName, Vec<Member>),
 }
 
-/// The class of an object that is made.
+/// The class in a `new` expression.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum ClassName {
-    /// The one that its place says.
+    /// Omitted, and inferred from the context.
     Inferred,
-    /// One of the language.
-    Known(&'static str),
-    /// One of a module.
+    /// A built-in class.
+    BuiltIn(&'static str),
+    /// A class of an imported module.
     Of(Symbol, Arc<str>),
 }
 
-/// A piece of a text.
+/// A piece of an interpolated string.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Piece {
     Text(Arc<str>),
     Code(Code),
 }
 
-/// A member of an object, with what is to be said of it.
+/// A member of an object, with the comments that precede it.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Member {
     pub(super) notes: Vec<String>,
-    pub(super) what: What,
+    pub(super) what: MemberKind,
 }
 
-/// What a member is.
+/// The syntactic form of a member.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum What {
+pub(super) enum MemberKind {
     /// `name = value`.
     Property(Arc<str>, Code),
     /// `name { … }`.
@@ -68,13 +67,13 @@ pub(super) enum What {
     Element(Code),
     /// `...collection`.
     Spread(Code),
-    /// Only what is said.
+    /// No member, only its comments.
     Nothing,
 }
 
 impl Member {
     pub(super) fn property(name: impl Into<Arc<str>>, value: Code) -> Self {
-        What::Property(name.into(), value).into()
+        MemberKind::Property(name.into(), value).into()
     }
 
     pub(super) fn noted(mut self, note: impl Into<String>) -> Self {
@@ -83,8 +82,8 @@ impl Member {
     }
 }
 
-impl From<What> for Member {
-    fn from(what: What) -> Self {
+impl From<MemberKind> for Member {
+    fn from(what: MemberKind) -> Self {
         Self { notes: Vec::new(), what }
     }
 }
@@ -103,7 +102,7 @@ impl Code {
     }
 }
 
-/// Visits the names that stand in an expression, each with the names that the objects around it define.
+/// Visits each symbol in an expression, with the property names that the enclosing objects define.
 pub(super) fn names_in<'c>(
     code: &'c Code,
     around: &mut Vec<&'c str>,
@@ -143,7 +142,7 @@ pub(super) fn names_in<'c>(
     }
 }
 
-/// The same for a body.
+/// Like [`names_in`], for an object's body.
 pub(super) fn names_in_body<'c>(
     members: &'c [Member],
     around: &mut Vec<&'c str>,
@@ -151,18 +150,21 @@ pub(super) fn names_in_body<'c>(
 ) {
     let before = around.len();
     around.extend(members.iter().filter_map(|member| match &member.what {
-        What::Property(name, _) | What::Amended(name, _) => Some(&**name),
+        MemberKind::Property(name, _) | MemberKind::Amended(name, _) => Some(&**name),
         _ => None,
     }));
     for member in members {
         match &member.what {
-            What::Property(_, code) | What::Entry(_, code) | What::Element(code) | What::Spread(code) => {
+            MemberKind::Property(_, code)
+            | MemberKind::Entry(_, code)
+            | MemberKind::Element(code)
+            | MemberKind::Spread(code) => {
                 names_in(code, around, visit);
             }
-            What::Amended(_, members) | What::AmendedEntry(_, members) => {
+            MemberKind::Amended(_, members) | MemberKind::AmendedEntry(_, members) => {
                 names_in_body(members, around, visit);
             }
-            What::Nothing => {}
+            MemberKind::Nothing => {}
         }
     }
     around.truncate(before);

@@ -1,30 +1,30 @@
-//! Values as expressions of the types that their places take.
+//! Writes values as expressions of the types that are expected for them.
 
 use super::elements;
 use super::index::{ANYTHING, Index};
-use super::references::Known;
+use super::references::Referents;
 use super::symbols::Symbols;
-use super::tree::{ClassName, Code, Member, What};
+use super::tree::{ClassName, Code, Member, MemberKind};
 use super::{Loss, Observed, ObservedLeaf, SecretsAs};
 use crate::extract::{Alternative, Kind, TypeShape};
 use formwork_model::Json;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// How deep a value may be nested; deeper ones are not read either.
-const DEEPEST: usize = 150;
+/// The maximum nesting depth of a value. Deeper values could not be read back.
+const MAX_DEPTH: usize = 150;
 
 /// Why a value can't be written, as a sentence without a full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Lack {
-    /// Where, from the value on.
+pub(super) struct Unwritable {
+    /// The path of the problem, relative to the value.
     pub(super) path: Vec<String>,
     pub(super) message: String,
     /// Whether the only reason is a secret in the value.
     pub(super) is_secret: bool,
 }
 
-impl Lack {
+impl Unwritable {
     pub(super) fn new(message: impl Into<String>) -> Self {
         Self { path: Vec::new(), message: message.into(), is_secret: false }
     }
@@ -35,7 +35,7 @@ impl Lack {
     }
 }
 
-/// An expression with what is to be said of it.
+/// An expression, with the comments to put before it.
 pub(super) struct Written {
     pub(super) code: Code,
     pub(super) notes: Vec<String>,
@@ -47,40 +47,40 @@ impl From<Code> for Written {
     }
 }
 
-pub(super) type Writing = Result<Written, Lack>;
+pub(super) type WriteResult = Result<Written, Unwritable>;
 
-/// By what an object's properties are found in what is sent of it.
+/// The naming of an object's properties in its sent form.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Keys {
     /// Their keys on the wire.
     #[default]
     Wire,
-    /// Their capitalised names, by which a transformation puts them out.
+    /// Their capitalised names, which a transformation produces.
     Capitalized,
 }
 
-/// Where a value is written.
+/// The context in which a value is written.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "independent facts about a place")]
-pub(super) struct At {
-    /// Whether an object's class follows from the place, so that it need not be said.
+pub(super) struct Context {
+    /// Whether an object's class can be inferred here, and so omitted.
     pub(super) infers: bool,
-    /// Whether the place is that of a secret.
+    /// Whether the value is a secret.
     pub(super) secret: bool,
-    /// Whether the place is write-only, so that a string there is secret without saying so.
+    /// Whether the property is write-only, so that a string here is implicitly secret.
     pub(super) write_only: bool,
     /// Whether the value passes through a transformation, which knows nothing of `keepStored`.
     pub(super) transformed: bool,
     pub(super) keys: Keys,
-    /// The same for the objects within a collection.
+    /// The naming for the objects inside a collection.
     pub(super) element_keys: Keys,
     pub(super) depth: usize,
 }
 
-/// What was found out on the way, to be undone if the way is given up.
+/// The side effects of writing a value, which are rolled back if the attempt is abandoned.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Found {
-    /// What is not told as it is: the path, what became of it, and why.
+pub(super) struct Findings {
+    /// The values that are not written faithfully: the path, the kind of loss and the reason.
     pub(super) losses: Vec<(String, Loss, String)>,
     /// The resources that are referred to.
     pub(super) uses: Vec<usize>,
@@ -88,7 +88,7 @@ pub(super) struct Found {
     pub(super) misses: usize,
 }
 
-/// How much was found out at some time.
+/// A checkpoint to which [`Findings`] can be rolled back.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
     losses: usize,
@@ -96,25 +96,25 @@ pub(super) struct Mark {
     misses: usize,
 }
 
-/// Writes the values of one thing.
+/// Writes the values of one declaration.
 pub(super) struct Values<'v, 'a> {
     pub(super) index: &'v Index<'a>,
     pub(super) symbols: &'v mut Symbols,
-    pub(super) known: &'v Known,
+    pub(super) known: &'v Referents,
     pub(super) secrets: SecretsAs,
-    /// The flags that are asked for already.
+    /// The names of the `-p` inputs that are already in use.
     pub(super) flags: &'v mut BTreeSet<String>,
-    /// The thing's label, of which the names of flags are made.
+    /// The declaration's label, from which the names of inputs are derived.
     pub(super) label: &'v str,
-    /// The thing's stack, of which references are that say none.
+    /// The declaration's stack, which is the default for references that name none.
     pub(super) stack: Option<&'v str>,
-    /// Whether the thing is a managed resource, whose properties can keep their stored values.
+    /// Whether it is a managed resource, whose properties can keep their stored values.
     pub(super) managed: bool,
-    /// The dotted paths at which an earlier attempt did not evaluate to the thing's values.
+    /// The dotted paths at which an earlier attempt evaluated to other values.
     pub(super) doubts: &'v [String],
     pub(super) path: Vec<String>,
-    pub(super) found: Found,
-    /// How many more classes may be tried in vain for its objects.
+    pub(super) found: Findings,
+    /// The remaining number of failed attempts to match a class.
     pub(super) tries: usize,
 }
 
@@ -123,17 +123,17 @@ pub(super) fn is_below(path: &str, outer: &str) -> bool {
     path.strip_prefix(outer).is_some_and(|rest| outer.is_empty() || rest.is_empty() || rest.starts_with('.'))
 }
 
-/// Whether a type takes values of some kind.
+/// Whether a type accepts values of one of these kinds.
 pub(super) fn takes(shape: &TypeShape, wanted: &[Kind]) -> bool {
     alternatives(shape).iter().any(|it| it.kind == Kind::Any || wanted.contains(&it.kind))
 }
 
-/// Whether a type takes one kind of value, apart from references.
+/// Whether a type accepts exactly one kind of value, apart from references.
 pub(super) fn has_one_kind(shape: &TypeShape) -> bool {
     shape.alternatives.iter().filter(|it| it.kind != Kind::Reference).count() == 1
 }
 
-/// The kinds of values that a type takes: one that names none takes anything.
+/// The kinds of values that a type accepts. A type that lists none accepts anything.
 pub(super) fn alternatives(shape: &TypeShape) -> &[Alternative] {
     static ANY: [Alternative; 1] =
         [Alternative { kind: Kind::Any, class: None, literal: None, element: None }];
@@ -141,10 +141,10 @@ pub(super) fn alternatives(shape: &TypeShape) -> &[Alternative] {
 }
 
 impl Values<'_, '_> {
-    /// A value as an expression that its place takes.
-    pub(super) fn write(&mut self, value: &Observed, shape: &TypeShape, at: At) -> Writing {
-        if at.depth > DEEPEST {
-            return Err(Lack::new(format!("it is nested more than {DEEPEST} levels deep")));
+    /// Writes a value as an expression that `shape` accepts.
+    pub(super) fn write(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
+        if at.depth > MAX_DEPTH {
+            return Err(Unwritable::new(format!("it is nested more than {MAX_DEPTH} levels deep")));
         }
         match value {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, false, at),
@@ -164,18 +164,18 @@ impl Values<'_, '_> {
             }
             Observed::Plain(Json::Number(number)) => number_of(number, shape).map(Into::into),
             Observed::Plain(Json::String(text)) => self.text(text, shape),
-            Observed::Plain(Json::Bool(_)) => Err(Lack::new("its type does not accept a boolean")),
+            Observed::Plain(Json::Bool(_)) => Err(Unwritable::new("its type does not accept a boolean")),
         }
     }
 
-    /// A member of what is written, with its part of the path.
+    /// Runs `write` with `segment` appended to the current path.
     pub(super) fn within<T>(
         &mut self,
         segment: &str,
-        write: impl FnOnce(&mut Self) -> Result<T, Lack>,
-    ) -> Result<T, Lack> {
+        write: impl FnOnce(&mut Self) -> Result<T, Unwritable>,
+    ) -> Result<T, Unwritable> {
         self.path.push(segment.to_owned());
-        let written = write(self).map_err(|lack| lack.within(segment));
+        let written = write(self).map_err(|error| error.within(segment));
         self.path.pop();
         written
     }
@@ -184,8 +184,8 @@ impl Values<'_, '_> {
         Mark { losses: self.found.losses.len(), uses: self.found.uses.len(), misses: self.found.misses }
     }
 
-    /// Forgets what was found out on a way that is given up.
-    pub(super) fn give_up(&mut self, mark: Mark) {
+    /// Discards the findings of an abandoned attempt, back to `mark`.
+    pub(super) fn roll_back(&mut self, mark: Mark) {
         for (_, loss, _) in self.found.losses.drain(mark.losses..) {
             if let Loss::Secret { flag: Some(flag) } = loss {
                 self.flags.remove(&flag);
@@ -195,34 +195,37 @@ impl Values<'_, '_> {
         self.found.misses = mark.misses;
     }
 
-    /// A value as the first member of a union that says it exactly, or else as the one that misses least; `None` if
-    /// there is no member. Members may differ at any depth, so that only writing tells.
+    /// Writes a value with the first candidate that expresses it exactly, or else with the one that misses
+    /// the fewest keys; `None` if there are no candidates. The members of a union may differ at any depth, so
+    /// each has to be tried.
     pub(super) fn best_of<C>(
         &mut self,
         candidates: &[C],
-        write: impl Fn(&mut Self, &C) -> Writing,
-    ) -> Option<Writing> {
+        write: impl Fn(&mut Self, &C) -> WriteResult,
+    ) -> Option<WriteResult> {
         let mark = self.mark();
-        let (mut inexact, mut lack) = (Vec::new(), None);
+        let mut inexact = Vec::new();
+        let mut error = None;
         for candidate in candidates {
             let written = write(self, candidate);
             let is_last_try = candidates.len() == 1 || self.tries == 0;
             match written {
                 Ok(written) if is_last_try || self.found.misses == mark.misses => return Some(Ok(written)),
                 Ok(_) => inexact.push((self.found.misses, candidate)),
-                Err(found) => lack = lack.or(Some(found)),
+                Err(found) => error = error.or(Some(found)),
             }
-            self.give_up(mark);
+            self.roll_back(mark);
             if is_last_try {
                 break;
             }
             self.tries -= 1;
         }
+        // Every attempt was rolled back, so write the best one again.
         let nearest = inexact.into_iter().min_by_key(|(misses, _)| *misses);
-        nearest.map(|(_, candidate)| write(self, candidate)).or(lack.map(Err))
+        nearest.map(|(_, candidate)| write(self, candidate)).or(error.map(Err))
     }
 
-    pub(super) fn lost(&mut self, below: &[String], loss: Loss, message: String) {
+    pub(super) fn record_loss(&mut self, below: &[String], loss: Loss, message: String) {
         let path: Vec<&str> = self.path.iter().chain(below).map(String::as_str).collect();
         self.found.losses.push((path.join("."), loss, message));
     }
@@ -242,9 +245,9 @@ impl Values<'_, '_> {
         Code::Name(self.symbols.formae()).call(function, vec![argument])
     }
 
-    fn text(&mut self, text: &str, shape: &TypeShape) -> Writing {
+    fn text(&mut self, text: &str, shape: &TypeShape) -> WriteResult {
         if formwork_forma_model::references::has_frame(text) {
-            return Err(Lack::new("it contains a separator that is reserved for references"));
+            return Err(Unwritable::new("it contains a separator that is reserved for references"));
         }
         let is_literal = shape.alternatives.iter().any(|it| it.literal.as_deref() == Some(text));
         if is_literal || takes(shape, &[Kind::Text, Kind::Other]) {
@@ -256,18 +259,19 @@ impl Values<'_, '_> {
         if takes(shape, &[Kind::Embedded]) {
             return Ok(self.formae("embed", Code::text(text)).into());
         }
-        Err(Lack::new("its type does not accept this string"))
+        Err(Unwritable::new("its type does not accept this string"))
     }
 
-    /// What stands for a secret.
-    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool, at: At) -> Writing {
-        let (holds, is_text) = (takes(shape, &[Kind::Secret]), takes(shape, &[Kind::Text]));
-        // A flag gives a string, which can't stand for a collection.
+    /// Writes a placeholder for a secret, which either keeps the current value or reads a `-p` input.
+    pub(super) fn secret(&mut self, shape: &TypeShape, once: bool, at: Context) -> WriteResult {
+        let holds = takes(shape, &[Kind::Secret]);
+        let is_text = takes(shape, &[Kind::Text]);
+        // A `-p` input is a string, so it cannot supply a collection.
         let is_collection = !is_text && takes(shape, &[Kind::Mapping, Kind::Map, Kind::Listing, Kind::List]);
         let keeps = self.secrets == SecretsAs::Kept || self.managed && is_collection;
         if !holds && (!is_text || keeps && self.managed) {
             let message = "it is a secret, for which its type has no placeholder";
-            return Err(Lack { is_secret: true, ..Lack::new(message) });
+            return Err(Unwritable { is_secret: true, ..Unwritable::new(message) });
         }
         let (code, flag, note) = if holds && keeps {
             let kept = self.formae("value", Code::text("")).member("opaque").member("hashed");
@@ -281,7 +285,7 @@ impl Values<'_, '_> {
             (code, Some(flag), note)
         };
         let code = if once && holds { code.member("setOnce") } else { code };
-        self.lost(
+        self.record_loss(
             &[],
             Loss::Secret { flag },
             "it is a secret, so a placeholder is written instead".to_owned(),
@@ -289,7 +293,7 @@ impl Values<'_, '_> {
         Ok(Written { code, notes: vec![note] })
     }
 
-    /// A flag that no other secret is asked by.
+    /// Allocates a unique name for the `-p` input of the secret at the current path.
     fn flag(&mut self) -> String {
         let words = std::iter::once(self.label).chain(self.path.iter().map(String::as_str));
         let mut flag = String::from("secret");
@@ -306,8 +310,8 @@ impl Values<'_, '_> {
         flag
     }
 
-    /// A value that was written once.
-    fn once(&mut self, inner: &Observed, shape: &TypeShape, at: At) -> Writing {
+    /// Writes a `setOnce` value.
+    fn once(&mut self, inner: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
         let holds = shape.alternatives.iter().any(|it| matches!(it.kind, Kind::Secret | Kind::Any));
         match inner {
             Observed::Leaf(ObservedLeaf::Secret) => self.secret(shape, true, at),
@@ -319,32 +323,33 @@ impl Values<'_, '_> {
         }
     }
 
-    fn array(&mut self, value: &Observed, shape: &TypeShape, at: At) -> Writing {
+    fn array(&mut self, value: &Observed, shape: &TypeShape, at: Context) -> WriteResult {
         let items = elements(value).unwrap_or_default();
         let holds = |alternative: &&Alternative| match alternative.kind {
             Kind::Listing | Kind::List | Kind::Any => true,
-            // Without elements it is sent as an object.
+            // An empty `Dynamic` would be sent as an object.
             Kind::Dynamic => !items.is_empty(),
             Kind::Set => items.iter().enumerate().all(|(at, item)| !items[..at].contains(item)),
             _ => false,
         };
         let candidates: Vec<&Alternative> = alternatives(shape).iter().filter(holds).collect();
-        let at = At { infers: at.infers && has_one_kind(shape), ..at };
+        let at = Context { infers: at.infers && has_one_kind(shape), ..at };
         let has_listing = candidates.iter().any(|it| it.kind == Kind::Listing);
         let written = self.best_of(&candidates, |values, alternative| match alternative.kind {
-            // A listing would be taken for the union's own, whose elements are checked only when they are read.
+            // A `Listing` would match the union's own listing type, whose elements are checked only when they
+            // are read.
             Kind::Any if has_listing => {
                 values.items(&items, &Alternative { kind: Kind::List, ..(*alternative).clone() }, at)
             }
             _ => values.items(&items, alternative, at),
         });
-        written.unwrap_or_else(|| Err(Lack::new("its type does not accept this list")))
+        written.unwrap_or_else(|| Err(Unwritable::new("its type does not accept this list")))
     }
 
-    fn items(&mut self, items: &[Observed], alternative: &Alternative, at: At) -> Writing {
+    fn items(&mut self, items: &[Observed], alternative: &Alternative, at: Context) -> WriteResult {
         let infers = at.infers && alternative.kind == Kind::Listing;
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
-        let within = At {
+        let within = Context {
             infers: infers && element.alternatives.len() == 1,
             keys: at.element_keys,
             element_keys: Keys::Wire,
@@ -357,17 +362,17 @@ impl Values<'_, '_> {
         Ok(collected(written.collect::<Result<_, _>>()?, alternative.kind, infers))
     }
 
-    /// A mapping, or an object without a class.
+    /// Writes a mapping, or an object without a class.
     pub(super) fn entries(
         &mut self,
         members: &[(Arc<str>, Observed)],
         alternative: &Alternative,
         infers: bool,
-        at: At,
-    ) -> Writing {
+        at: Context,
+    ) -> WriteResult {
         let element = alternative.element.as_ref().unwrap_or(&ANYTHING);
         let is_mapping = matches!(alternative.kind, Kind::Mapping | Kind::Map);
-        let within = At {
+        let within = Context {
             infers: infers && alternative.kind == Kind::Mapping && element.alternatives.len() == 1,
             keys: at.element_keys,
             element_keys: Keys::Wire,
@@ -387,18 +392,20 @@ impl Values<'_, '_> {
                 continue;
             }
             let what = match written.code {
-                Code::New(ClassName::Inferred, body) => What::AmendedEntry(key, body),
-                // An entry keeps null, a property with it counts as absent.
-                code if is_mapping || code == Code::Null || !is_property(&key) => What::Entry(key, code),
-                code => What::Property(key, code),
+                Code::New(ClassName::Inferred, body) => MemberKind::AmendedEntry(key, body),
+                // An entry preserves null, whereas a null property counts as absent.
+                code if is_mapping || code == Code::Null || !is_property(&key) => {
+                    MemberKind::Entry(key, code)
+                }
+                code => MemberKind::Property(key, code),
             };
             body.push(Member { notes: written.notes, what });
         }
         let code = match alternative.kind {
             Kind::Map => Code::Call(None, "Map".into(), arguments),
             _ if infers => Code::New(ClassName::Inferred, body),
-            Kind::Mapping => Code::New(ClassName::Known("Mapping"), body),
-            _ => Code::New(ClassName::Known("Dynamic"), body),
+            Kind::Mapping => Code::New(ClassName::BuiltIn("Mapping"), body),
+            _ => Code::New(ClassName::BuiltIn("Dynamic"), body),
         };
         Ok(Written { code, notes })
     }
@@ -417,13 +424,13 @@ fn collected(written: Vec<Written>, kind: Kind, infers: bool) -> Written {
         return Written { code: Code::Call(None, function.into(), arguments), notes };
     }
     let name = if kind == Kind::Dynamic { "Dynamic" } else { "Listing" };
-    let class = if infers { ClassName::Inferred } else { ClassName::Known(name) };
-    let member = |it: Written| Member { notes: it.notes, what: What::Element(it.code) };
+    let class = if infers { ClassName::Inferred } else { ClassName::BuiltIn(name) };
+    let member = |it: Written| Member { notes: it.notes, what: MemberKind::Element(it.code) };
     Code::New(class, written.into_iter().map(member).collect()).into()
 }
 
-/// A number, whole or not as its place takes it.
-pub(super) fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Lack> {
+/// Writes a number as an integer or a float, whichever `shape` accepts.
+pub(super) fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Result<Code, Unwritable> {
     let whole = number.as_i64().or_else(|| number.as_f64().and_then(whole));
     if let Some(whole) = whole {
         let is_written_so = number.is_i64() && takes(shape, &[Kind::Number, Kind::Other]);
@@ -433,21 +440,21 @@ pub(super) fn number_of(number: &serde_json::Number, shape: &TypeShape) -> Resul
         }
     }
     match number.as_f64() {
-        Some(_) if number.is_u64() && !number.is_i64() => Err(Lack::new("the number is too large")),
+        Some(_) if number.is_u64() && !number.is_i64() => Err(Unwritable::new("the number is too large")),
         Some(float) if takes(shape, &[Kind::Float, Kind::Number, Kind::Other]) => Ok(Code::Float(float)),
-        _ => Err(Lack::new("its type does not accept this number")),
+        _ => Err(Unwritable::new("its type does not accept this number")),
     }
 }
 
-/// A number without a fraction as such.
+/// Converts a float to an integer, if that is exact.
 pub(super) fn whole(float: f64) -> Option<i64> {
-    // Larger ones may stand for several whole numbers.
+    // From 2^53 on, a float may represent several integers.
     let is_exact = float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0;
     #[expect(clippy::cast_possible_truncation, reason = "it has no fraction and is in range")]
     is_exact.then_some(float as i64)
 }
 
-/// A key as it was before it was capitalised.
+/// Converts the first letter of a key to lower case.
 pub(super) fn decapitalized(key: &str) -> String {
     let mut letters = key.chars();
     letters.next().map(|first| first.to_lowercase().chain(letters).collect()).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! Our evaluator as the corpus knows evaluators.
+//! Adapts our evaluator to the corpus's `Engine` trait.
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
 use pkl_core::reader::FileReader;
@@ -34,7 +34,7 @@ impl Engine for Ours {
 }
 
 fn failure(error: &Error, directory: &Path) -> Failure {
-    // The innermost place in the case's own files: what is above them is the package's.
+    // The innermost frame in the case's own files; those above it are in the package.
     let place = error.trace.iter().map(|frame| &frame.place).find_map(|place| {
         let file = place.uri.strip_prefix("file://")?.strip_prefix(directory.to_str()?)?.strip_prefix('/')?;
         Some(Place { file: file.to_owned(), line: place.line })

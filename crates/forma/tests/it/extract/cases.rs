@@ -1,4 +1,4 @@
-//! Random values that the classes of the test packages take.
+//! Random values that the classes of the test packages accept.
 
 use proptest::prelude::*;
 use serde_json::{Map, Value as Json, json};
@@ -107,7 +107,7 @@ pub(crate) fn cloud_thing() -> BoxedStrategy<Json> {
         ("Document", document),
         ("Limits", map_of(rule())),
     ])
-    // A class's default stands where nothing is said, so that this one always is.
+    // Always set this property, since its class's default would apply otherwise.
     .prop_flat_map(move |thing| {
         mode.clone().prop_map(move |mode| {
             let mut thing = thing.clone();

@@ -1,4 +1,4 @@
-//! An extract is evaluated and compared with its source: it is right, or it says what is not.
+//! An extract is evaluated and compared with its source: it is either correct, or reports each difference.
 
 use crate::extract::world::{World, resource};
 use formwork_forma::extract::write::{Extracted, Loss, Observed, ObservedLeaf, SecretsAs, Split};
@@ -49,7 +49,7 @@ fn a_value_that_would_be_transformed_again_keeps_its_stored_value() {
     assert_eq!(reports(&written), [("zone", "parent", "property-left-out")]);
     assert!(written.files[0].text.contains("keepStored {"), "{}", written.files[0].text);
 
-    // Nothing is stored of an unmanaged resource.
+    // An unmanaged resource has no stored values.
     world.resources[0].stack = None;
     assert_eq!(reports(&world.checked(Split::None)), [("zone", "parent", "differs")]);
 }

@@ -1,4 +1,4 @@
-//! What exists, written as a forma and read again: it is what it was.
+//! Round trips: resources that are written as a forma and evaluated again are unchanged.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
@@ -27,7 +27,7 @@ fn config() -> ProptestConfig {
     }
 }
 
-/// The world of a package's own forma, in each kind of layout, comes back as it is.
+/// Asserts that a package's own forma survives a round trip in each layout.
 fn comes_back(package: &'static str) {
     let world = World::of_forma(package);
     for split in [Split::None, Split::Stack, Split::Type] {
@@ -76,7 +76,7 @@ fn a_forma_is_written_as_a_person_would() {
     golden(&written("vault", SecretsAs::Asked), include_str!("../../extract/vault.expected"), "vault");
 }
 
-/// Compares with a file, which `UPDATE_GOLDEN=1` writes anew.
+/// Compares with a golden file, which `UPDATE_GOLDEN=1` rewrites.
 fn golden(text: &str, expected: &str, name: &str) {
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         let path = format!("{}/tests/extract/{name}.expected", env!("CARGO_MANIFEST_DIR"));
@@ -117,7 +117,7 @@ fn secrets_are_asked_for_by_flags_that_the_reports_name() {
 #[test]
 fn no_secret_is_in_the_text() {
     let mut world = World::empty("vault");
-    // A provider that tells what it should not, at a place whose type says that it is secret.
+    // A provider that returns a plain value for a property whose type marks it secret.
     world.resources.push(resource(
         "leaky",
         "VAULT::Secrets::Map",
@@ -373,7 +373,7 @@ fn end_to_end_step_6_the_text_evaluates_against_the_same_tree() {
     assert!(lowered.resources.iter().any(|it| it.type_name == pod));
 }
 
-/// What was found is written with references to what it is part of: where one thing has all that tells that apart.
+/// A discovered resource refers to its parent if exactly one resource matches all identifying values.
 #[test]
 fn what_is_found_refers_to_what_it_is_part_of() {
     let mut world = World::empty("cloud");
@@ -452,7 +452,8 @@ proptest! {
     fn random_references_come_back(edges in prop::collection::vec((0..6_usize, 0..6_usize, 0..5_usize), 1..12)) {
         let mut world = World::empty("cloud");
         for (from, to, property) in edges {
-            let (label, to) = (format!("thing{from}"), format!("thing{to}"));
+            let label = format!("thing{from}");
+            let to = format!("thing{to}");
             if !world.resources.iter().any(|it| it.label.as_str() == to) {
                 world.add(&to, "CLOUD::STORAGE::Thing1", json!({ "Mode": "Disabled" }));
             }
@@ -460,7 +461,7 @@ proptest! {
             world.resources.retain(|it| it.label.as_str() != label);
             world.resources.push(reference(&label, "CLOUD::STORAGE::Thing1", "AttachedTo", (&to, "CLOUD::STORAGE::Thing1", property), None));
         }
-        // The wire has them with their stacks.
+        // On the wire, references include their stacks.
         world.in_stack("main");
         world.comes_back(Split::None);
         world.comes_back(Split::Stack);

@@ -1,4 +1,4 @@
-//! Random schemas with random values of them come back.
+//! Round trips of random values of random schemas.
 //!
 //! `FORMWORK_SCHEMAS=10000` tries that many resource types; `FORMWORK_SEED` is that of the first package.
 
@@ -16,10 +16,11 @@ use std::fs;
 const TYPES_OF_A_PACKAGE: u64 = 10;
 const VALUES_OF_A_TYPE: usize = 3;
 
-/// Names of properties: few, so that the classes of a union are alike, and such as the text has other uses for.
+/// Property names. There are few, so that the classes of a union are alike, and they collide with other names
+/// in the generated text.
 const NAMES: [&str; 10] = ["a", "b", "c", "main", "place", "random", "class", "x-y", "größe", "default"];
 
-/// Pieces of labels, keys and texts.
+/// Pieces of labels, keys and strings.
 const PIECES: [&str; 12] =
     [".", "a.b/c", " ", "\"", "\\(a)", "\n", "`", "0", "_", "forma", "Listing", "length"];
 
@@ -43,7 +44,7 @@ struct Field {
     key: String,
     takes: Type,
     is_optional: bool,
-    /// Only what is spelt the same in JSON and Pkl.
+    /// Only values that are spelt the same in JSON and Pkl.
     default: Option<Json>,
 }
 
@@ -67,7 +68,7 @@ impl Type {
     }
 }
 
-/// Makes one package.
+/// Generates one package.
 struct Maker {
     chance: Chance,
     classes: Vec<String>,
@@ -100,7 +101,7 @@ impl Maker {
         }
     }
 
-    /// Declares a class: of a resource type, or of objects within.
+    /// Declares a class, either of a resource type or of nested objects.
     fn class(&mut self, type_name: Option<&str>, depth: u8) -> Type {
         let names: BTreeSet<_> = (0..=self.chance.below(4)).map(|_| self.one_of(&NAMES)).collect();
         let fields: Vec<Field> = names.into_iter().map(|name| self.field(name, depth)).collect();
@@ -183,7 +184,7 @@ impl Maker {
         }
     }
 
-    /// Declares a resource type, and answers resources of it.
+    /// Declares a resource type, and returns resources of it.
     fn resources(&mut self, type_name: &str) -> Vec<FoundResource> {
         let class = self.class(Some(type_name), 4);
         let mut labels = BTreeSet::new();
@@ -198,7 +199,8 @@ fn package_comes_back(seed: u64) {
     let mut maker = Maker { chance: Chance::new(seed), classes: Vec::new() };
     let resources: Vec<_> =
         (0..TYPES_OF_A_PACKAGE).flat_map(|it| maker.resources(&format!("ANY::Random::T{it}"))).collect();
-    let (root, formae) = (tempfile::tempdir().unwrap(), schemas::formae());
+    let root = tempfile::tempdir().unwrap();
+    let formae = schemas::formae();
     let schema = format!("import \"{formae}formae.pkl\"\n\n{}", maker.classes.concat());
     println!("FORMWORK_SEED={seed}");
     fs::write(root.path().join("random.pkl"), &schema).unwrap();

@@ -1,4 +1,4 @@
-//! What exists, its text, and what that is read as.
+//! Test fixtures for writing resources as a forma and evaluating the result.
 
 use super::schemas;
 use formwork_forma::extract::write::{
@@ -21,13 +21,13 @@ use std::collections::HashMap;
 use std::path::Path;
 use std::sync::{Arc, LazyLock};
 
-/// A package with what is known of its classes: found out once.
-struct Known {
+/// A package with the shapes of its classes, which are computed once.
+struct ShapedPackage {
     package: schemas::Package,
     shapes: PackageShapes,
 }
 
-static PACKAGES: LazyLock<HashMap<&'static str, Known>> = LazyLock::new(|| {
+static PACKAGES: LazyLock<HashMap<&'static str, ShapedPackage>> = LazyLock::new(|| {
     let known = |package: schemas::Package| {
         let narrowing = if package.name == "cluster" { Narrowing::to("v1.34") } else { Narrowing::none() };
         let directory = format!("file://{}/", package.path().display());
@@ -35,7 +35,7 @@ static PACKAGES: LazyLock<HashMap<&'static str, Known>> = LazyLock::new(|| {
         let classes =
             extract::shapes(&evaluator(&[]), &SchemaPackage { directory, formae }, &narrowing).unwrap();
         let shapes = PackageShapes { name: package.name.to_owned(), prefix: "schema/".to_owned(), classes };
-        (package.name, Known { package, shapes })
+        (package.name, ShapedPackage { package, shapes })
     };
     schemas::all().into_iter().map(known).collect()
 });
@@ -46,18 +46,18 @@ pub(crate) fn evaluator(given: &[(String, String)]) -> Evaluator {
     formwork_forma::library::add_to(builder).build()
 }
 
-/// What exists.
+/// The existing stacks, targets, policies and resources to extract.
 pub(crate) struct World {
     package: &'static str,
     pub(crate) shapes: PackageShapes,
-    /// What modules write before `formae.pkl`.
+    /// The prefix with which modules import `formae.pkl`.
     pub(crate) formae: String,
     pub(crate) stacks: Vec<FoundStack>,
     pub(crate) targets: Vec<FoundTarget>,
     pub(crate) policies: Vec<FoundPolicy>,
     pub(crate) resources: Vec<FoundResource>,
     pub(crate) secrets: SecretsAs,
-    /// What is given on the command line when the text is read.
+    /// The `-p` inputs for evaluating the text.
     pub(crate) given: Vec<(String, String)>,
 }
 
@@ -85,7 +85,7 @@ impl World {
         }
     }
 
-    /// What a package's own forma declares.
+    /// The world that a package's own forma declares.
     pub(crate) fn of_forma(package: &'static str) -> Self {
         let known = &PACKAGES[package];
         let forma = lowered(&known.package.forma(), &[]);
@@ -129,7 +129,7 @@ impl World {
         }
     }
 
-    /// Adds a resource, unless one of its name is there.
+    /// Adds a resource, unless one with its label and type exists.
     pub(crate) fn add(&mut self, label: &str, type_name: &str, properties: Json) {
         let is_there = |it: &FoundResource| it.label.as_str() == label && it.type_name.as_str() == type_name;
         if !self.resources.iter().any(is_there) {
@@ -137,7 +137,7 @@ impl World {
         }
     }
 
-    /// Says of each reference in which stack its resource is.
+    /// Sets the stack of each reference.
     pub(crate) fn in_stack(&mut self, name: &str) {
         for resource in &mut self.resources {
             let Observed::Object(members) = &mut resource.properties else { continue };
@@ -182,13 +182,13 @@ impl World {
         self.written(Split::None).files.remove(0).text
     }
 
-    /// What the text is read as.
+    /// Evaluates the written text.
     pub(crate) fn lowered(&self, written: &Extracted) -> Forma {
         let directory = self.laid_down(written);
         lowered(&directory.path().join("main.pkl"), &self.given)
     }
 
-    /// Both evaluators put the text out to the same bytes.
+    /// Asserts that both evaluators render the text to the same bytes.
     pub(crate) fn is_the_same_to_the_official_evaluator(&self, split: Split) {
         let Some(binary) = pkl_corpus::named_oracle() else { return };
         let directory = self.laid_down(&self.written(split));
@@ -214,7 +214,7 @@ impl World {
         directory
     }
 
-    /// The text is read as what it was written of.
+    /// Asserts that the text evaluates to the world that it was written from.
     pub(crate) fn comes_back(&self, split: Split) {
         let written = self.written(split);
         let lowered = self.lowered(&written);
@@ -296,13 +296,13 @@ pub(crate) fn reference(
     FoundResource { properties, ..resource(label, type_name, Json::Null) }
 }
 
-/// A dotted path, in which a backslash takes a dot's meaning.
+/// Parses a dotted path, in which a backslash escapes a dot.
 fn dotted(text: &str) -> ValuePath {
     let keys = text.replace("\\.", "\0");
     keys.split('.').map(|key| Segment::Key(key.replace('\0', ".").into())).collect()
 }
 
-/// A value without what a forma does not tell: secrets.
+/// A value as JSON, with its secrets masked.
 fn shown(value: &Expr) -> Json {
     match value {
         Expr::Plain(plain) => plain.clone(),
@@ -350,9 +350,9 @@ fn observed(value: &Observed) -> Json {
     }
 }
 
-/// Secrets that a world tells plainly, where its types say that they are.
+/// Masks the plain values of properties whose types mark them secret.
 fn masked(type_name: &str, mut properties: Json) -> Json {
-    // Nothing at a secret's place is as secret as anything.
+    // An empty value of a secret property is masked too.
     if type_name == "VAULT::Secrets::Map" && properties.get("data") == Some(&json!({})) {
         properties["data"] = json!("<secret>");
     }
@@ -372,7 +372,7 @@ fn masked(type_name: &str, mut properties: Json) -> Json {
     with_parsed_document(properties)
 }
 
-/// A text in JSON compares by what it says.
+/// Parses the JSON string in `Document`, so that it is compared by value.
 fn with_parsed_document(mut properties: Json) -> Json {
     if let Some(document) = properties.get_mut("Document")
         && let Some(data) = document.as_str().and_then(|text| serde_json::from_str(text).ok())

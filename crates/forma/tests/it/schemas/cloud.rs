@@ -3,7 +3,7 @@
 
 use super::Package;
 
-/// How many modules of resources there are.
+/// The number of resource modules.
 pub(crate) const MODULES: usize = 250;
 
 const SERVICES: [&str; 10] =

@@ -39,7 +39,7 @@ impl Package {
     }
 }
 
-/// What the packages' modules write before `formae.pkl`.
+/// The prefix with which the packages' modules import `formae.pkl`.
 pub(crate) fn formae() -> String {
     // `cargo xtask bench` has this module too.
     let mut places = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().map(|it| it.join("crates/forma/pkl"));
