@@ -1,5 +1,5 @@
-//! What the engine costs beyond its provider: applies with a provider in memory that answers at
-//! once, on SQLite with durable commits. Prints one line per measurement; run it in release.
+//! Measures the engine's overhead: applies plans against an in-memory provider that responds immediately, on SQLite
+//! with durable commits. Prints one line per measurement; run it in a release build.
 //!
 //! `cargo run --profile=dist -p formwork-engine --features examples --example apply_bench [resources]`
 
@@ -34,7 +34,7 @@ use std::time::{Duration, Instant};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// Answers at once, and remembers tokens and when it was called.
+/// A provider that responds immediately, and records tokens and the time of each call.
 #[derive(Default)]
 struct Instantly {
     made: AtomicU64,
@@ -137,8 +137,8 @@ fn expect_success(finished: &Finished) -> Result<(), Box<dyn Error>> {
     }
 }
 
-/// Applies a plan in a fresh store; answers how long it took, and the times between one call and the
-/// next, in order of length. In a chain that is what each step costs beyond its provider.
+/// Applies a plan in a fresh store. Returns the total time and the sorted gaps between consecutive calls. In a
+/// chain, a gap is the overhead of one step.
 async fn apply(plan: Plan) -> Result<(Duration, Vec<Duration>), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
     let plugin = Arc::<Instantly>::default();
@@ -153,7 +153,7 @@ async fn apply(plan: Plan) -> Result<(Duration, Vec<Duration>), Box<dyn Error>> 
     Ok((elapsed, gaps))
 }
 
-/// Leaves an apply in the middle, as a killed process would, and recovers it.
+/// Abandons an apply midway, as a killed process would, and recovers it.
 async fn recovery(resources: u32) -> Result<(), Box<dyn Error>> {
     let directory = tempfile::tempdir()?;
     let (file, plugin) = (directory.path().join("store"), Arc::<Instantly>::default());
@@ -185,7 +185,7 @@ async fn recovery(resources: u32) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// A line of `/proc/self/status` in KiB; 0 where there is none.
+/// A value from `/proc/self/status` in KiB; 0 if it is missing.
 fn memory(line: &str) -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let found =

@@ -1,4 +1,4 @@
-//! From what a plugin answers to what an operation understands. Every text passes the censor.
+//! Converts plugin responses to the answers that an operation handles. All text from a provider is redacted.
 
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, conceal};
@@ -9,61 +9,63 @@ use formwork_plugin::{
 };
 use serde_json::json;
 
-/// The longest code that a provider may bring of its own, in bytes.
-const LONGEST_CODE: usize = 128;
+/// The maximum length of a provider's own failure code, in bytes.
+const MAX_CODE_BYTES: usize = 128;
 
-/// What came back from a plugin, if anything came in time.
+/// A plugin's response to a call, before it is interpreted.
 #[derive(Debug)]
-pub(crate) enum Raw<T> {
-    /// An answer.
+pub(crate) enum RawResponse<T> {
+    /// The plugin returned a result or an error.
     Answer(Result<T, PluginError>),
-    /// Nothing.
+    /// The deadline passed without a response.
     Deadline,
 }
 
 /// Why a call was not made.
 #[derive(Debug)]
-pub(crate) enum Unmade {
-    /// It would not be made if it were repeated.
+pub(crate) enum CallNotMade {
+    /// The cause is permanent, so a retry would fail too.
     Refused(Failure),
-    /// It may be made later.
+    /// The cause is temporary, so the call may be retried.
     Unsent(Failure),
-    /// It was to ask about another call, which may go on.
+    /// The call was to check on an earlier call, which may still be running.
     Unasked(Failure),
 }
 
-impl Unmade {
+impl CallNotMade {
     pub(crate) fn into_failure(self) -> Failure {
         let (Self::Refused(failure) | Self::Unsent(failure) | Self::Unasked(failure)) = self;
         failure
     }
 }
 
-impl From<Unmade> for Answer {
-    fn from(unmade: Unmade) -> Self {
-        match unmade {
-            Unmade::Refused(failure) => {
+impl From<CallNotMade> for Answer {
+    fn from(not_made: CallNotMade) -> Self {
+        match not_made {
+            CallNotMade::Refused(failure) => {
                 Self::Failure { code: OperationErrorCode::InvalidRequest, failure, native_id: None }
             }
-            Unmade::Unsent(failure) => Self::Lost { failure, unsent: true },
-            Unmade::Unasked(failure) => Self::Lost { failure, unsent: false },
+            CallNotMade::Unsent(failure) => Self::Lost { failure, unsent: true },
+            CallNotMade::Unasked(failure) => Self::Lost { failure, unsent: false },
         }
     }
 }
 
-/// How a call, or a poll, ended.
-pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrecy<'_>) -> Answer {
+/// Interprets the response to a create, update, delete or poll.
+pub(crate) fn progress(raw: RawResponse<ProgressResult>, creates: bool, secrecy: &Secrecy<'_>) -> Answer {
     let result = match raw {
-        Raw::Deadline | Raw::Answer(Err(PluginError::Deadline { .. })) => return Answer::Deadline,
-        Raw::Answer(Err(error)) => return lost(&error, secrecy.censor),
-        Raw::Answer(Ok(result)) => result,
+        RawResponse::Deadline | RawResponse::Answer(Err(PluginError::Deadline { .. })) => {
+            return Answer::Deadline;
+        }
+        RawResponse::Answer(Err(error)) => return lost(&error, secrecy.redactor),
+        RawResponse::Answer(Ok(result)) => result,
     };
     if too_deep(result.resource_properties.as_ref()) {
-        return nonsense(&deeper());
+        return malformed(&too_deep_message());
     }
     match result.operation_status {
         OperationStatus::Success if creates && result.native_id.is_none() => {
-            nonsense("the provider reported that it created an object, but returned no native id")
+            malformed("the provider reported that it created an object, but returned no native id")
         }
         OperationStatus::Success => Answer::Success {
             native_id: result.native_id,
@@ -74,74 +76,74 @@ pub(crate) fn progress(raw: Raw<ProgressResult>, creates: bool, secrecy: &Secrec
         OperationStatus::InProgress | OperationStatus::Pending => match result.request_id {
             Some(request_id) => Answer::InProgress { request_id, native_id: result.native_id },
             None => {
-                nonsense("the provider reported the call as in progress, but returned no request id to poll")
+                malformed("the provider reported the call as in progress, but returned no request id to poll")
             }
         },
-        OperationStatus::Failure => refusal(result, secrecy.censor),
+        OperationStatus::Failure => provider_failure(result, secrecy.redactor),
     }
 }
 
-/// What a read found. `observing` is what an observation for a plan would take for a secret. With `sent`, the mark
-/// covers only what was sent.
+/// Interprets the response to a read during an operation.
+///
+/// The mark is computed with `observing`, the redactor that a plan's observation would use, so that the two
+/// fingerprints are comparable. If `sent` is given, the mark covers only the properties that were sent.
 pub(crate) fn read(
-    raw: Raw<ReadResult>,
+    raw: RawResponse<ReadResult>,
     secrecy: &Secrecy<'_>,
     observing: &OperationRedactor,
     sent: Option<&Stored>,
 ) -> ReadAnswer {
-    match found(raw) {
+    match read_result(raw) {
         Ok(None) => ReadAnswer::Gone,
         Ok(Some(shown)) => {
-            let observed = shown.clone().concealed(Secrecy { censor: observing, ..*secrecy });
+            let observed = shown.clone().concealed(Secrecy { redactor: observing, ..*secrecy });
             let mark = sent.map_or_else(
                 || fingerprint(&observed),
                 |sent| formwork_planner::declared_fingerprint(&observed, sent),
             );
             ReadAnswer::Present { properties: shown.concealed(*secrecy), mark }
         }
-        Err(unanswered) => {
-            ReadAnswer::Failed { code: unanswered.code(), failure: unanswered.failure(secrecy.censor) }
-        }
+        Err(error) => ReadAnswer::Failed { code: error.code(), failure: error.failure(secrecy.redactor) },
     }
 }
 
-/// What a read shows of an object.
+/// An object's properties as a read returned them.
 #[derive(Clone)]
-pub(crate) struct Shown {
-    /// Its properties, as the provider has them.
+pub(crate) struct LiveProperties {
+    /// The properties, not yet redacted.
     pub(crate) properties: Json,
-    /// Digests of secrets that were left out.
+    /// Digests of the secrets that the provider omitted.
     pub(crate) digests: Vec<(Path, Digest)>,
 }
 
-impl Shown {
-    /// What may be kept of it.
+impl LiveProperties {
+    /// Converts the properties to their stored form, in which each secret is a digest.
     pub(crate) fn concealed(self, secrecy: Secrecy<'_>) -> Stored {
         conceal(self.properties, &self.digests, secrecy)
     }
 }
 
-/// Why a read or a list has no answer.
+/// Why a call that changes nothing, such as a read or a list, failed.
 #[derive(Clone, Debug, PartialEq)]
-pub(crate) enum Unanswered {
-    /// The provider refuses.
+pub(crate) enum QueryError {
+    /// The provider returned an error code.
     Refused { code: OperationErrorCode, message: Option<String> },
-    /// The plugin fails.
+    /// The plugin failed.
     Failed(PluginError),
-    /// What came makes no sense.
-    Nonsense(String),
-    /// Nothing came in time.
+    /// The response is invalid.
+    Malformed(String),
+    /// The deadline passed without a response.
     Deadline,
-    /// A list has no end, or none that is near enough.
-    Endless(String),
+    /// A list does not end, or exceeds a limit on its size or duration.
+    ListIncomplete(String),
 }
 
-impl Unanswered {
-    /// The provider's code.
+impl QueryError {
+    /// The provider's error code, if it returned one.
     pub(crate) fn code(&self) -> Option<OperationErrorCode> {
         match self {
             Self::Refused { code, .. } => Some(*code),
-            Self::Failed(_) | Self::Nonsense(_) | Self::Deadline | Self::Endless(_) => None,
+            Self::Failed(_) | Self::Malformed(_) | Self::Deadline | Self::ListIncomplete(_) => None,
         }
     }
 
@@ -155,123 +157,123 @@ impl Unanswered {
         )
     }
 
-    /// It in words, without what the censor knows.
-    pub(crate) fn failure(&self, censor: &OperationRedactor) -> Failure {
+    /// Converts the error to a redacted failure.
+    pub(crate) fn failure(&self, redactor: &OperationRedactor) -> Failure {
         match self {
-            Self::Refused { code, message } => code_failure(*code, message.as_deref(), censor),
-            Self::Failed(error) => plugin_failure(error, censor),
-            Self::Nonsense(reason) => nonsense_failure(reason),
+            Self::Refused { code, message } => code_failure(*code, message.as_deref(), redactor),
+            Self::Failed(error) => plugin_failure(error, redactor),
+            Self::Malformed(reason) => malformed_failure(reason),
             Self::Deadline => deadline_failure(),
-            Self::Endless(reason) => Failure::new(WireCode::ListIncomplete, reason.clone()),
+            Self::ListIncomplete(reason) => Failure::new(WireCode::ListIncomplete, reason.clone()),
         }
     }
 }
 
-/// What a read found; `None` is nothing.
-pub(crate) fn found(raw: Raw<ReadResult>) -> Result<Option<Shown>, Unanswered> {
+/// Extracts the object from the response to a read; `None` if it does not exist.
+pub(crate) fn read_result(raw: RawResponse<ReadResult>) -> Result<Option<LiveProperties>, QueryError> {
     let result = answered(raw)?;
     match (result.error_code, result.resource_properties) {
         (Some(OperationErrorCode::NotFound), _) => Ok(None),
-        (Some(code), _) => Err(Unanswered::Refused { code, message: result.status_message }),
-        (None, properties) if too_deep(properties.as_ref()) => Err(Unanswered::Nonsense(deeper())),
-        (None, Some(properties)) => Ok(Some(Shown { properties, digests: result.secret_digests })),
+        (Some(code), _) => Err(QueryError::Refused { code, message: result.status_message }),
+        (None, properties) if too_deep(properties.as_ref()) => Err(QueryError::Malformed(too_deep_message())),
+        (None, Some(properties)) => Ok(Some(LiveProperties { properties, digests: result.secret_digests })),
         (None, None) => {
-            Err(Unanswered::Nonsense("the provider returned an object without properties".to_owned()))
+            Err(QueryError::Malformed("the provider returned an object without properties".to_owned()))
         }
     }
 }
 
-/// What an import found; `None` is nothing.
-pub(crate) fn imported(raw: Raw<Option<Imported>>) -> Result<Option<Imported>, Unanswered> {
+/// Extracts the object from the response to an import; `None` if it does not exist.
+pub(crate) fn imported(raw: RawResponse<Option<Imported>>) -> Result<Option<Imported>, QueryError> {
     let found = answered(raw)?;
     let declaration = found.as_ref().and_then(|it| Some(it.declaration.as_ref()?.expose()));
     if too_deep(found.as_ref().map(|it| &it.properties)) || too_deep(declaration) {
-        return Err(Unanswered::Nonsense(deeper()));
+        return Err(QueryError::Malformed(too_deep_message()));
     }
     Ok(found)
 }
 
-/// A page of a list.
-pub(crate) fn page(raw: Raw<ListResult>) -> Result<ListResult, Unanswered> {
+/// Extracts the page from the response to a list.
+pub(crate) fn page(raw: RawResponse<ListResult>) -> Result<ListResult, QueryError> {
     let result = answered(raw)?;
     match result.error_code {
         None if result.resource_properties.values().any(|it| too_deep(Some(it))) => {
-            Err(Unanswered::Nonsense(deeper()))
+            Err(QueryError::Malformed(too_deep_message()))
         }
         None => Ok(result),
-        Some(code) => Err(Unanswered::Refused { code, message: result.status_message }),
+        Some(code) => Err(QueryError::Refused { code, message: result.status_message }),
     }
 }
 
-pub(crate) fn answered<T>(raw: Raw<T>) -> Result<T, Unanswered> {
+pub(crate) fn answered<T>(raw: RawResponse<T>) -> Result<T, QueryError> {
     match raw {
-        Raw::Answer(Ok(result)) => Ok(result),
-        Raw::Answer(Err(error)) => Err(Unanswered::Failed(error)),
-        Raw::Deadline => Err(Unanswered::Deadline),
+        RawResponse::Answer(Ok(result)) => Ok(result),
+        RawResponse::Answer(Err(error)) => Err(QueryError::Failed(error)),
+        RawResponse::Deadline => Err(QueryError::Deadline),
     }
 }
 
-/// Whether properties are nested deeper than what is kept may be.
+/// Whether properties are nested too deeply to be stored.
 fn too_deep(properties: Option<&Json>) -> bool {
     properties.is_some_and(|properties| depth(properties) > INPUT_DEPTH)
 }
 
-pub(crate) fn deeper() -> String {
+pub(crate) fn too_deep_message() -> String {
     format!("the provider's response is nested deeper than {INPUT_DEPTH} levels")
 }
 
-fn refusal(result: ProgressResult, censor: &OperationRedactor) -> Answer {
+fn provider_failure(result: ProgressResult, redactor: &OperationRedactor) -> Answer {
     let code = result.error_code.unwrap_or(OperationErrorCode::InternalFailure);
-    let own_code = result.failure_code.filter(|own| !own.is_empty() && own.len() <= LONGEST_CODE);
+    let own_code = result.failure_code.filter(|own| !own.is_empty() && own.len() <= MAX_CODE_BYTES);
     let failure = Failure {
-        code: own_code.map_or_else(|| code.as_str().to_owned(), |own| censor.text(&own)),
-        message: code_failure(code, result.status_message.as_deref(), censor).message,
-        meta: result.failure_meta.and_then(|meta| censor.facts(&meta)),
+        code: own_code.map_or_else(|| code.as_str().to_owned(), |own| redactor.text(&own)),
+        message: code_failure(code, result.status_message.as_deref(), redactor).message,
+        meta: result.failure_meta.and_then(|meta| redactor.facts(&meta)),
     };
     Answer::Failure { code, failure, native_id: result.native_id }
 }
 
-fn lost(error: &PluginError, censor: &OperationRedactor) -> Answer {
-    // A plugin that finds the fence stale did nothing; the next commit finds it stale too.
+fn lost(error: &PluginError, redactor: &OperationRedactor) -> Answer {
+    // A plugin that rejects a stale fence has done nothing. The next commit detects the stale fence too.
     let unsent = matches!(error, PluginError::Fenced | PluginError::Unavailable { .. });
-    Answer::Lost { failure: plugin_failure(error, censor), unsent }
+    Answer::Lost { failure: plugin_failure(error, redactor), unsent }
 }
 
-fn nonsense(reason: &str) -> Answer {
-    Answer::Lost { failure: nonsense_failure(reason), unsent: false }
+fn malformed(reason: &str) -> Answer {
+    Answer::Lost { failure: malformed_failure(reason), unsent: false }
 }
 
-fn nonsense_failure(reason: &str) -> Failure {
+fn malformed_failure(reason: &str) -> Failure {
     Failure::new(WireCode::PluginUnavailable, reason)
 }
 
-/// A plugin's failure in words.
-pub(crate) fn plugin_failure(error: &PluginError, censor: &OperationRedactor) -> Failure {
-    let failure = Failure::new(WireCode::PluginUnavailable, censor.text(&error.to_string()));
+/// Converts a plugin's error to a redacted failure.
+pub(crate) fn plugin_failure(error: &PluginError, redactor: &OperationRedactor) -> Failure {
+    let failure = Failure::new(WireCode::PluginUnavailable, redactor.text(&error.to_string()));
     match error {
         PluginError::Failed { code, meta, .. } => {
-            Failure { code: code.as_str().to_owned(), meta: censor.facts(meta), ..failure }
+            Failure { code: code.as_str().to_owned(), meta: redactor.facts(meta), ..failure }
         }
         PluginError::Unavailable { namespace, .. }
         | PluginError::Lost { namespace, .. }
         | PluginError::Deadline { namespace, .. }
         | PluginError::Nonsense { namespace, .. } => {
-            failure.meta(json!({ "plugin": censor.text(namespace) }))
+            failure.meta(json!({ "plugin": redactor.text(namespace) }))
         }
         PluginError::Fenced => failure,
     }
 }
 
-/// A failure for which the provider has a code, and words or none.
-fn code_failure(code: OperationErrorCode, message: Option<&str>, censor: &OperationRedactor) -> Failure {
+/// Builds a redacted failure from a provider's error code and optional message.
+fn code_failure(code: OperationErrorCode, message: Option<&str>, redactor: &OperationRedactor) -> Failure {
     let message = match message.filter(|message| !message.trim().is_empty()) {
-        Some(message) => censor.text(message),
+        Some(message) => redactor.text(message),
         None => format!("the provider returned `{code}`"),
     };
     Failure { code: code.as_str().to_owned(), message, meta: None }
 }
 
-/// A read that did not come back.
+/// The failure of a call that missed its deadline.
 pub(crate) fn deadline_failure() -> Failure {
     Failure::new(WireCode::RequestTimeout, "the provider did not respond in time")
 }

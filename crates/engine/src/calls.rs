@@ -1,18 +1,18 @@
-//! What all calls of one operation share, and how each is made: bounded in time, a panic caught,
-//! its answer put into the operation's words.
+//! Makes an operation's calls to plugins. Each call has a deadline, its panics are caught, and its response is
+//! converted to an answer for the operation.
 
-use crate::answer::{self, Raw, Unmade, deadline_failure};
+use crate::answer::{self, CallNotMade, RawResponse, deadline_failure};
 use crate::patch_document::Patcher;
-use crate::private::{self, Pending};
+use crate::private::{self, PendingPrivate};
 use crate::rate::Rates;
 use crate::read_back::ReadBack;
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::{EmptySlot, fill, without_secrets};
-use crate::secrets::provider_held::Held;
+use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::{KnownSecrets, OperationRedactor};
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
 use crate::slots::{RowSlotsError, open_row_slots};
-use crate::targets::{Config, TargetLocation, Targets};
+use crate::targets::{Config, ConfigCache, TargetLocation};
 use crate::type_limits::FetchedLimits;
 use crate::{Clock, Registry};
 use formwork_engine_core::{
@@ -34,7 +34,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What all calls of one operation share.
+/// The state shared by all calls of one operation.
 pub(crate) struct Calls {
     pub(crate) operation: OperationId,
     pub(crate) project: ProjectId,
@@ -43,38 +43,38 @@ pub(crate) struct Calls {
     pub(crate) key: InstanceKey,
     pub(crate) slots: SecretSlots,
     pub(crate) secrets: KnownSecrets,
-    pub(crate) private: Pending,
-    pub(crate) targets: Targets,
+    pub(crate) private: PendingPrivate,
+    pub(crate) targets: ConfigCache,
     pub(crate) limits: FetchedLimits,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) rates: Arc<Rates>,
     pub(crate) store: Arc<dyn Store>,
-    /// Set when the operation is dropped: what has not left this process must not leave it.
+    /// Set when the operation is dropped. A call that has not been sent by then must not be sent.
     pub(crate) closed: AtomicBool,
 }
 
-/// A question about an unfinished call.
+/// A request for the status of an unfinished call.
 pub(crate) struct Poll {
     pub(crate) call: CallId,
     pub(crate) row: Option<RowId>,
     pub(crate) type_name: TypeName,
-    pub(crate) place: TargetLocation,
+    pub(crate) location: TargetLocation,
     pub(crate) request_id: String,
-    /// The object that the call is about, if it is known.
+    /// The object that the call acts on, if known.
     pub(crate) native_id: Option<NativeId>,
     pub(crate) deadline: Timestamp,
 }
 
-/// Whose object a read is about.
-pub(crate) struct Whose {
+/// The row that owns the object being read.
+pub(crate) struct OwningRow {
     row: RowId,
     label: Label,
-    /// What was sent for the object.
+    /// The properties last sent for the object.
     sent: Option<Stored>,
 }
 
-impl Whose {
+impl OwningRow {
     pub(crate) fn of(row: &Row, native_id: &NativeId) -> Self {
         let object = row.current.iter().chain(&row.deposed).find(|object| object.native_id == *native_id);
         Self { row: row.id.clone(), label: row.label.clone(), sent: object.map(|object| object.sent.clone()) }
@@ -86,10 +86,11 @@ pub(crate) struct Prepared {
     plugin: Arc<dyn ResourcePlugin>,
     context: CallContext,
     request: Request,
-    /// The row, and the private bytes of the object that the call acts on.
-    owner: (Option<RowId>, Option<Private>),
+    row: Option<RowId>,
+    /// The private bytes of the object that the call acts on.
+    private: Option<Private>,
     places: SecretPlaces,
-    censor: Arc<OperationRedactor>,
+    redactor: Arc<OperationRedactor>,
 }
 
 enum Request {
@@ -100,7 +101,7 @@ enum Request {
 }
 
 impl Request {
-    /// The object that the call is about, if that is known beforehand.
+    /// The object that the call acts on, if known before the call.
     fn native_id(&self) -> Option<&NativeId> {
         match self {
             Self::Create(_) => None,
@@ -121,20 +122,20 @@ impl Request {
 }
 
 impl Calls {
-    /// A call with its secrets filled in.
+    /// Builds the request for a call, with its secrets filled in.
     ///
     /// # Errors
-    /// [`Unmade`]: it certainly had no effect.
+    /// [`CallNotMade`]: this attempt certainly had no effect.
     pub(crate) async fn prepare(
         &self,
         call: Call,
-        place: &TargetLocation,
-        held: Held,
+        location: &TargetLocation,
+        sources: SecretSources,
         fence: Option<Fence>,
         places: SecretPlaces,
-    ) -> Result<Prepared, Unmade> {
-        let plugin = self.plugin(&call.type_name).map_err(Unmade::Refused)?;
-        let target_config = self.target_config(&*plugin, place).await.map_err(unreached)?;
+    ) -> Result<Prepared, CallNotMade> {
+        let plugin = self.plugin(&call.type_name).map_err(CallNotMade::Refused)?;
+        let target_config = self.target_config(&*plugin, location).await.map_err(target_error)?;
         let context = CallContext {
             step: Some(call.id.step),
             stack: Some(call.stack.clone()),
@@ -150,14 +151,15 @@ impl Calls {
         let request = match call.kind {
             CallKind::Create { properties, secrets } => {
                 let has_receipts = plugin.abilities(&resource_type).receipts;
+                // Without the first call's receipt the plugin cannot detect a repeat, and might create a duplicate.
                 if has_receipts && plugin.token_scope().is_some_and(|scope| !is_in_scope(&call.token, &scope))
                 {
                     let message =
                         "the receipt of the first call is in another data directory, or was deleted";
-                    return Err(Unmade::Unasked(Failure::new(WireCode::OutcomeUnknown, message)));
+                    return Err(CallNotMade::Unasked(Failure::new(WireCode::OutcomeUnknown, message)));
                 }
                 let (filled, secret_paths) = self
-                    .filled((call.id.step, &call.row), &properties, secrets, &held, call.not_after)
+                    .filled((call.id.step, &call.row), &properties, secrets, &sources, call.not_after)
                     .await?;
                 places.extend(secret_paths.iter().cloned());
                 Request::Create(CreateRequest {
@@ -168,8 +170,9 @@ impl Calls {
                 })
             }
             CallKind::Update { native_id, prior, sent, schema, desired, secrets, kept } => {
-                let (filled, secret_paths) =
-                    self.filled((call.id.step, &call.row), &desired, secrets, &held, call.not_after).await?;
+                let (filled, secret_paths) = self
+                    .filled((call.id.step, &call.row), &desired, secrets, &sources, call.not_after)
+                    .await?;
                 places.extend(secret_paths.iter().cloned());
                 let patch = Patcher { schema: &schema, sent: &sent, filled: filled.expose(), kept: &kept };
                 let patch_document = Secret::new(patch.document(&prior, &desired));
@@ -195,103 +198,111 @@ impl Calls {
             }
             Request::Create(_) | Request::Status(_) => None,
         };
-        let censor = self.secrets.of_step(Some(call.id.step));
-        Ok(Prepared { plugin, context, request, owner: (Some(call.row), private), places, censor })
+        let redactor = self.secrets.of_step(Some(call.id.step));
+        Ok(Prepared { plugin, context, request, row: Some(call.row), private, places, redactor })
     }
 
-    /// Properties with their secrets in the clear, and where those are.
+    /// Returns the properties with their secrets in plaintext, and the paths of those secrets.
     pub(crate) async fn filled(
         &self,
         (step, row): (StepId, &RowId),
         properties: &Stored,
         secrets: Vec<SecretFill>,
-        held: &Held,
+        sources: &SecretSources,
         not_after: Timestamp,
-    ) -> Result<(Secret<Json>, Vec<Path>), Unmade> {
+    ) -> Result<(Secret<Json>, Vec<Path>), CallNotMade> {
         let mut kept = self.row_secrets(row, &secrets).await?;
-        let secrets = self.ask_for(secrets, held, not_after, &mut kept).await?;
+        let secrets = self.fetch_secrets(secrets, sources, not_after, &mut kept).await?;
         let filled = self.fill(properties, &secrets, &kept)?;
         self.secrets.learn(step, &secrets, filled.expose(), (&self.slots, &kept));
         Ok((filled, paths(&secrets)))
     }
 
-    /// The latest private bytes of a row's object; none for a type without any.
+    /// The latest private bytes of a row's object; `None` if its type has none.
     pub(crate) async fn private_of(
         &self,
         plugin: &dyn ResourcePlugin,
         row: &RowId,
         object: (&TypeName, &NativeId),
-    ) -> Result<Option<Private>, Unmade> {
+    ) -> Result<Option<Private>, CallNotMade> {
         if !plugin.abilities(object.0).keeps_private() {
             return Ok(None);
         }
         match self.private.get(row, object) {
             Some(pending) => Ok(Some(pending)),
-            None => {
-                private::stored(&*self.store, &self.key, row, object).await.map_err(|error| unopened(&error))
-            }
+            None => private::stored(&*self.store, &self.key, row, object)
+                .await
+                .map_err(|error| slot_error(&error)),
         }
     }
 
-    /// A poll that is ready to be made.
+    /// Builds the request for a poll.
     ///
     /// # Errors
-    /// [`Unmade`]: what is asked about may go on.
-    pub(crate) async fn prepare_poll(&self, poll: Poll, places: SecretPlaces) -> Result<Prepared, Unmade> {
-        let Poll { call, row, type_name, place, request_id, native_id, deadline } = poll;
-        let plugin = self.plugin(&type_name).map_err(Unmade::Unasked)?;
-        let target_config = self.target_config(&*plugin, &place).await.map_err(Unmade::Unasked)?;
+    /// [`CallNotMade`]: the polled call may still be running.
+    pub(crate) async fn prepare_poll(
+        &self,
+        poll: Poll,
+        places: SecretPlaces,
+    ) -> Result<Prepared, CallNotMade> {
+        let Poll { call, row, type_name, location, request_id, native_id, deadline } = poll;
+        let plugin = self.plugin(&type_name).map_err(CallNotMade::Unasked)?;
+        let target_config = self.target_config(&*plugin, &location).await.map_err(CallNotMade::Unasked)?;
         let context = CallContext { step: Some(call.step), attempt: call.attempt, ..self.context(deadline) };
         let request =
             Request::Status(StatusRequest { resource_type: type_name, request_id, native_id, target_config });
-        let censor = self.secrets.of_step(Some(call.step));
-        Ok(Prepared { plugin, context, request, owner: (row, None), places, censor })
+        let redactor = self.secrets.of_step(Some(call.step));
+        Ok(Prepared { plugin, context, request, row, private: None, places, redactor })
     }
 
-    /// Makes a call and says how it ended, or what it still waits for.
+    /// Makes a call and returns its answer. For a call in progress, also returns the provider's status message.
     pub(crate) async fn make(
         &self,
         prepared: Prepared,
         read_back: Option<ReadBack>,
     ) -> (Answer, Option<String>) {
-        let Prepared { plugin, context, request, owner: (row, private), places, censor } = prepared;
+        let Prepared { plugin, context, request, row, private, places, redactor } = prepared;
         if self.closed.load(Ordering::SeqCst) {
             let failure = Failure::new(WireCode::InternalError, "the operation was abandoned");
-            return (Unmade::Unsent(failure).into(), None);
+            return (CallNotMade::Unsent(failure).into(), None);
         }
         let polls = matches!(request, Request::Status(_));
         if !polls && self.clock.now() >= context.deadline {
-            return (Unmade::Unsent(deadline_failure()).into(), None);
+            return (CallNotMade::Unsent(deadline_failure()).into(), None);
         }
-        let (creates, known_id) = (matches!(request, Request::Create(_)), request.native_id().cloned());
+        let creates = matches!(request, Request::Create(_));
+        let known_id = request.native_id().cloned();
         let (type_name, target_config) = request.type_and_target();
         let call = dispatch(&*plugin, &context, request, private);
         let (raw, private) = private::split(self.bounded(&*plugin, context.deadline, call).await);
         let mut note = None;
-        if let Raw::Answer(Ok(result)) = &raw {
+        if let RawResponse::Answer(Ok(result)) = &raw {
             note = result
                 .status_message
                 .as_deref()
                 .filter(|text| !text.trim().is_empty())
-                .map(|text| censor.text(text));
+                .map(|text| redactor.text(text));
             if let (Some(row), Some(id), Some(private)) =
                 (&row, result.native_id.as_ref().or(known_id.as_ref()), &private)
             {
                 self.private.put(row, (&type_name, id), private.clone());
             }
         }
-        // That a question was never asked says nothing about the call that it is about.
+        // A poll that was never sent does not show that the polled call was never sent.
         let raw = match raw {
-            Raw::Answer(Err(PluginError::Unavailable { namespace, reason })) if polls => {
-                Raw::Answer(Err(PluginError::Lost { namespace, reason }))
+            RawResponse::Answer(Err(PluginError::Unavailable { namespace, reason })) if polls => {
+                RawResponse::Answer(Err(PluginError::Lost { namespace, reason }))
             }
             raw => raw,
         };
-        if let Raw::Answer(Ok(ProgressResult { error_code: Some(OperationErrorCode::Throttling), .. })) = &raw
+        if let RawResponse::Answer(Ok(ProgressResult {
+            error_code: Some(OperationErrorCode::Throttling),
+            ..
+        })) = &raw
         {
             self.rates.of(&*plugin).throttled(Instant::now());
         }
-        let secrecy = Secrecy { places: &places, censor: &censor, key: &self.key };
+        let secrecy = Secrecy { places: &places, redactor: &redactor, key: &self.key };
         let mut answer = answer::progress(raw, creates, &secrecy);
         match (&mut answer, read_back) {
             (Answer::Success { native_id, properties: properties @ None }, Some(read_back)) => {
@@ -300,6 +311,7 @@ impl Calls {
                     .await;
                 *properties = shown.map(|shown| shown.concealed(secrecy));
             }
+            // These answers may lead to a poll or a retry, which the type's limits govern.
             (Answer::InProgress { .. } | Answer::Failure { .. } | Answer::Lost { unsent: false, .. }, _) => {
                 self.limits.fetch(&*plugin, &type_name).await;
             }
@@ -313,46 +325,47 @@ impl Calls {
     pub(crate) async fn read(
         &self,
         read: ReadCall,
-        place: &TargetLocation,
+        location: &TargetLocation,
         places: SecretPlaces,
-        whose: Option<Box<Whose>>,
+        owner: Option<Box<OwningRow>>,
     ) -> ReadAnswer {
         let plugin = match self.plugin(&read.type_name) {
             Ok(plugin) => plugin,
             Err(failure) => return ReadAnswer::Failed { code: None, failure },
         };
-        let config = match self.config(place).await {
+        let config = match self.config(location).await {
             Ok(config) => config,
             Err(failure) => return ReadAnswer::Failed { code: None, failure },
         };
         let object = (&read.type_name, &read.native_id);
-        let private = match &whose {
-            Some(whose) => self.private_of(&*plugin, &whose.row, object).await,
+        let private = match &owner {
+            Some(owner) => self.private_of(&*plugin, &owner.row, object).await,
             None => Ok(None),
         };
         let private = match private {
             Ok(private) => private,
-            Err(unmade) => return ReadAnswer::Failed { code: None, failure: unmade.into_failure() },
+            Err(not_made) => return ReadAnswer::Failed { code: None, failure: not_made.into_failure() },
         };
         let request = ReadRequest {
             resource_type: read.type_name.clone(),
             native_id: read.native_id.clone(),
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             redact_sensitive: true,
             prior_properties: read.prior.as_ref().map(without_secrets),
         };
-        let (row, label) = whose.as_ref().map(|whose| (whose.row.clone(), whose.label.clone())).unzip();
+        let (row, label) = owner.as_ref().map(|owner| (owner.row.clone(), owner.label.clone())).unzip();
         let context = CallContext { step: Some(read.step), row, label, ..self.context(read.deadline) };
         let (raw, refreshed) = self.read_raw(&*plugin, &context, request, private).await;
-        let is_there = matches!(&raw, Raw::Answer(Ok(ReadResult { error_code: None, .. })));
-        if let Some((row, refreshed)) = context.row.as_ref().zip(refreshed).filter(|_| is_there) {
+        let exists = matches!(&raw, RawResponse::Answer(Ok(ReadResult { error_code: None, .. })));
+        if let Some((row, refreshed)) = context.row.as_ref().zip(refreshed).filter(|_| exists) {
             self.private.put(row, object, refreshed);
         }
-        let narrows = plugin.abilities(&read.type_name).plans;
-        let sent = narrows.then(|| whose.and_then(|whose| whose.sent).unwrap_or_else(Stored::empty_object));
-        let censor = self.secrets.of_step(Some(read.step));
-        let secrecy = Secrecy { places: &places, censor: &censor, key: &self.key };
-        answer::read(raw, &secrecy, &config.censor, sent.as_ref())
+        let marks_only_sent = plugin.abilities(&read.type_name).plans;
+        let sent =
+            marks_only_sent.then(|| owner.and_then(|owner| owner.sent).unwrap_or_else(Stored::empty_object));
+        let redactor = self.secrets.of_step(Some(read.step));
+        let secrecy = Secrecy { places: &places, redactor: &redactor, key: &self.key };
+        answer::read(raw, &secrecy, &config.redactor, sent.as_ref())
     }
 
     pub(crate) async fn read_raw(
@@ -361,26 +374,29 @@ impl Calls {
         context: &CallContext,
         request: ReadRequest,
         private: Option<Private>,
-    ) -> (Raw<ReadResult>, Option<Private>) {
+    ) -> (RawResponse<ReadResult>, Option<Private>) {
         let read = private::read(plugin, context, request, private);
         let (raw, refreshed) = private::split(self.bounded(plugin, context.deadline, read).await);
-        if let Raw::Answer(Ok(ReadResult { error_code: Some(OperationErrorCode::Throttling), .. })) = &raw {
+        if let RawResponse::Answer(Ok(ReadResult {
+            error_code: Some(OperationErrorCode::Throttling), ..
+        })) = &raw
+        {
             self.rates.of(plugin).throttled(Instant::now());
         }
         (raw, refreshed)
     }
 
-    /// Waits for a plugin's answer until the deadline; a panic in it counts as its death.
+    /// Waits for a plugin's response until the deadline. A panic is treated as a crash of the plugin.
     pub(crate) async fn bounded<T>(
         &self,
         plugin: &dyn ResourcePlugin,
         deadline: Timestamp,
         call: impl Future<Output = Result<T, PluginError>>,
-    ) -> Raw<T> {
+    ) -> RawResponse<T> {
         bounded(plugin.namespace(), deadline.since(self.clock.now()), call).await
     }
 
-    /// The plugin of a type, or the failure that names it (INV-17).
+    /// The plugin that serves a type, or a failure that names the type (INV-17).
     pub(crate) fn plugin(&self, type_name: &TypeName) -> Result<Arc<dyn ResourcePlugin>, Failure> {
         self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))
     }
@@ -394,27 +410,27 @@ impl Calls {
         }
     }
 
-    /// What the plugin is told of where an object lives. The secrets in it are remembered, so that
-    /// nothing that the plugin says shows them.
+    /// Resolves a target's configuration for a plugin. Its secrets are added to the operation's redactor, so that
+    /// they are removed from the plugin's responses.
     pub(crate) async fn target_config(
         &self,
         plugin: &dyn ResourcePlugin,
-        place: &TargetLocation,
+        location: &TargetLocation,
     ) -> Result<Secret<Json>, Failure> {
-        Ok(self.config(place).await?.told(plugin))
+        Ok(self.config(location).await?.for_plugin(plugin))
     }
 
-    async fn config(&self, place: &TargetLocation) -> Result<Config, Failure> {
-        if let Some(config) = self.targets.get(place) {
+    async fn config(&self, location: &TargetLocation) -> Result<Config, Failure> {
+        if let Some(config) = self.targets.get(location) {
             return Ok(config);
         }
-        let config = place.config(&self.providers(), &self.slots).await?;
+        let config = location.config(&self.providers(), &self.slots).await?;
         self.secrets.learn_all(&config.secrets);
-        self.targets.put(place, &config);
+        self.targets.put(location, &config);
         Ok(config)
     }
 
-    /// What it takes to ask providers for the secrets of targets.
+    /// The dependencies for fetching a target's secrets from providers.
     pub(crate) fn providers(&self) -> Providers<'_> {
         Providers {
             store: &*self.store,
@@ -432,18 +448,18 @@ impl Calls {
         stored: &Stored,
         fills: &[SecretFill],
         kept: &SecretSlots,
-    ) -> Result<Secret<Json>, Unmade> {
+    ) -> Result<Secret<Json>, CallNotMade> {
         fill(stored, fills, &|slot| self.slots.get(slot).or_else(|| kept.get(slot))).map_err(
             |EmptySlot(slot)| {
                 let message = format!("the plaintext of `{slot}` is needed, but is not available");
-                Unmade::Refused(Failure::new(WireCode::SecretUnavailable, message))
+                CallNotMade::Refused(Failure::new(WireCode::SecretUnavailable, message))
             },
         )
     }
 
-    /// The plaintexts that a call needs and that the operation did not bring: those that the row
-    /// keeps from an earlier operation.
-    async fn row_secrets(&self, row: &RowId, fills: &[SecretFill]) -> Result<SecretSlots, Unmade> {
+    /// Loads the plaintexts that a call needs and that the operation lacks. The row stores them from an earlier
+    /// operation.
+    async fn row_secrets(&self, row: &RowId, fills: &[SecretFill]) -> Result<SecretSlots, CallNotMade> {
         let missing: Vec<&SlotId> = fills
             .iter()
             .flat_map(|fill| &fill.pieces)
@@ -457,50 +473,50 @@ impl Calls {
             return Ok(SecretSlots::new());
         }
         let opened = open_row_slots(&*self.store, &self.key, row, |slot| missing.contains(&slot)).await;
-        opened.map_err(|error| unopened(&error))
+        opened.map_err(|error| slot_error(&error))
     }
 }
 
-/// Why a call was not made, when a slot of its row cannot be opened.
-fn unopened(error: &RowSlotsError) -> Unmade {
+/// Classifies a failure to open a row's slots as temporary or permanent.
+fn slot_error(error: &RowSlotsError) -> CallNotMade {
     match error {
-        RowSlotsError::Unread => Unmade::Unsent(error.failure()),
-        RowSlotsError::Slot(_) => Unmade::Refused(error.failure()),
+        RowSlotsError::Unread => CallNotMade::Unsent(error.failure()),
+        RowSlotsError::Slot(_) => CallNotMade::Refused(error.failure()),
     }
 }
 
-/// Waits for a plugin's answer for so long; a panic in it counts as its death.
+/// Waits up to `millis` for a plugin's response. A panic is treated as a crash of the plugin.
 pub(crate) async fn bounded<T>(
     namespace: &str,
     millis: u64,
     call: impl Future<Output = Result<T, PluginError>>,
-) -> Raw<T> {
+) -> RawResponse<T> {
     let caught = AssertUnwindSafe(call).catch_unwind();
     match tokio::time::timeout(Duration::from_millis(millis), caught).await {
-        Ok(Ok(answer)) => Raw::Answer(answer),
-        // The payload is not looked at: it may hold what was sent.
-        Ok(Err(_)) => Raw::Answer(Err(PluginError::Lost {
+        Ok(Ok(answer)) => RawResponse::Answer(answer),
+        // The panic's payload is ignored because it may contain the request's secrets.
+        Ok(Err(_)) => RawResponse::Answer(Err(PluginError::Lost {
             namespace: namespace.to_owned(),
             reason: "it panicked during the call".to_owned(),
         })),
-        Err(_) => Raw::Deadline,
+        Err(_) => RawResponse::Deadline,
     }
 }
 
-/// The failure that names the type whose plugin is not there.
+/// The failure for a type that no plugin serves.
 pub(crate) fn missing_plugin(type_name: &TypeName) -> Failure {
     let message = format!("no plugin serves the type `{type_name}`");
     Failure::new(WireCode::PluginUnavailable, message)
         .meta(serde_json::json!({ "resource_type": type_name.as_str() }))
 }
 
-/// Why a call was not made, when the configuration of its target isn't there.
-fn unreached(failure: Failure) -> Unmade {
-    // The store could not be read just now.
+/// Classifies a failure to resolve a target's configuration as temporary or permanent.
+fn target_error(failure: Failure) -> CallNotMade {
+    // The store could not be read, which may be temporary.
     if failure.code == WireCode::InternalError.as_str() {
-        return Unmade::Unsent(failure);
+        return CallNotMade::Unsent(failure);
     }
-    Unmade::Refused(failure)
+    CallNotMade::Refused(failure)
 }
 
 fn paths(fills: &[SecretFill]) -> Vec<Path> {
@@ -525,7 +541,7 @@ async fn dispatch(
     }
 }
 
-/// The secret places of a row, if there is such a row.
+/// The paths of a row's secrets; empty without a row.
 pub(crate) fn places_of(row: Option<&Row>) -> SecretPlaces {
     row.map(crate::secrets::to_digests::secret_places).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! What a person decided about effects that can't be found out, checked before it is acted upon.
+//! Validates and records a user's decisions about calls with an unknown outcome.
 
 use crate::BeginError;
 use crate::observe::Observer;
@@ -13,8 +13,8 @@ use std::collections::BTreeMap;
 /// A decision with the properties of the object to adopt.
 pub(crate) type Decision = (StepId, Option<(NativeId, Stored)>);
 
-/// Reads the objects to adopt. Refuses what is decided while the call may still take effect:
-/// whoever looked then may have looked too early.
+/// Reads the objects to adopt. Rejects a decision while its call may still take effect, because the user may have
+/// checked too early.
 pub(crate) async fn read(
     observer: &Observer,
     plan: &Plan,
@@ -37,7 +37,7 @@ pub(crate) async fn read(
         };
         let mut others = rows.iter().filter(|other| other.id != row.id && other.target() == row.target());
         if others.any(|other| other.has(&intent.type_name, &native_id)) {
-            return Err(BeginError::NotAdoptable { step: id, failure: Some(taken()) });
+            return Err(BeginError::NotAdoptable { step: id, failure: Some(already_managed()) });
         }
         let properties = if capabilities.is_some_and(|found| found.read) {
             let found = observer.adoptable(context.clone(), plan, (step, row), rows, &native_id).await;
@@ -45,7 +45,7 @@ pub(crate) async fn read(
                 .map_err(|failure| BeginError::NotAdoptable { step: id, failure: Some(failure) })?
                 .ok_or(BeginError::NotAdoptable { step: id, failure: None })?
         } else {
-            // Nobody can look: the person's word is what there is.
+            // The type cannot be read, so the user's decision is trusted.
             intent.sent.clone()
         };
         read.push((id, Some((native_id, properties))));
@@ -59,7 +59,7 @@ fn subject<'a>(plan: &'a Plan, rows: &'a [Row], id: StepId) -> Option<(&'a Step,
     Some((step, rows.iter().find(|other| other.id == *row)?))
 }
 
-/// What was decided, for everybody who reads what happened: by whom, about which resource, and when.
+/// Builds an event for each decision: who made it, about which resource, and when.
 pub(crate) fn events(
     plan: &Plan,
     rows: &[Row],
@@ -69,7 +69,7 @@ pub(crate) fn events(
     let event = |(id, adopt): &Decision| {
         let (step, row) = subject(plan, rows, *id)?;
         let native_id = adopt.as_ref().map(|(native_id, _)| native_id.clone());
-        let what = if native_id.is_some() { "adopted" } else { "discarded" };
+        let verb = if native_id.is_some() { "adopted" } else { "discarded" };
         Some(Event {
             sequence: 0,
             at: now,
@@ -86,13 +86,13 @@ pub(crate) fn events(
             native_id,
             failure: None,
             attempt: None,
-            note: Some(format!("{what} by {actor}")),
+            note: Some(format!("{verb} by {actor}")),
         })
     };
     decisions.iter().filter_map(event).collect()
 }
 
-/// What the operation will take over: what was decided, and what its plan adopts.
+/// The operation's claims on existing objects: those adopted by a decision, and those adopted by the plan.
 pub(crate) fn claims(
     plan: &Plan,
     rows: &[Row],
@@ -122,21 +122,22 @@ pub(crate) fn claims(
     decided.chain(planned).collect()
 }
 
-/// The refusal of a claim, by the step that made it.
+/// The error for a claim that the store rejected, naming the step that made the claim.
 pub(crate) fn not_claimed(plan: &Plan, minted: &[RowId], row: &RowId) -> Option<BeginError> {
-    let is_its = |step: &&Step| match &step.row {
+    let is_for_row = |step: &&Step| match &step.row {
         RowRef::Existing(id) => id == row,
         RowRef::New(number) => minted.get(*number as usize) == Some(row),
     };
-    let takes_over = |step: &&Step| matches!(step.action, Action::Resolve | Action::Adopt { .. });
-    let step = plan.steps.iter().filter(takes_over).find(is_its)?.id;
-    Some(BeginError::NotAdoptable { step, failure: Some(taken()) })
+    let adopts = |step: &&Step| matches!(step.action, Action::Resolve | Action::Adopt { .. });
+    let step = plan.steps.iter().filter(adopts).find(is_for_row)?.id;
+    Some(BeginError::NotAdoptable { step, failure: Some(already_managed()) })
 }
 
-fn taken() -> Failure {
+fn already_managed() -> Failure {
     Failure::new(WireCode::ValidationFailed, "another resource manages it")
 }
 
+/// The latest time at which the effect of a call can become visible.
 fn lands_until(not_after: Timestamp, capabilities: Option<&TypeCapabilities>) -> Timestamp {
     not_after.plus(capabilities.map_or(0, |found| found.settle_millis))
 }

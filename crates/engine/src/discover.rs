@@ -1,13 +1,13 @@
-//! Finding what is there that nobody declared: lists and reads at one target, parents before children.
+//! Discovers unmanaged objects by listing and reading at one target, parents before children.
 //!
-//! Nothing is stored and nothing is changed. A type whose list fails is left out with its reason, and
-//! so are the types below it; the others are found all the same.
+//! Nothing is stored or changed. If a type cannot be listed, it and its child types are reported as left out, with
+//! the reason. The other types are still scanned.
 
 use crate::calls::missing_plugin;
-use crate::discovery_filters::{Labels, Queries, passes_over_all};
+use crate::discovery_filters::{Labels, Queries, excludes_all};
 use crate::observe::Observer;
 use crate::rate::Share;
-use crate::reads::{Asking, Listing, PAGE, PARALLEL};
+use crate::reads::{Listing, PAGE_SIZE, PARALLEL, QueryClient};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::to_digests::{Secrecy, conceal};
 use crate::targets::Config;
@@ -21,50 +21,50 @@ use futures_util::stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The most objects of one type that are looked at.
-const MOST: usize = 100_000;
+/// The maximum number of objects listed for one type.
+const MAX_OBJECTS: usize = 100_000;
 /// How long listing one type may take, in milliseconds.
 const LISTING_MILLIS: u64 = 30 * 60 * 1000;
-/// After so many reads that failed the rest of a type is not read.
-const FAILED_READS: usize = 32;
+/// The number of failed reads after which the rest of a type is skipped.
+const MAX_FAILED_READS: usize = 32;
 
-/// What to look for, and where.
+/// The target and types to scan for unmanaged objects.
 #[derive(Clone)]
 pub struct DiscoverRequest {
     /// The project.
     pub project: ProjectId,
-    /// Who asks.
+    /// The caller.
     pub actor: ActorId,
-    /// The W3C trace context (`traceparent`) of who asks, for the providers' side.
+    /// The caller's W3C trace context (`traceparent`), which is passed to providers.
     pub trace: Option<String>,
-    /// The row of the target; `None` for the types' only place.
+    /// The target's row; `None` for types that have no targets.
     pub target: Option<Row>,
-    /// The types to look for. Types above them are listed too, to find what is below.
+    /// The types to discover. Their parent types are listed too, because children are listed by parent.
     pub types: Vec<TypeName>,
-    /// What the types can do.
+    /// The types' schemas and capabilities.
     pub catalog: Arc<dyn Catalog>,
-    /// What rows stand for already.
+    /// The objects that are already managed.
     pub managed: BTreeSet<(TypeName, NativeId)>,
-    /// The labels that objects have already, managed or found before: each keeps its own.
+    /// The labels of managed and previously discovered objects. Each object keeps its label.
     pub labels: BTreeMap<(TypeName, NativeId), String>,
 }
 
-/// What was found.
+/// The result of a discovery.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Discoveries {
-    /// The objects that no row stands for, by type, in the provider's order.
+    /// The unmanaged objects, by type, in the provider's order.
     pub found: Vec<Discovered>,
-    /// The types that could not be looked for, or not to the end.
+    /// The types that could not be scanned completely.
     pub left_out: Vec<Undiscovered>,
-    /// What the lists say of the target.
+    /// Whether the list calls reached the target.
     pub reachability: Reachability,
 }
 
-/// What calls show about their target. The greatest of several values counts: one answer outweighs any number of
+/// Whether calls reached their target. Values are combined with `max`: one response outweighs any number of
 /// failures to connect.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Reachability {
-    /// Nothing: no call was made, or it failed for another reason.
+    /// No call was made, or it failed for another reason.
     #[default]
     Unknown,
     /// The provider is unavailable, or does not answer in time.
@@ -83,54 +83,55 @@ impl From<&Observation> for Reachability {
     }
 }
 
-/// An object that no row stands for.
+/// An unmanaged object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Discovered {
     /// The type.
     pub type_name: TypeName,
-    /// The object.
+    /// The provider's id of the object.
     pub native_id: NativeId,
-    /// What it could be called, unique among what was found.
+    /// A suggested label, unique among the discovered objects.
     pub label: String,
-    /// Its properties, secrets as digests.
+    /// Its properties, with secrets as digests.
     pub properties: Stored,
-    /// The object that it is part of.
+    /// Its parent object.
     pub parent: Option<(TypeName, NativeId)>,
 }
 
-/// A type that could not be looked for, or not to the end.
+/// A type that could not be scanned completely.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Undiscovered {
     /// The type.
     pub type_name: TypeName,
-    /// Why.
+    /// The reason.
     pub failure: Failure,
 }
 
-/// An object as it was read.
-struct Seen {
+/// An object whose properties have been fetched.
+struct ReadObject {
     native_id: NativeId,
     properties: Json,
-    /// Which of the parent type's objects it is part of.
+    /// The id of its parent object.
     parent: Option<NativeId>,
 }
 
-/// An object that others may be part of: of its properties only what lists are told.
-struct Above {
+/// A parent object, reduced to the properties needed to list its children.
+struct ParentObject {
     native_id: NativeId,
     properties: BTreeMap<Arc<str>, Json>,
 }
 
 impl Observer {
-    /// Looks for objects that no row stands for.
+    /// Finds the unmanaged objects at a target.
     pub(crate) async fn discover(&self, mut request: DiscoverRequest) -> Discoveries {
+        // A type that the filters exclude entirely need not be listed.
         request.types.retain(|type_name| {
             let plugin = self.registry.plugin(type_name);
-            plugin.is_none_or(|plugin| !passes_over_all(&plugin.discovery_filters(), type_name))
+            plugin.is_none_or(|plugin| !excludes_all(&plugin.discovery_filters(), type_name))
         });
-        let place = crate::targets::TargetLocation::of_row(request.target.as_ref());
+        let location = crate::targets::TargetLocation::of_row(request.target.as_ref());
         let providers = self.providers(&request.project, &request.actor);
-        let config = place.config(&providers, &BTreeMap::new()).await;
+        let config = location.config(&providers, &BTreeMap::new()).await;
         let config = match config {
             Ok(config) => config,
             Err(failure) => {
@@ -149,17 +150,18 @@ impl Observer {
             request: &request,
             config,
             labels: Labels::new(&request.labels),
-            above: BTreeMap::new(),
-            told: BTreeMap::new(),
+            parents: BTreeMap::new(),
+            list_properties: BTreeMap::new(),
             discovery: Discoveries::default(),
         };
         let order = parents_first(&request);
         for parent in order.iter().filter_map(|type_name| parent_of(&*request.catalog, type_name)) {
-            let told = parent.list_parameters.into_iter().map(|parameter| parameter.parent_property);
-            search.told.entry(parent.type_name).or_default().extend(told);
+            let list_properties =
+                parent.list_parameters.into_iter().map(|parameter| parameter.parent_property);
+            search.list_properties.entry(parent.type_name).or_default().extend(list_properties);
         }
         for type_name in order {
-            if let Err(failure) = search.type_named(&type_name).await {
+            if let Err(failure) = search.scan_type(&type_name).await {
                 search.discovery.left_out.push(Undiscovered { type_name, failure });
             }
         }
@@ -167,13 +169,13 @@ impl Observer {
     }
 }
 
-/// The types to list, each after the type that its objects are part of.
+/// The types to list, each after its parent type.
 fn parents_first(request: &DiscoverRequest) -> Vec<TypeName> {
     let mut order = Vec::new();
     for wanted in &request.types {
         let mut chain = vec![wanted.clone()];
         while let Some(parent) = chain.last().and_then(|last| parent_of(&*request.catalog, last)) {
-            // Types that are above each other in a circle have no first.
+            // Stop at a cycle of parent types, which has no root.
             if chain.contains(&parent.type_name) {
                 break;
             }
@@ -192,57 +194,58 @@ fn parent_of(catalog: &dyn Catalog, type_name: &TypeName) -> Option<Parent> {
     catalog.get(type_name)?.discovery()?.parent.clone()
 }
 
-impl Above {
-    fn of(seen: Seen, told: &BTreeSet<Arc<str>>) -> Self {
-        let Seen { native_id, properties, .. } = seen;
+impl ParentObject {
+    fn of(seen: ReadObject, list_properties: &BTreeSet<Arc<str>>) -> Self {
+        let ReadObject { native_id, properties, .. } = seen;
         let value = |name: &Arc<str>| {
+            // A name is a top-level key or, failing that, a dotted path.
             let nested = || name.split('.').try_fold(&properties, |value, key| value.get(key));
             Some((Arc::clone(name), properties.get(&**name).or_else(nested)?.clone()))
         };
-        Self { native_id, properties: told.iter().filter_map(value).collect() }
+        Self { native_id, properties: list_properties.iter().filter_map(value).collect() }
     }
 }
 
-/// One discovery under way.
+/// The state of one discovery.
 struct Search<'a> {
     observer: &'a Observer,
     request: &'a DiscoverRequest,
     config: Config,
     labels: Labels<'a>,
-    /// What there is of the types that others are part of, of those that were listed to the end.
-    above: BTreeMap<TypeName, Vec<Above>>,
-    /// Which of their properties lists are told.
-    told: BTreeMap<TypeName, BTreeSet<Arc<str>>>,
+    /// The objects of each parent type that was listed completely.
+    parents: BTreeMap<TypeName, Vec<ParentObject>>,
+    /// For each parent type, the properties needed to list its children.
+    list_properties: BTreeMap<TypeName, BTreeSet<Arc<str>>>,
     discovery: Discoveries,
 }
 
 impl Search<'_> {
-    async fn type_named(&mut self, type_name: &TypeName) -> Result<(), Failure> {
+    async fn scan_type(&mut self, type_name: &TypeName) -> Result<(), Failure> {
         let unknown = || Failure::new(WireCode::ResourceNotFound, format!("there is no type `{type_name}`"));
         let rules = self.request.catalog.get(type_name).ok_or_else(unknown)?;
         let plugin = self.observer.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let queries = Queries::new(&plugin.discovery_filters(), &plugin.label_config())
             .map_err(|bad| Failure::new(WireCode::PluginUnavailable, bad.to_string()))?;
-        let mut asked = Asked {
+        let mut scan = TypeScan {
             search: self,
             plugin: &*plugin,
             rules: &*rules,
             type_name,
             reachability: self.discovery.reachability,
         };
-        let seen = asked.see_all().await;
-        self.discovery.reachability = asked.reachability;
+        let seen = scan.list_and_read().await;
+        self.discovery.reachability = scan.reachability;
         let (seen, failed) = seen?;
         self.report(&*rules, &queries, &seen);
-        if let Some(told) = self.told.get(type_name) {
-            let above = seen.into_iter().map(|one| Above::of(one, told)).collect();
-            self.above.insert(type_name.clone(), above);
+        if let Some(list_properties) = self.list_properties.get(type_name) {
+            let parents = seen.into_iter().map(|one| ParentObject::of(one, list_properties)).collect();
+            self.parents.insert(type_name.clone(), parents);
         }
         failed.map_or(Ok(()), Err)
     }
 
-    /// Adds what was asked for and no row stands for.
-    fn report(&mut self, rules: &dyn TypeRules, queries: &Queries, seen: &[Seen]) {
+    /// Adds the objects of a requested type to the result, unless they are managed or filtered out.
+    fn report(&mut self, rules: &dyn TypeRules, queries: &Queries, seen: &[ReadObject]) {
         let type_name = &rules.schema().type_name;
         let is_wanted = self.request.types.contains(type_name) && rules.discovery().is_some();
         if !is_wanted {
@@ -251,14 +254,15 @@ impl Search<'_> {
         let parent_type = rules.discovery().and_then(|discovery| Some(&discovery.parent.as_ref()?.type_name));
         for one in seen {
             let object = (type_name.clone(), one.native_id.clone());
-            if self.request.managed.contains(&object) || queries.passes_over(type_name, &one.properties) {
+            if self.request.managed.contains(&object) || queries.excludes(type_name, &one.properties) {
                 continue;
             }
             let places =
                 formwork_planner::secret_paths(rules, &Path::root(), &one.properties).into_iter().collect();
-            let secrecy = Secrecy { places: &places, censor: &self.config.censor, key: &self.observer.key };
+            let secrecy =
+                Secrecy { places: &places, redactor: &self.config.redactor, key: &self.observer.key };
             let properties = conceal(one.properties.clone(), &[], secrecy);
-            // A label is shown to everybody, whatever its query points at.
+            // Labels are visible to everyone, so the label query must not see secrets.
             let label = self
                 .labels
                 .of(&object, &queries.label(type_name, &one.native_id, &without_secrets(&properties)));
@@ -273,8 +277,8 @@ impl Search<'_> {
     }
 }
 
-/// The questions about one type.
-struct Asked<'a> {
+/// The lists and reads for one type.
+struct TypeScan<'a> {
     search: &'a Search<'a>,
     plugin: &'a dyn ResourcePlugin,
     rules: &'a dyn TypeRules,
@@ -282,16 +286,16 @@ struct Asked<'a> {
     reachability: Reachability,
 }
 
-/// An object as it was listed.
-struct Listed {
+/// An object returned by a list.
+struct ListedObject {
     native_id: NativeId,
     /// Its properties, if the list has them.
     properties: Option<Json>,
-    /// Below which parent.
+    /// The id of the parent under which it was listed.
     parent: Option<NativeId>,
 }
 
-impl Listed {
+impl ListedObject {
     fn all(listing: Listing, parent: Option<&NativeId>) -> impl Iterator<Item = Self> {
         let Listing { ids, mut properties, .. } = listing;
         ids.into_iter().map(move |native_id| Self {
@@ -302,36 +306,37 @@ impl Listed {
     }
 }
 
-impl Asked<'_> {
-    /// The objects that matter, and the first failure to read one. A managed one matters only as a parent.
-    async fn see_all(&mut self) -> Result<(Vec<Seen>, Option<Failure>), Failure> {
+impl TypeScan<'_> {
+    /// Returns the relevant objects and the first read failure. A managed object is relevant only as a parent.
+    async fn list_and_read(&mut self) -> Result<(Vec<ReadObject>, Option<Failure>), Failure> {
         let mut listed = self.list_all().await?;
-        if !self.search.told.contains_key(self.type_name) {
+        if !self.search.list_properties.contains_key(self.type_name) {
             let managed = &self.search.request.managed;
             listed.retain(|one| !managed.contains(&(self.type_name.clone(), one.native_id.clone())));
         }
         Ok(self.read_all(listed).await)
     }
 
-    /// All native ids, below each parent in turn.
-    async fn list_all(&mut self) -> Result<Vec<Listed>, Failure> {
+    /// Lists all objects of the type, once for each parent if it has a parent type.
+    async fn list_all(&mut self) -> Result<Vec<ListedObject>, Failure> {
         let until = self.search.observer.clock.now().plus(LISTING_MILLIS);
         let parent = self.rules.discovery().and_then(|discovery| discovery.parent.as_ref());
         let Some(parent) = parent else {
-            let ids = self.list(BTreeMap::new(), MOST, until).await?;
-            return Ok(Listed::all(ids, None).collect());
+            let ids = self.list(BTreeMap::new(), MAX_OBJECTS, until).await?;
+            return Ok(ListedObject::all(ids, None).collect());
         };
-        let Some(above) = self.search.above.get(&parent.type_name) else {
+        let Some(parents) = self.search.parents.get(&parent.type_name) else {
             let message = format!("its parent `{}` could not be listed", parent.type_name);
             return Err(Failure::new(WireCode::ParentNotListed, message));
         };
-        let (mut listed, mut known) = (Vec::new(), BTreeSet::new());
-        for one in above {
-            let left = MOST.saturating_sub(listed.len());
+        let mut listed = Vec::new();
+        let mut known = BTreeSet::new();
+        for one in parents {
+            let left = MAX_OBJECTS.saturating_sub(listed.len());
             let ids = self.list(parameters(parent, &one.properties), left, until).await?;
-            // A plugin that takes no notice of the parameters names the same ones below every parent.
+            // A plugin that ignores the list parameters returns the same objects for every parent.
             listed.extend(
-                Listed::all(ids, Some(&one.native_id)).filter(|it| known.insert(it.native_id.clone())),
+                ListedObject::all(ids, Some(&one.native_id)).filter(|it| known.insert(it.native_id.clone())),
             );
         }
         Ok(listed)
@@ -345,31 +350,34 @@ impl Asked<'_> {
     ) -> Result<Listing, Failure> {
         let request = ListRequest {
             resource_type: self.type_name.clone(),
-            target_config: self.search.config.told(self.plugin),
+            target_config: self.search.config.for_plugin(self.plugin),
             page_token: None,
-            page_size: PAGE,
+            page_size: PAGE_SIZE,
             list_parameters,
         };
-        let listed = self.asking().list(request, most, until).await;
+        let listed = self.client().list(request, most, until).await;
         self.reachability = self.reachability.max(match &listed {
             Ok(_) => Reachability::Reachable,
-            Err(unanswered) if unanswered.is_unreachable() => Reachability::Unreachable,
+            Err(error) if error.is_unreachable() => Reachability::Unreachable,
             Err(_) => Reachability::Unknown,
         });
-        listed.map_err(|unanswered| unanswered.failure(&self.search.config.censor))
+        listed.map_err(|error| error.failure(&self.search.config.redactor))
     }
 
-    /// Reads what was listed. What is gone by now is left out; the first failure is told.
-    async fn read_all(&self, listed: Vec<Listed>) -> (Vec<Seen>, Option<Failure>) {
-        let reads = listed.into_iter().map(|Listed { native_id, properties, parent }| async move {
+    /// Reads the objects that were listed without properties, skipping those deleted since. Also returns the first
+    /// failure.
+    async fn read_all(&self, listed: Vec<ListedObject>) -> (Vec<ReadObject>, Option<Failure>) {
+        let reads = listed.into_iter().map(|ListedObject { native_id, properties, parent }| async move {
             let properties = match properties {
                 None => self.read(&native_id).await?,
                 listed => listed,
             };
-            Ok::<_, Failure>(properties.map(|properties| Seen { native_id, properties, parent }))
+            Ok::<_, Failure>(properties.map(|properties| ReadObject { native_id, properties, parent }))
         });
         let mut reads = stream::iter(reads).buffered(PARALLEL);
-        let (mut seen, mut failed, mut failures) = (Vec::new(), None, 0);
+        let mut seen = Vec::new();
+        let mut failed = None;
+        let mut failures = 0;
         while let Some(read) = reads.next().await {
             match read {
                 Ok(one) => seen.extend(one),
@@ -378,7 +386,7 @@ impl Asked<'_> {
                     _ = failed.get_or_insert(failure);
                 }
             }
-            if failures == FAILED_READS {
+            if failures == MAX_FAILED_READS {
                 break;
             }
         }
@@ -389,32 +397,32 @@ impl Asked<'_> {
         let request = ReadRequest {
             resource_type: self.type_name.clone(),
             native_id: native_id.clone(),
-            target_config: self.search.config.told(self.plugin),
+            target_config: self.search.config.for_plugin(self.plugin),
             redact_sensitive: true,
             prior_properties: None,
         };
-        let shown = self.asking().read(&request).await;
-        let shown = shown.map_err(|unanswered| unanswered.failure(&self.search.config.censor))?;
+        let shown = self.client().read(&request).await;
+        let shown = shown.map_err(|error| error.failure(&self.search.config.redactor))?;
         Ok(shown.map(|shown| shown.properties))
     }
 
-    fn asking(&self) -> Asking<'_> {
+    fn client(&self) -> QueryClient<'_> {
         let Search { observer, request, .. } = self.search;
         let now = observer.clock.now();
         let context = CallContext {
             trace: request.trace.clone(),
             ..CallContext::observing(request.project.clone(), request.actor.clone(), now)
         };
-        // Nobody waits for what is found while a deploy needs the same provider.
-        observer.asking(self.plugin, context, self.rules.capabilities().timeout_millis, Share::Spare)
+        // Discovery must not slow down a deploy that uses the same provider.
+        observer.client(self.plugin, context, self.rules.capabilities().timeout_millis, Share::Spare)
     }
 }
 
-/// What a list is told of a parent. What the parent doesn't have is left out.
+/// The parameters for listing a parent's children. Properties that the parent lacks are omitted.
 fn parameters(parent: &Parent, properties: &BTreeMap<Arc<str>, Json>) -> BTreeMap<String, Json> {
-    let told = parent.list_parameters.iter().filter_map(|parameter| {
+    let values = parent.list_parameters.iter().filter_map(|parameter| {
         let value = properties.get(&parameter.parent_property)?;
         Some((parameter.parameter.to_string(), value.clone()))
     });
-    told.collect()
+    values.collect()
 }

@@ -6,13 +6,13 @@ use formwork_plugin::{LabelConfig, MatchFilter};
 use serde_json_path::JsonPath;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether all objects of a type are passed over, whatever they are like.
-pub(crate) fn passes_over_all(filters: &[MatchFilter], type_name: &TypeName) -> bool {
+/// Whether a filter excludes every object of a type, regardless of its properties.
+pub(crate) fn excludes_all(filters: &[MatchFilter], type_name: &TypeName) -> bool {
     let mut types = filters.iter().filter(|it| it.conditions.is_empty()).flat_map(|it| &it.resource_types);
     types.any(|name| name == type_name.as_str())
 }
 
-/// The queries of a plugin, ready to be asked. One that is none is told once, and for whom it counts.
+/// A plugin's filter and label queries, parsed.
 pub(crate) struct Queries {
     filters: Vec<Filter>,
     labels: BTreeMap<TypeName, JsonPath>,
@@ -33,10 +33,10 @@ pub(crate) struct BadQuery {
 }
 
 impl Queries {
-    /// The queries of a plugin.
+    /// Parses a plugin's queries.
     ///
     /// # Errors
-    /// The first query that is not a valid JSONPath: to pass over less than was meant would be wrong.
+    /// The first query that is not a valid JSONPath. Ignoring it could report objects that should be excluded.
     pub(crate) fn new(filters: &[MatchFilter], labels: &LabelConfig) -> Result<Self, BadQuery> {
         let filters = filters.iter().map(Filter::new).collect::<Result<_, _>>()?;
         let of_type = |(name, query): (&String, &String)| Ok((name.as_str().into(), parsed(query)?));
@@ -48,13 +48,13 @@ impl Queries {
         })
     }
 
-    /// Whether an object is passed over: all conditions of one filter hold.
-    pub(crate) fn passes_over(&self, type_name: &TypeName, properties: &Json) -> bool {
+    /// Whether an object is excluded, which requires all conditions of one filter to hold.
+    pub(crate) fn excludes(&self, type_name: &TypeName, properties: &Json) -> bool {
         let of_type = self.filters.iter().filter(|filter| filter.types.contains(type_name));
         of_type.into_iter().any(|filter| filter.matches(properties))
     }
 
-    /// What an object is called: the first text that the query of its type finds, otherwise its id.
+    /// An object's label: the first string that its type's query finds, or else its id.
     pub(crate) fn label(&self, type_name: &TypeName, native_id: &NativeId, properties: &Json) -> String {
         let query = self.labels.get(type_name).or(self.default_label.as_ref());
         let found = query.and_then(|query| first_text(query, properties));
@@ -72,7 +72,8 @@ impl Filter {
         Ok(Self { types, conditions })
     }
 
-    /// A filter without conditions passes over all of its types.
+    /// Whether all conditions hold. An empty expected value only requires that the path exists. A filter without
+    /// conditions matches every object of its types.
     fn matches(&self, properties: &Json) -> bool {
         self.conditions.iter().all(|(query, wanted)| {
             let found = query.query(properties);
@@ -94,7 +95,7 @@ fn parsed(query: &str) -> Result<JsonPath, BadQuery> {
     JsonPath::parse(query).map_err(bad)
 }
 
-/// The first text that is found; of a list its first.
+/// The first non-empty string or number that a query finds, also among the items of a matched array.
 fn first_text(query: &JsonPath, properties: &Json) -> Option<String> {
     let text = |value: &Json| match value {
         Json::String(text) if !text.is_empty() => Some(text.clone()),
@@ -109,13 +110,13 @@ fn first_text(query: &JsonPath, properties: &Json) -> Option<String> {
     texts.next()
 }
 
-/// Makes labels unique: the second of a name gets `-2`, and so on. An object that has a label keeps it, since a forma
-/// that was extracted adopts by label.
+/// Makes labels unique: the second use of a label gets `-2`, and so on. An object that already has a label keeps
+/// it, because an extracted forma adopts by label.
 #[derive(Debug)]
 pub(crate) struct Labels<'k> {
     known: &'k BTreeMap<(TypeName, NativeId), String>,
     reserved: BTreeSet<(&'k TypeName, &'k str)>,
-    /// The labels given out, each with the last suffix that was tried for it.
+    /// The labels assigned so far, each with the last suffix that was tried for it.
     given: BTreeMap<String, u64>,
 }
 
@@ -125,7 +126,7 @@ impl<'k> Labels<'k> {
         Self { known, reserved, given: BTreeMap::new() }
     }
 
-    /// The label of an object that would like to be called so.
+    /// Returns the object's existing label, or else `wanted` with a suffix if it is taken.
     pub(crate) fn of(&mut self, object: &(TypeName, NativeId), wanted: &str) -> String {
         if let Some(label) = self.known.get(object) {
             return label.clone();
@@ -170,10 +171,10 @@ mod tests {
         let queries = queries(&[both], &LabelConfig::default());
         let tagged = |value: &str| json!({ "Tags": [{ "Key": "formae:skip", "Value": value }], "Name": "a" });
         let kind: TypeName = "C::S::T".into();
-        assert!(queries.passes_over(&kind, &tagged("true")));
-        assert!(!queries.passes_over(&kind, &tagged("false")));
-        assert!(!queries.passes_over(&"C::S::Other".into(), &tagged("true")));
-        assert!(!queries.passes_over(&kind, &json!({ "Tags": [{ "Key": "formae:skip", "Value": "true" }] })));
+        assert!(queries.excludes(&kind, &tagged("true")));
+        assert!(!queries.excludes(&kind, &tagged("false")));
+        assert!(!queries.excludes(&"C::S::Other".into(), &tagged("true")));
+        assert!(!queries.excludes(&kind, &json!({ "Tags": [{ "Key": "formae:skip", "Value": "true" }] })));
     }
 
     #[test]
@@ -181,8 +182,8 @@ mod tests {
         let filters = [filter(&[("$.Tags[?match(@.Key, 'aws:.*')]", "")])];
         let queries = queries(&filters, &LabelConfig::default());
         let kind: TypeName = "C::S::T".into();
-        assert!(queries.passes_over(&kind, &json!({ "Tags": [{ "Key": "aws:cf" }] })));
-        assert!(!queries.passes_over(&kind, &json!({ "Tags": [{ "Key": "my:aws:cf" }] })));
+        assert!(queries.excludes(&kind, &json!({ "Tags": [{ "Key": "aws:cf" }] })));
+        assert!(!queries.excludes(&kind, &json!({ "Tags": [{ "Key": "my:aws:cf" }] })));
     }
 
     #[test]

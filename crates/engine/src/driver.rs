@@ -1,18 +1,18 @@
-//! One operation being carried out: the turns of its loop, and the law that each of them keeps.
+//! The loop that executes one operation. Each turn commits its records before it starts its actions.
 
 use crate::calls::{Calls, Poll};
-use crate::handle::Ends;
+use crate::handle::TaskChannels;
 use crate::hooks::Ending;
 use crate::lease::{Lease, LeaseEnd};
-use crate::lookup::Owned;
-use crate::private::{Pending, PrivateSlots};
+use crate::lookup::OwnedIds;
+use crate::private::{PendingPrivate, PrivateSlots};
 use crate::receipts::Receipts;
 use crate::secrets::find_by_digest::Recogniser;
-use crate::secrets::provider_held::{Held, outputs, outputs_in};
+use crate::secrets::provider_held::{SecretSources, outputs, outputs_in};
 use crate::secrets::redact::KnownSecrets;
 use crate::shared::Shared;
-use crate::slots::Keeping;
-use crate::targets::{TargetLocation, Targets, target_row};
+use crate::slots::StoredSlots;
+use crate::targets::{ConfigCache, TargetLocation, target_row};
 use crate::type_limits::FetchedLimits;
 use crate::work::Work;
 use formwork_engine_core::{Act, Batch, Input, Operation, Records, SecretOutput};
@@ -27,30 +27,30 @@ use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long an operation must be quiet before what it waits for is published.
-const QUIET: Duration = Duration::from_millis(20);
-/// How old what was published may become while the operation is busy.
-const STALE: Duration = Duration::from_millis(250);
+/// How long an operation must be idle before its list of waiting steps is published.
+const PUBLISH_DELAY: Duration = Duration::from_millis(20);
+/// The maximum age of the published list while the operation is busy.
+const MAX_PUBLISHED_AGE: Duration = Duration::from_millis(250);
 
-/// One operation being carried out.
+/// Executes one operation.
 pub(crate) struct Driver {
     shared: Arc<Shared>,
     plan: Arc<Plan>,
     operation: Operation,
     calls: Arc<Calls>,
     lease: Lease,
-    keeping: Keeping,
+    stored_slots: StoredSlots,
     private_slots: PrivateSlots,
     receipts: Receipts,
     work: Work,
-    beginning: Beginning,
-    /// The rows of the targets that were called so far.
+    start_mode: StartMode,
+    /// A cache of the rows of the targets used so far.
     targets: BTreeMap<(StackId, TargetName), RowId>,
     published_at: Option<Instant>,
 }
 
-/// What a driver is made from.
-pub(crate) struct Parts {
+/// The inputs for building a [`Driver`].
+pub(crate) struct DriverParts {
     pub(crate) id: OperationId,
     pub(crate) project: ProjectId,
     pub(crate) actor: ActorId,
@@ -58,44 +58,44 @@ pub(crate) struct Parts {
     pub(crate) plan: Arc<Plan>,
     pub(crate) operation: Operation,
     pub(crate) slots: SecretSlots,
-    pub(crate) keeping: Keeping,
+    pub(crate) stored_slots: StoredSlots,
     pub(crate) lease: Lease,
-    pub(crate) beginning: Beginning,
+    pub(crate) start_mode: StartMode,
 }
 
-/// How a driver begins.
+/// Whether a driver starts a new operation or resumes one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Beginning {
-    /// The operation has just begun.
+pub(crate) enum StartMode {
+    /// The operation is new.
     Start,
     /// It was recovered from its journal.
     Resume {
-        /// Who ran it before.
-        caller: Caller,
+        /// The process that ran it before.
+        previous_owner: PreviousOwner,
     },
 }
 
-/// The process that an operation is taken from.
+/// The process that ran an operation before it was recovered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Caller {
-    /// This one, whose earlier calls may still be running.
-    Own,
-    /// One that is known to be dead.
+pub(crate) enum PreviousOwner {
+    /// This process, whose earlier calls may still be running.
+    ThisProcess,
+    /// A process that is known to be dead.
     Dead,
-    /// One whose lease ran out.
-    Silent,
+    /// A process whose lease expired. It may only be stalled.
+    Expired,
 }
 
 /// Why a driver stopped.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// The operation is over.
+    /// The operation has finished.
     Done { status: OperationStatus, failure: Option<Failure> },
-    /// The lease is not held any more.
+    /// The lease was lost.
     LeaseLost,
-    /// The store failed: what was in memory may differ from what is durable.
+    /// The store failed, so the state in memory may differ from the durable state.
     Fault(StoreError),
-    /// The process shuts down.
+    /// The process is shutting down.
     Shutdown,
 }
 
@@ -115,9 +115,20 @@ impl From<LeaseEnd> for Stop {
 }
 
 impl Driver {
-    /// A driver that has not begun.
-    pub(crate) fn new(shared: &Arc<Shared>, parts: Parts) -> Self {
-        let Parts { id, project, actor, trace, plan, operation, slots, keeping, lease, beginning } = parts;
+    /// Builds a driver without starting it.
+    pub(crate) fn new(shared: &Arc<Shared>, parts: DriverParts) -> Self {
+        let DriverParts {
+            id,
+            project,
+            actor,
+            trace,
+            plan,
+            operation,
+            slots,
+            stored_slots,
+            lease,
+            start_mode,
+        } = parts;
         let options = &shared.options;
         let calls = Arc::new(Calls {
             operation: id,
@@ -126,8 +137,8 @@ impl Driver {
             trace,
             key: shared.key.clone(),
             secrets: KnownSecrets::new(&slots, Recogniser::of(operation.rows(), &shared.key)),
-            private: Pending::brought(&plan, &slots, |step| operation.row_for(&step.row)),
-            targets: Targets::default(),
+            private: PendingPrivate::from_slots(&plan, &slots, |step| operation.row_for(&step.row)),
+            targets: ConfigCache::default(),
             limits: FetchedLimits::default(),
             slots,
             clock: Arc::clone(&shared.clock),
@@ -150,53 +161,54 @@ impl Driver {
             operation,
             calls,
             lease,
-            keeping,
+            stored_slots,
             work,
-            beginning,
+            start_mode,
             targets: BTreeMap::new(),
             published_at: None,
         }
     }
 
-    /// Carries the operation out until it is over or can't go on here.
-    pub(crate) async fn run(&mut self, ends: &mut Ends) -> Stop {
-        match self.carry_out(ends).await {
+    /// Executes the operation until it finishes or cannot continue in this process.
+    pub(crate) async fn run(&mut self, channels: &mut TaskChannels) -> Stop {
+        match self.run_turns(channels).await {
             Ok(never) => match never {},
             Err(stop) => stop,
         }
     }
 
-    async fn carry_out(&mut self, ends: &mut Ends) -> Result<std::convert::Infallible, Stop> {
+    async fn run_turns(&mut self, channels: &mut TaskChannels) -> Result<std::convert::Infallible, Stop> {
         self.fetch_limits_of_open_calls().await;
         self.pass_on_token_scopes();
         let now = self.shared.clock.now();
-        let mut batch = match self.beginning {
-            Beginning::Start => self.operation.start(now),
-            Beginning::Resume { caller } => {
-                match caller {
-                    Caller::Own => {}
-                    Caller::Dead => self.operation.note_caller_died(),
-                    Caller::Silent => self.operation.note_caller_may_live(),
+        let mut batch = match self.start_mode {
+            StartMode::Start => self.operation.start(now),
+            StartMode::Resume { previous_owner } => {
+                match previous_owner {
+                    PreviousOwner::ThisProcess => {}
+                    PreviousOwner::Dead => self.operation.note_caller_died(),
+                    PreviousOwner::Expired => self.operation.note_caller_may_live(),
                 }
-                for (row, failure) in &ends.refused {
+                for (row, failure) in &channels.refused {
                     self.operation.refuse(row.clone(), failure.clone());
                 }
                 self.operation.resume(now)
             }
         };
-        // Requests that a failed commit may have lost.
-        self.handle(&mut batch, ends.unsettled.clone());
+        // Repeat the requests that a failed commit may have lost.
+        self.handle(&mut batch, channels.unsettled.clone());
         loop {
             self.turn(batch).await?;
-            ends.unsettled.clear();
-            let inputs = self.gather(ends).await?;
+            channels.unsettled.clear();
+            let inputs = self.gather(channels).await?;
             self.pass_on_limits();
             batch = Batch::default();
             self.handle(&mut batch, inputs);
         }
     }
 
-    /// Calls that an earlier process or operation left open are taken up under their types' limits.
+    /// Fetches the limits of the types with open calls from an earlier process or operation, so that those calls
+    /// resume under them.
     async fn fetch_limits_of_open_calls(&mut self) {
         let intents = self.operation.rows().filter_map(|row| row.intent.as_ref());
         let types: BTreeSet<TypeName> = intents.map(|intent| intent.type_name.clone()).collect();
@@ -225,8 +237,8 @@ impl Driver {
         }
     }
 
-    /// Takes what happened, and the permits that can be granted at once: so one commit covers the
-    /// end of a step and the intents of those that waited for it.
+    /// Feeds inputs to the operation, along with the permits that can be granted immediately. One commit then
+    /// covers both the end of a step and the intents of the steps that waited for it.
     fn handle(&mut self, batch: &mut Batch, inputs: Vec<Input>) {
         let now = self.shared.clock.now();
         let open = !self.shared.is_stopping();
@@ -235,7 +247,7 @@ impl Driver {
             for input in inputs {
                 batch.merge(self.operation.handle(now, input));
             }
-            // While the process shuts down nothing begins; recovery will begin it.
+            // No new call starts during shutdown; recovery starts it later.
             for request in batch.take_permit_requests().into_iter().filter(|_| open) {
                 self.work.request_permit(request);
             }
@@ -246,27 +258,29 @@ impl Driver {
         }
     }
 
-    /// Tells the monitor that this process carries the operation out.
-    pub(crate) fn tell_monitor(&self) {
+    /// Reports to the monitor that this process is executing the operation.
+    pub(crate) fn notify_monitor(&self) {
         if let Some(monitor) = &self.shared.options.monitor {
             monitor.began(&self.calls.operation, &self.plan, self.calls.trace.as_deref());
         }
     }
 
-    /// How far the operation's journal got.
+    /// The sequence number of the journal's next entry.
     pub(crate) fn sequence(&self) -> u64 {
         self.operation.next_sequence()
     }
 
-    /// **The law**: one commit makes all records of a turn durable, and only then do the turn's
+    /// **Commit before acting**: one commit makes all records of a turn durable, and only then do the turn's
     /// actions start. If the commit fails, nothing is started and the operation is dropped.
     async fn turn(&mut self, batch: Batch) -> Result<(), Stop> {
-        let objects = self.last_writes(&batch).await?;
+        let objects = self.final_writes(&batch).await?;
         let Shared { key, registry, options, .. } = &*self.shared;
-        let mut row_slots = self.keeping.follow(&batch.rows, &self.calls.slots, key);
+        let mut row_slots = self.stored_slots.follow(&batch.rows, &self.calls.slots, key);
         row_slots.extend(self.private_slots.follow(&batch.rows, &self.calls.private, registry, key));
         let given_up = self.receipts.follow(&batch.entries, &batch.rows);
-        let (store, guard, at) = (&self.shared.store, self.lease.guard(), self.shared.clock.now());
+        let store = &self.shared.store;
+        let guard = self.lease.guard();
+        let at = self.shared.clock.now();
         let commit = |records: Records| {
             let Records { entries, rows, events, finish } = records;
             let finish = finish.map(|(status, failure)| Finish { status, failure, at });
@@ -286,14 +300,15 @@ impl Driver {
         }
         self.receipts.committed();
         for call in given_up {
-            let (calls, place) = (Arc::clone(&self.calls), self.place_of(call.step, &call.target));
-            self.receipts.spawn(async move { calls.stop_call(call, &place).await });
+            let calls = Arc::clone(&self.calls);
+            let location = self.locate_for_step(call.step, &call.target);
+            self.receipts.spawn(async move { calls.stop_call(call, &location).await });
         }
         self.start(acts).await
     }
 
-    /// What `control` adds to the last unit.
-    async fn last_writes(&self, batch: &Batch) -> Result<Vec<ObjectWrite>, StoreError> {
+    /// The writes that the hooks add to the operation's last commit; empty for any other commit.
+    async fn final_writes(&self, batch: &Batch) -> Result<Vec<ObjectWrite>, StoreError> {
         let Some((status, failure)) = batch.finish() else { return Ok(Vec::new()) };
         let rows = |row: &RowRef| self.operation.row_for(row);
         let ending = Ending {
@@ -307,8 +322,10 @@ impl Driver {
         self.shared.hooks.finishing(&ending).await
     }
 
-    /// Starts what a durable turn asks for. Calls start under a lease that outlives them all, unless the store is
-    /// shared: there the next owner waits for each call's deadline, and goes on with the other steps.
+    /// Starts the actions of a committed turn.
+    ///
+    /// The lease is first extended past the calls' deadlines, unless the store is shared. With a shared store, the
+    /// next owner instead waits for each call's deadline and continues the other steps meanwhile.
     async fn start(&mut self, acts: Vec<Act>) -> Result<(), Stop> {
         self.work.permits_used();
         if let Some(latest) = acts.iter().filter_map(not_after).max()
@@ -325,26 +342,26 @@ impl Driver {
                 }
                 Act::CancelCall(call) => self.work.cancel(call),
                 Act::SetTimer(timer) => self.work.set_timer(&timer),
-                // While the process shuts down nothing begins; recovery will begin it. A call whose
-                // intent is durable is made: left out, it would look like one of unknown outcome.
+                // No new query starts during shutdown; recovery starts it later. A call whose intent is durable is
+                // still made, because skipping it would look like an unknown outcome.
                 Act::Poll { .. } | Act::Read(_) | Act::Ask(_) | Act::Find(_) if !open => {}
                 Act::Call(call) => {
-                    let place = self.place(Some(&call.stack), &call.target);
-                    let held = self.held(outputs(&call));
+                    let location = self.locate(Some(&call.stack), &call.target);
+                    let sources = self.secret_sources(outputs(&call));
                     let fence = self.lease.guard().fence(&call.stack);
                     let row = self.operation.row(&call.row);
                     tracing::debug!(step = %call.id.step, label = %call.label, attempt = call.id.attempt, "calling");
-                    self.work.call(*call, fence, row, place, held);
+                    self.work.call(*call, fence, row, location, sources);
                 }
                 Act::Poll { call, type_name, target, request_id, native_id, deadline } => {
-                    let place = self.place_of(call.step, &target);
+                    let location = self.locate_for_step(call.step, &target);
                     let row = row_of(&self.operation, &self.plan, call.step);
                     self.work.poll(
                         Poll {
                             call,
                             row: row.map(|row| row.id.clone()),
                             type_name,
-                            place,
+                            location,
                             request_id,
                             native_id,
                             deadline,
@@ -353,53 +370,53 @@ impl Driver {
                     );
                 }
                 Act::Read(read) => {
-                    let place = self.place_of(read.step, &read.target);
+                    let location = self.locate_for_step(read.step, &read.target);
                     let row = row_of(&self.operation, &self.plan, read.step);
-                    self.work.read(read, row, place);
+                    self.work.read(read, row, location);
                 }
                 Act::Ask(ask) => {
-                    let (place, held) =
-                        (self.place_of(ask.step, &ask.target), self.held(outputs_in(&ask.secrets)));
-                    self.work.ask(ask, place, held);
+                    let location = self.locate_for_step(ask.step, &ask.target);
+                    let sources = self.secret_sources(outputs_in(&ask.secrets));
+                    self.work.ask(ask, location, sources);
                 }
                 Act::Find(find) => {
-                    let place = self.place_of(find.step, &find.target);
+                    let location = self.locate_for_step(find.step, &find.target);
                     let row = self.operation.row(&find.row);
-                    let mut owned = Owned {
+                    let mut owned = OwnedIds {
                         by_any: objects(self.operation.rows(), &find.type_name),
-                        by_its_own: objects(row.into_iter(), &find.type_name),
+                        by_this_row: objects(row.into_iter(), &find.type_name),
                     };
                     if let Some(gone) = &find.gone {
                         owned.by_any.remove(gone);
-                        owned.by_its_own.remove(gone);
+                        owned.by_this_row.remove(gone);
                     }
-                    self.work.find(*find, row, place, owned);
+                    self.work.find(*find, row, location, owned);
                 }
-                // Requests for permits were taken out before the commit.
+                // Permit requests were removed from the batch before the commit.
                 Act::RequestPermit { .. } => {}
             }
         }
         Ok(())
     }
 
-    /// Where the objects live whose secrets a call needs.
-    fn held<'o>(&mut self, outputs: impl Iterator<Item = &'o SecretOutput>) -> Held {
-        let mut held = Held::default();
+    /// Locates the targets of the objects whose secrets a call needs.
+    fn secret_sources<'o>(&mut self, outputs: impl Iterator<Item = &'o SecretOutput>) -> SecretSources {
+        let mut sources = SecretSources::default();
         for output in outputs {
-            let place = self.place(Some(&output.stack), &output.target);
-            held.put(output, place);
+            let location = self.locate(Some(&output.stack), &output.target);
+            sources.put(output, location);
         }
-        held
+        sources
     }
 
-    /// Where the object of a step lives.
-    fn place_of(&mut self, step: StepId, target: &TargetRev) -> TargetLocation {
+    /// Locates a target in the stack of a step's row.
+    fn locate_for_step(&mut self, step: StepId, target: &TargetRev) -> TargetLocation {
         let stack = row_of(&self.operation, &self.plan, step).map(|row| row.stack.clone());
-        self.place(stack.as_ref(), target)
+        self.locate(stack.as_ref(), target)
     }
 
-    /// Where a target is. Its row is looked for once.
-    fn place(&mut self, stack: Option<&StackId>, target: &TargetRev) -> TargetLocation {
+    /// Locates a target. The id of its row is cached.
+    fn locate(&mut self, stack: Option<&StackId>, target: &TargetRev) -> TargetLocation {
         let Some(stack) = stack.filter(|_| *target != TargetRev::default()) else {
             return TargetLocation::new(target, None);
         };
@@ -413,20 +430,20 @@ impl Driver {
         TargetLocation::new(target, row)
     }
 
-    /// Waits until something happens, and takes everything that has happened by then.
-    async fn gather(&mut self, ends: &mut Ends) -> Result<Vec<Input>, Stop> {
+    /// Waits for at least one input, and returns all inputs that are ready by then.
+    async fn gather(&mut self, channels: &mut TaskChannels) -> Result<Vec<Input>, Stop> {
         let mut stopping = self.shared.stopping();
         loop {
             let open = !*stopping.borrow_and_update();
             let mut inputs = self.work.take_ready(open);
-            while let Ok(input) = ends.inbox.try_recv() {
-                ends.unsettled.push(input.clone());
+            while let Ok(input) = channels.inbox.try_recv() {
+                channels.unsettled.push(input.clone());
                 inputs.push(input);
             }
             if !inputs.is_empty() {
-                ends.is_outdated = true;
-                if self.published_at.is_none_or(|at| at.elapsed() > STALE) {
-                    self.publish(ends);
+                channels.is_outdated = true;
+                if self.published_at.is_none_or(|at| at.elapsed() > MAX_PUBLISHED_AGE) {
+                    self.publish(channels);
                 }
                 return Ok(inputs);
             }
@@ -435,26 +452,26 @@ impl Driver {
             }
             tokio::select! {
                 () = self.work.changed() => {}
-                Some(input) = ends.inbox.recv() => {
-                    ends.unsettled.push(input.clone());
-                    ends.is_outdated = true;
+                Some(input) = channels.inbox.recv() => {
+                    channels.unsettled.push(input.clone());
+                    channels.is_outdated = true;
                     return Ok(vec![input]);
                 }
                 end = self.lease.ended() => return Err(end.into()),
                 Ok(()) = stopping.changed() => {}
-                () = tokio::time::sleep(QUIET), if ends.is_outdated => self.publish(ends),
+                () = tokio::time::sleep(PUBLISH_DELAY), if channels.is_outdated => self.publish(channels),
             }
         }
     }
 
-    fn publish(&mut self, ends: &mut Ends) {
-        ends.waiting.send_replace(self.operation.waiting(self.shared.clock.now()));
-        ends.is_outdated = false;
+    fn publish(&mut self, channels: &mut TaskChannels) {
+        channels.waiting.send_replace(self.operation.waiting(self.shared.clock.now()));
+        channels.is_outdated = false;
         self.published_at = Some(Instant::now());
     }
 }
 
-/// No effect of the call may begin after this.
+/// The time after which no effect of a call may begin; `None` for other actions.
 fn not_after(act: &Act) -> Option<Timestamp> {
     match act {
         Act::Call(call) => Some(call.not_after),
@@ -466,7 +483,7 @@ fn row_of<'a>(operation: &'a Operation, plan: &Plan, step: StepId) -> Option<&'a
     operation.row_for(&plan.step(step)?.row)
 }
 
-/// The native ids of the objects of a type that rows have.
+/// The native ids of the rows' current and deposed objects of a type.
 fn objects<'r>(rows: impl Iterator<Item = &'r Row>, type_name: &TypeName) -> BTreeSet<NativeId> {
     let objects = rows.flat_map(|row| row.current.iter().chain(&row.deposed));
     objects.filter(|object| object.type_name == *type_name).map(|object| object.native_id.clone()).collect()

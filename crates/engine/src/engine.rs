@@ -2,13 +2,13 @@
 
 use crate::decisions;
 use crate::discover::{DiscoverRequest, Discoveries};
-use crate::driver::{Beginning, Caller, Driver, Parts};
+use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::observe::Observer;
 use crate::rate::Rates;
 use crate::recovery::{LoadError, load};
 use crate::shared::{RunPermit, Shared};
-use crate::slots::{Keeping, seal_all};
+use crate::slots::{StoredSlots, seal_all};
 use crate::supervisor::supervise;
 use crate::{
     BeginError, BeginRequest, CancelOutcome, Clock, Endpoint, EngineOptions, Hooks, ObserveRequest,
@@ -27,13 +27,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tracing::Instrument as _;
 
-/// Carries operations out. Each runs in a task of its own, whatever becomes of who began it.
+/// Executes operations. Each runs in its own task, independently of the caller that began it.
 pub struct Engine {
     shared: Arc<Shared>,
 }
 
 impl Engine {
-    /// An engine over a store. It needs a tokio runtime with timers.
+    /// Creates an engine on a store. It needs a tokio runtime with timers.
     pub fn new(
         store: Arc<dyn Store>,
         registry: Arc<Registry>,
@@ -46,18 +46,17 @@ impl Engine {
         Arc::new(Self { shared: Arc::new(Shared::new(store, registry, rates, key, clock, hooks, options)) })
     }
 
-    /// Begins an operation: once this answers it is durable, and runs whatever the caller does.
+    /// Begins an operation. Once this returns, the operation is durable and runs independently of the caller.
     ///
     /// # Errors
-    /// [`BeginError`]; nothing is stored then.
+    /// [`BeginError`]. Nothing is stored in that case.
     pub async fn begin(self: &Arc<Self>, request: BeginRequest) -> Result<OperationHandle, BeginError> {
         if self.shared.is_stopping() {
             return Err(BeginError::ShuttingDown);
         }
         let run_permit = RunPermit::take(&self.shared, request.id.clone())
             .map_err(|running| BeginError::TooMany { running })?;
-        // In a task of its own: a caller that goes away must not leave a begun operation behind
-        // that nobody drives.
+        // Use a separate task, so that a cancelled caller cannot leave a stored operation without a driver.
         let begun = tokio::spawn(begin(Arc::clone(&self.shared), run_permit, request)).await;
         begun.unwrap_or_else(|error| match error.try_into_panic() {
             Ok(panic) => std::panic::resume_unwind(panic),
@@ -65,13 +64,13 @@ impl Engine {
         })
     }
 
-    /// Takes over every unfinished operation whose lease ran out, whose owner is dead, or which
-    /// this owner ran in an earlier life. One that can't be read is reported
-    /// ([`unreadable`](Self::unreadable)) and left; the others go on.
+    /// Takes over every unfinished operation whose lease has expired, whose owner is dead, or which this owner ran
+    /// before a restart. An operation that cannot be read is skipped and reported by
+    /// [`unreadable`](Self::unreadable).
     ///
     /// # Errors
-    /// [`StoreError`] if the operations can't be listed or the store fails on the way; what was
-    /// taken over until then runs.
+    /// [`StoreError`] if the operations cannot be listed or the store fails midway. Operations that were already
+    /// taken over keep running.
     pub async fn recover(
         self: &Arc<Self>,
         is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
@@ -98,7 +97,8 @@ impl Engine {
         id: &OperationId,
         dead: Option<&OwnerId>,
     ) -> Result<Option<OperationHandle>, StoreError> {
-        let (shared, options) = (&self.shared, &self.shared.options);
+        let shared = &self.shared;
+        let options = &self.shared.options;
         let asked_at = shared.clock.now();
         let taken = match shared.store.take_over(id, &options.owner, dead, options.lease_millis).await {
             Err(error @ (StoreError::Unreadable { .. } | StoreError::Newer { .. })) => {
@@ -108,12 +108,12 @@ impl Engine {
             taken => taken?,
         };
         let TakenOver::Taken(guard) = taken else { return Ok(None) };
-        let caller = match dead {
-            Some(dead) if *dead == options.owner => Caller::Own,
-            Some(_) => Caller::Dead,
-            None => Caller::Silent,
+        let previous_owner = match dead {
+            Some(dead) if *dead == options.owner => PreviousOwner::ThisProcess,
+            Some(_) => PreviousOwner::Dead,
+            None => PreviousOwner::Expired,
         };
-        match load(shared, id, guard, asked_at, caller).await {
+        match load(shared, id, guard, asked_at, previous_owner).await {
             Ok((driver, plan)) => {
                 tracing::info!(operation = %id, "recovered");
                 Ok(Some(spawn(shared, RunPermit::force(shared, id.clone()), plan, driver)))
@@ -126,7 +126,7 @@ impl Engine {
         }
     }
 
-    /// The operations that could not be recovered, and why. They stay in the store as they are.
+    /// The operations that could not be recovered, with the reasons. They stay in the store unchanged.
     pub fn unreadable(&self) -> BTreeMap<OperationId, String> {
         self.shared.unreadable()
     }
@@ -136,7 +136,7 @@ impl Engine {
         self.shared.running()
     }
 
-    /// An operation that runs in this process.
+    /// The handle of an operation, if it runs in this process.
     pub fn handle(&self, id: &OperationId) -> Option<OperationHandle> {
         self.shared.handle(id)
     }
@@ -149,14 +149,13 @@ impl Engine {
         }
     }
 
-    /// Looks at the rows' objects, in parallel and within bounds. Rows without an object and types
-    /// that can't be read are left out; a missing plugin or a failed read is
-    /// [`Observation::Failed`].
+    /// Reads the rows' objects, in parallel and within the rate and time limits. Rows without an object and types
+    /// that cannot be read are skipped. A missing plugin or a failed read gives [`Observation::Failed`].
     pub async fn observe(&self, request: ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.observer().observe_current(request).await
     }
 
-    /// [`observe`](Self::observe) for a plan: the private bytes that the reads give are left in `fresh`.
+    /// Like [`observe`](Self::observe), but also collects the reads' private bytes in `fresh`, for a plan.
     pub async fn observe_into(
         &self,
         request: ObserveRequest,
@@ -165,7 +164,8 @@ impl Engine {
         Observer { fresh: Some(Arc::clone(fresh)), ..self.observer() }.observe_current(request).await
     }
 
-    /// Asks providers the planner's questions, in parallel and within bounds. Nothing is changed or stored.
+    /// Asks providers the planner's questions, in parallel and within the rate and time limits. Nothing is changed
+    /// or stored.
     pub async fn ask(
         &self,
         request: crate::AskRequest<'_>,
@@ -173,8 +173,8 @@ impl Engine {
         self.observer().ask(request).await
     }
 
-    /// Looks for the rows' objects at an endpoint, whichever target they are on. The private bytes that the reads give are
-    /// left in `fresh`.
+    /// Reads the rows' objects at `endpoint` instead of at their own targets. The reads' private bytes are
+    /// collected in `fresh`.
     pub async fn observe_at(
         &self,
         mut request: ObserveRequest,
@@ -189,7 +189,7 @@ impl Engine {
         Observer { fresh, ..self.observer() }.observe(request, &endpoint.secrets).await
     }
 
-    /// The scope of a target; empty if its plugin cannot tell or is not installed.
+    /// The scope of a target; empty if its plugin reports none or is not installed.
     ///
     /// # Errors
     /// The target cannot be reached, or a secret in its configuration is not available.
@@ -210,8 +210,8 @@ impl Engine {
         self.observer().review(request).await
     }
 
-    /// Observes by lists, where plugins list properties: the answer has those of the rows whose objects are as they
-    /// were left. The others take [`observe`](Self::observe).
+    /// Confirms that objects are unchanged by listing them, if their plugins list properties. The result has only
+    /// the unchanged rows; use [`observe`](Self::observe) for the others.
     pub async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.observer().confirm(request).await
     }
@@ -225,13 +225,13 @@ impl Engine {
         self.observer().import(request, questions).await
     }
 
-    /// Looks for objects at a target that no row stands for. Nothing is changed or stored.
+    /// Finds the unmanaged objects at a target. Nothing is changed or stored.
     pub async fn discover(&self, request: DiscoverRequest) -> Discoveries {
         self.observer().discover(request).await
     }
 
-    /// Stops starting calls, waits for those under way for at most `grace`, and leaves what is
-    /// unfinished to the next recovery.
+    /// Stops starting calls, waits up to `grace` for those in flight, and leaves unfinished operations to the next
+    /// recovery.
     pub async fn shutdown(&self, grace: Duration) {
         self.shared.stop();
         let running = self.running();
@@ -287,11 +287,12 @@ async fn begin(
     let context =
         CallContext { trace: trace.clone(), ..CallContext::observing(project.clone(), actor.clone(), now) };
     let decisions = decisions::read(&observer(&shared), &plan, &rows, &context, decisions).await?;
+    // Reading the objects to adopt may have taken a while.
     let now = shared.clock.now();
     let claims = decisions::claims(&plan, &rows, &minted, &decisions, &elsewhere);
     let decided = decisions::events(&plan, &rows, &decisions, (&id, &actor, now));
     let claiming = minted.clone();
-    let keeping = Keeping::of(&rows);
+    let stored_slots = StoredSlots::of(&rows);
     let spec = OperationSpec {
         id: id.clone(),
         plan: Arc::clone(&plan),
@@ -303,6 +304,7 @@ async fn begin(
         limits: shared.options.limits.clone(),
     };
     let (mut operation, opening) = Operation::open(spec, now);
+    // Reuse the hash in the opening entry rather than hashing the plan again.
     let plan_hash = match &opening.started.entry {
         Entry::Started { plan, .. } => *plan,
         _ => plan.hash(),
@@ -351,7 +353,7 @@ async fn begin(
         }
         Err(error) => return Err(error.into()),
     };
-    let parts = Parts {
+    let parts = DriverParts {
         id,
         project,
         actor,
@@ -359,20 +361,20 @@ async fn begin(
         plan: Arc::clone(&plan),
         operation,
         slots: secrets,
-        keeping,
+        stored_slots,
         lease: Lease::keep(&shared, guard, asked_at),
-        beginning: Beginning::Start,
+        start_mode: StartMode::Start,
     };
     Ok(spawn(&shared, run_permit, plan, Driver::new(&shared, parts)))
 }
 
-/// Drives an operation in a task of its own, which releases its permit when it ends.
+/// Runs an operation in its own task, which releases the permit when it ends.
 fn spawn(shared: &Arc<Shared>, run_permit: RunPermit, plan: Arc<Plan>, driver: Driver) -> OperationHandle {
     let id = run_permit.id().clone();
-    let (handle, ends) = OperationHandle::new(id.clone(), plan);
+    let (handle, channels) = OperationHandle::new(id.clone(), plan);
     let span = tracing::info_span!("operation", operation = %id);
-    let life = supervise(Arc::clone(shared), id, driver, ends);
-    shared.run_permit(handle.clone(), || {
+    let life = supervise(Arc::clone(shared), id, driver, channels);
+    shared.register_task(handle.clone(), || {
         let task = async move {
             life.await;
             drop(run_permit);

@@ -1,34 +1,33 @@
-//! What `control` adds to an operation.
+//! Hooks through which `control` adds its own writes to an operation.
 
 use async_trait::async_trait;
 use formwork_model::{Failure, OperationId, OperationStatus, Plan, Row, RowRef, Timestamp};
 use formwork_store_core::{ObjectWrite, StoreError};
 
-/// What `control` adds to an operation.
+/// Callbacks that add writes to an operation's commits.
 #[async_trait]
 pub trait Hooks: Send + Sync + 'static {
-    /// Called when an operation is about to finish, before its last unit is committed: the writes
-    /// it answers are part of that unit. It is also called when a recovered operation finishes,
-    /// and again if the unit could not be committed.
+    /// Called before an operation's last unit is committed; the returned writes become part of that unit. It is
+    /// also called when a recovered operation finishes, and again if the commit failed.
     ///
     /// # Errors
-    /// [`StoreError`]; the operation is then recovered from its journal like after a failed commit.
+    /// [`StoreError`]. The operation is then recovered from its journal, as after a failed commit.
     async fn finishing(&self, ending: &Ending<'_>) -> Result<Vec<ObjectWrite>, StoreError>;
 }
 
 /// An operation that is about to finish.
 pub struct Ending<'a> {
-    /// Which operation.
+    /// The operation's id.
     pub operation: &'a OperationId,
-    /// The plan it carried out.
+    /// The plan that it executed.
     pub plan: &'a Plan,
-    /// The rows as they will be.
+    /// Looks up a row in its final state.
     pub rows: &'a (dyn Fn(&RowRef) -> Option<&'a Row> + Send + Sync),
     /// Succeeded or failed.
     pub status: OperationStatus,
     /// Why it failed.
     pub failure: Option<&'a Failure>,
-    /// When.
+    /// The time at which it finishes.
     pub at: Timestamp,
 }
 

@@ -14,17 +14,17 @@ use futures_util::StreamExt as _;
 use futures_util::stream;
 use std::collections::BTreeMap;
 
-/// How long one import may take, in milliseconds. The search for a declaration plans many times.
+/// The timeout of one import, in milliseconds. It is long because deriving a declaration takes many provider plans.
 const TIMEOUT_MILLIS: u64 = 10 * 60 * 1000;
 
 /// How to import the object of one row.
 #[derive(Clone, Debug)]
 pub struct ImportQuestion {
-    /// Which object.
+    /// The object to import.
     pub source: ImportSource,
     /// Whether a declaration is wanted.
     pub wants_declaration: bool,
-    /// Properties that are secret although their type does not say so.
+    /// Properties that are secret although their type does not mark them so.
     pub secret_paths: Vec<Path>,
 }
 
@@ -33,17 +33,17 @@ pub struct ImportQuestion {
 pub struct ImportedObject {
     /// The plugin's answer.
     pub answer: Imported,
-    /// Its properties as the ledger may keep them.
+    /// Its properties in stored form, with secrets as digests.
     pub stored: Stored,
     /// When it was read.
     pub at: Timestamp,
 }
 
-/// For each row its object, `None` if there is none, or why that is not known.
+/// The result of each row's import; `Ok(None)` if the object does not exist.
 pub type ImportAnswers = BTreeMap<RowId, Result<Option<ImportedObject>, Failure>>;
 
 impl Observer {
-    /// Asks each question at the type and target of its row's current object.
+    /// Imports an object for each row that has a question, at the target of the row's current object.
     pub(crate) async fn import(
         &self,
         request: ObserveRequest,
@@ -72,7 +72,7 @@ impl Observer {
     ) -> Result<Option<ImportedObject>, Failure> {
         let config = config?;
         let plugin = self.registry.plugin(&row.type_name).ok_or_else(|| missing_plugin(&row.type_name))?;
-        let mut import = ImportRequest::new(row.type_name.clone(), config.told(&*plugin), source);
+        let mut import = ImportRequest::new(row.type_name.clone(), config.for_plugin(&*plugin), source);
         import.wants_declaration = wants_declaration;
         let context = CallContext {
             trace: request.trace.clone(),
@@ -80,11 +80,15 @@ impl Observer {
             ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
         };
         let ask = |context: CallContext| {
-            let (plugin, import) = (&*plugin, import.clone());
+            let plugin = &*plugin;
+            let import = import.clone();
             async move { plugin.import(&context, import).await }
         };
-        let answer = self.asking(&*plugin, context, TIMEOUT_MILLIS, request.share).again(ask, imported).await;
-        let answer = answer.map_err(|unanswered| unanswered.failure(&config.censor))?;
+        let answer = self
+            .client(&*plugin, context, TIMEOUT_MILLIS, request.share)
+            .call_with_retries(ask, imported)
+            .await;
+        let answer = answer.map_err(|error| error.failure(&config.redactor))?;
         let places: SecretPlaces = secret_paths.into_iter().collect();
         Ok(answer.map(|answer| {
             // A provider may repeat a secret in other properties, as `tags_all` repeats a tag.
@@ -93,7 +97,7 @@ impl Observer {
                 Some((format!("import:{place}").into(), Secret::new(place.get(&answer.properties)?.clone())))
             }));
             let secrecy =
-                Secrecy { places: &places, censor: &OperationRedactor::new(&known), key: &self.key };
+                Secrecy { places: &places, redactor: &OperationRedactor::new(&known), key: &self.key };
             let stored = conceal(answer.properties.clone(), &[], secrecy);
             ImportedObject { answer, stored, at: self.clock.now() }
         }))

@@ -1,9 +1,8 @@
-//! The lease of a running operation: renewed in the background, and before a call that it would
-//! not outlive.
+//! The lease of a running operation. It is renewed in the background, and extended before a call that would outlast
+//! it.
 //!
-//! All renewals go through one task, so that a short one can never cut a longer one. Expiry is
-//! counted by this process's clock from before each renewal was asked for, so it is never later
-//! than the store's.
+//! All renewals go through one task, so that a short renewal can never shorten a longer one. Expiry is measured on
+//! this process's clock from just before each renewal was requested, so it is never later than the store's.
 
 use crate::Clock;
 use crate::outage::OUTAGE;
@@ -19,10 +18,10 @@ use tokio::task::JoinHandle;
 /// Why a lease can no longer be relied on.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LeaseEnd {
-    /// It is someone else's.
+    /// The lease is no longer held by this process.
     #[error("the lease is no longer held")]
     Lost,
-    /// The store can't be reached, and it ran out meanwhile.
+    /// The store could not be reached to renew the lease.
     #[error("the lease could not be renewed in time")]
     Unreachable,
 }
@@ -33,7 +32,7 @@ pub(crate) struct Lease {
     expires_at: Arc<AtomicI64>,
     extensions: mpsc::Sender<Extension>,
     ended: oneshot::Receiver<LeaseEnd>,
-    keeper: JoinHandle<()>,
+    renewer: JoinHandle<()>,
 }
 
 struct Extension {
@@ -42,27 +41,28 @@ struct Extension {
 }
 
 impl Lease {
-    /// Keeps a lease alive that was asked for at `asked_at`.
+    /// Starts renewing a lease that was requested at `asked_at`.
     pub(crate) fn keep(shared: &Shared, guard: LeaseGuard, asked_at: Timestamp) -> Self {
-        let (store, clock) = (Arc::clone(&shared.store), Arc::clone(&shared.clock));
+        let store = Arc::clone(&shared.store);
+        let clock = Arc::clone(&shared.clock);
         let ttl_millis = shared.options.lease_millis;
         let expires_at = Arc::new(AtomicI64::new(asked_at.plus(ttl_millis).0));
         let (extensions, requests) = mpsc::channel(1);
         let (end, ended) = oneshot::channel();
-        let keeper =
-            Keeper { guard: guard.clone(), store, clock, ttl_millis, expires_at: Arc::clone(&expires_at) };
-        let keeper = tokio::spawn(async move {
-            let _ = end.send(keeper.run(requests).await);
+        let renewer =
+            Renewer { guard: guard.clone(), store, clock, ttl_millis, expires_at: Arc::clone(&expires_at) };
+        let renewer = tokio::spawn(async move {
+            let _ = end.send(renewer.run(requests).await);
         });
-        Self { guard, expires_at, extensions, ended, keeper }
+        Self { guard, expires_at, extensions, ended, renewer }
     }
 
-    /// What commits are made under.
+    /// The guard that authorises commits.
     pub(crate) fn guard(&self) -> &LeaseGuard {
         &self.guard
     }
 
-    /// Makes sure that the lease outlives a moment.
+    /// Extends the lease past `moment`, unless it already lasts that long.
     pub(crate) async fn outlive(&self, moment: Timestamp) -> Result<(), LeaseEnd> {
         if self.expires_at.load(Ordering::SeqCst) > moment.0 {
             return Ok(());
@@ -82,11 +82,11 @@ impl Lease {
 
 impl Drop for Lease {
     fn drop(&mut self) {
-        self.keeper.abort();
+        self.renewer.abort();
     }
 }
 
-struct Keeper {
+struct Renewer {
     guard: LeaseGuard,
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
@@ -94,7 +94,7 @@ struct Keeper {
     expires_at: Arc<AtomicI64>,
 }
 
-impl Keeper {
+impl Renewer {
     async fn run(self, mut requests: mpsc::Receiver<Extension>) -> LeaseEnd {
         let mut pause = self.ttl_millis / 3;
         loop {
@@ -110,7 +110,7 @@ impl Keeper {
                 Err(_) => Err(LeaseEnd::Unreachable),
             };
             if let Some(request) = request {
-                // Nobody waits any more if the operation was dropped.
+                // The receiver is gone if the operation was dropped.
                 let _ = request.done.send(answer);
             }
             pause = match renewed {
@@ -118,7 +118,8 @@ impl Keeper {
                 Err(StoreError::LeaseLost { .. }) => return LeaseEnd::Lost,
                 Err(error) => {
                     tracing::warn!(%error, "a lease could not be renewed; trying again");
-                    // A lease that ran out is renewed when the database is back, unless it was taken first.
+                    // An expired lease can be renewed once the database is back, unless another process took it
+                    // first.
                     let grace = if error.is_unavailable() { OUTAGE.as_secs() * 1000 } else { 0 };
                     if self.clock.now() >= Timestamp(self.expires_at.load(Ordering::SeqCst)).plus(grace) {
                         return LeaseEnd::Unreachable;
@@ -129,8 +130,8 @@ impl Keeper {
         }
     }
 
-    /// Renews for the usual time, or until a third of it after `until`; never for less than is
-    /// left.
+    /// Renews the lease for its TTL, or until a third of the TTL after `until` if that is later. Never shortens the
+    /// lease.
     async fn renew(&self, until: Timestamp) -> Result<(), StoreError> {
         let asked_at = self.clock.now();
         let left = Timestamp(self.expires_at.load(Ordering::SeqCst)).since(asked_at);

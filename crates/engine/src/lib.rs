@@ -1,11 +1,11 @@
-//! The driver: carries operations out, recovers them, observes objects.
+//! Executes and recovers operations, and observes live objects.
 //!
-//! `engine-core` decides, this crate acts: it owns the clock, the tasks and the calls.
+//! `engine-core` decides and this crate acts: it owns the clock, the tasks and the calls.
 //!
-//! **The law.** Each turn of an operation ends in one commit, and only then do its actions start
-//! (`driver::Driver::turn`). Nothing else in this crate starts a call of an operation.
+//! **Commit before acting.** Each turn of an operation ends in one commit, and only then do its actions start
+//! (`driver::Driver::turn`). Nothing else in this crate starts an operation's calls.
 //!
-//! **Architecture invariant:** nothing here plans, parses a language, or formats for people.
+//! **Architecture invariant:** nothing here plans, parses a language, or formats output for users.
 
 mod answer;
 mod calls;

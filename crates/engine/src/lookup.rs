@@ -5,7 +5,7 @@
 
 use crate::calls::Calls;
 use crate::rate::Share;
-use crate::reads::{Asking, PAGE, PARALLEL, Until};
+use crate::reads::{PAGE_SIZE, PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
 use crate::secrets::to_digests::{Secrecy, SecretPlaces};
@@ -22,48 +22,49 @@ use futures_util::stream;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Among how many objects one is looked for. Fewer can be read in time where a provider bears few calls: then the
-/// search fails at its deadline.
-const MOST: usize = 2_000;
+/// The maximum number of objects searched. With a low rate limit, the search may reach its deadline and fail before
+/// it has read that many.
+const MAX_OBJECTS: usize = 2_000;
 
-/// The objects of a type that rows have.
+/// The ids of the objects of one type that rows already own.
 #[derive(Debug, Default)]
-pub(crate) struct Owned {
-    /// Those of all rows of the operation.
+pub(crate) struct OwnedIds {
+    /// Owned by any row of the operation.
     pub(crate) by_any: BTreeSet<NativeId>,
-    /// Those of the row that an object is looked for.
-    pub(crate) by_its_own: BTreeSet<NativeId>,
+    /// Owned by the row whose object is being searched for.
+    pub(crate) by_this_row: BTreeSet<NativeId>,
 }
 
-/// A search by a plugin.
+/// One search for an object through its plugin.
 struct Search<'a> {
     calls: &'a Calls,
     plugin: Arc<dyn ResourcePlugin>,
     call: &'a LookupCall,
     target_config: Secret<Json>,
     places: &'a SecretPlaces,
-    owned: &'a Owned,
-    censor: Arc<OperationRedactor>,
+    owned: &'a OwnedIds,
+    redactor: Arc<OperationRedactor>,
 }
 
-/// Looks for the object.
+/// Searches for the object that a create may have made.
 pub(crate) async fn find(
     calls: &Calls,
     call: LookupCall,
-    place: &TargetLocation,
+    location: &TargetLocation,
     places: SecretPlaces,
-    owned: Owned,
+    owned: OwnedIds,
 ) -> Found {
     let plugin = match calls.plugin(&call.type_name) {
         Ok(plugin) => plugin,
         Err(failure) => return Found::Failed { failure },
     };
-    let target_config = match calls.target_config(&*plugin, place).await {
+    let target_config = match calls.target_config(&*plugin, location).await {
         Ok(config) => config,
         Err(failure) => return Found::Failed { failure },
     };
-    let censor = calls.secrets.of_step(Some(call.step));
-    let search = Search { calls, plugin, call: &call, target_config, places: &places, owned: &owned, censor };
+    let redactor = calls.secrets.of_step(Some(call.step));
+    let search =
+        Search { calls, plugin, call: &call, target_config, places: &places, owned: &owned, redactor };
     let found = match &call.lookup {
         Lookup::ByNativeId(native_id) => search.by_native_id(native_id).await,
         Lookup::ByUnique(unique) => search.by_unique(unique).await,
@@ -78,12 +79,12 @@ impl Search<'_> {
     async fn by_native_id(&self, native_id: &NativeId) -> Result<Found, Failure> {
         match self.read(native_id).await? {
             None => Ok(Found::Nothing),
-            Some(properties) => Ok(self.judge(native_id.clone(), properties)),
+            Some(properties) => Ok(self.classify_match(native_id.clone(), properties)),
         }
     }
 
     async fn by_unique(&self, unique: &[(Path, UniqueValue)]) -> Result<Found, Failure> {
-        // What a row owns, like the object that is being replaced, is not what is looked for.
+        // An object that a row owns, such as the one being replaced, cannot be the new one.
         let unowned = self.list().await?.into_iter().filter(|id| !self.owned.by_any.contains(id));
         let reads = unowned.map(|native_id| async move {
             let properties = self.read(&native_id).await?;
@@ -93,7 +94,8 @@ impl Search<'_> {
         let mut matching = None;
         while let Some(read) = reads.next().await {
             let Some((native_id, properties)) = read? else { continue };
-            if !unique.iter().all(|(path, value)| has(&properties, path, value, &self.calls.key)) {
+            if !unique.iter().all(|(path, value)| has_unique_value(&properties, path, value, &self.calls.key))
+            {
                 continue;
             }
             if let Some((other, _)) = &matching {
@@ -103,13 +105,13 @@ impl Search<'_> {
             matching = Some((native_id, properties));
         }
         Ok(match matching {
-            None => self.nothing(),
-            Some((native_id, properties)) => self.judge(native_id, properties),
+            None => self.no_match(),
+            Some((native_id, properties)) => self.classify_match(native_id, properties),
         })
     }
 
-    /// That nothing was listed says that there is nothing only if the list was told all that it may need.
-    fn nothing(&self) -> Found {
+    /// The result when nothing matches. It proves absence only if the list had all of its parameters.
+    fn no_match(&self) -> Found {
         match &self.call.list_parameters {
             ListParameters::Known(_) => Found::Nothing,
             ListParameters::Missing(name) => {
@@ -123,11 +125,12 @@ impl Search<'_> {
         }
     }
 
-    /// Whether a match is ours.
-    fn judge(&self, native_id: NativeId, properties: Stored) -> Found {
-        let is_sent = shows_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
-        if self.owned.by_its_own.contains(&native_id) && !is_sent {
-            // The object that is to be replaced still bears the name that the call was to give to another one.
+    /// Decides whether the call created a matching object.
+    fn classify_match(&self, native_id: NativeId, properties: Stored) -> Found {
+        let is_sent =
+            matches_sent(self.call.schema.as_deref(), &properties, &self.call.sent, &self.calls.key);
+        if self.owned.by_this_row.contains(&native_id) && !is_sent {
+            // This is the object being replaced, which still has the name that the new one was to get.
             return Found::Nothing;
         }
         if self.owned.by_any.contains(&native_id) {
@@ -141,20 +144,20 @@ impl Search<'_> {
         Found::One { native_id, properties }
     }
 
-    /// All native ids of the type, below the parent if it has one, in the provider's order.
+    /// Lists the type's native ids in the provider's order, under the parent if there is one.
     async fn list(&self) -> Result<Vec<NativeId>, Failure> {
         let request = ListRequest {
             resource_type: self.call.type_name.clone(),
             target_config: self.target_config.clone(),
             page_token: None,
-            page_size: PAGE,
+            page_size: PAGE_SIZE,
             list_parameters: match &self.call.list_parameters {
                 ListParameters::Known(parameters) => parameters.clone(),
                 ListParameters::Missing(_) => BTreeMap::new(),
             },
         };
-        let listed = self.asking().list(request, MOST, self.call.deadline).await;
-        listed.map(|listing| listing.ids).map_err(|unanswered| unanswered.failure(&self.censor))
+        let listed = self.client().list(request, MAX_OBJECTS, self.call.deadline).await;
+        listed.map(|listing| listing.ids).map_err(|error| error.failure(&self.redactor))
     }
 
     /// An object's properties; `None` if it is gone.
@@ -164,28 +167,28 @@ impl Search<'_> {
             native_id: native_id.clone(),
             target_config: self.target_config.clone(),
             redact_sensitive: true,
-            // So that the provider spells the values as they were sent.
+            // The provider then formats equivalent values as they were sent.
             prior_properties: Some(without_secrets(&self.call.sent)),
         };
-        let shown = self.asking().read(&request).await.map_err(|found| found.failure(&self.censor))?;
-        let secrecy = Secrecy { places: self.places, censor: &self.censor, key: &self.calls.key };
+        let shown = self.client().read(&request).await.map_err(|found| found.failure(&self.redactor))?;
+        let secrecy = Secrecy { places: self.places, redactor: &self.redactor, key: &self.calls.key };
         Ok(shown.map(|shown| shown.concealed(secrecy)))
     }
 
-    fn asking(&self) -> Asking<'_> {
-        Asking {
+    fn client(&self) -> QueryClient<'_> {
+        QueryClient {
             plugin: &*self.plugin,
             rates: &self.calls.rates,
             clock: &*self.calls.clock,
             context: self.calls.context(self.call.deadline),
-            until: Until::All(self.call.deadline),
+            time_limit: TimeLimit::Overall(self.call.deadline),
             share: Share::Whole,
         }
     }
 }
 
-/// Whether a property has a unique value.
-fn has(properties: &Stored, path: &Path, value: &UniqueValue, key: &InstanceKey) -> bool {
+/// Whether the property at `path` has the given unique value.
+fn has_unique_value(properties: &Stored, path: &Path, value: &UniqueValue, key: &InstanceKey) -> bool {
     let Some(found) = properties.at(path) else { return false };
     match (value, &found) {
         (UniqueValue::Clear(wanted), _) => same(&found.comparable(), wanted),
@@ -195,10 +198,12 @@ fn has(properties: &Stored, path: &Path, value: &UniqueValue, key: &InstanceKey)
     }
 }
 
-/// Whether an object is what was sent, compared as its type's hints say: sets in any order, JSON text in any layout, and
-/// write-only properties not at all.
-fn shows_sent(schema: Option<&Schema>, found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
-    let (Some(schema), Some(members)) = (schema, sent.members()) else { return holds(found, sent, key) };
+/// Whether an object matches the properties that were sent, following its type's hints: the order of sets and the
+/// layout of JSON strings are ignored, and write-only properties may be absent.
+fn matches_sent(schema: Option<&Schema>, found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
+    let (Some(schema), Some(members)) = (schema, sent.members()) else {
+        return contains_sent(found, sent, key);
+    };
     let differing = members.into_iter().filter(|(name, wanted)| {
         let Some(property) = schema.property(name) else { return true };
         match (found.child(&Segment::Key(name.clone())), property.within.as_deref()) {
@@ -207,24 +212,26 @@ fn shows_sent(schema: Option<&Schema>, found: &Stored, sent: &Stored, key: &Inst
             (Some(_), None) => true,
         }
     });
-    holds(found, &Stored::object(differing.collect()), key)
+    contains_sent(found, &Stored::object(differing.collect()), key)
 }
 
-/// Whether all that was sent can be read back. A secret that is not read back says nothing, and a clear value that is
-/// also somebody's secret is read back as one.
-fn holds(found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
+/// Whether `found` contains every value in `sent`. A secret may be absent. A plain value that equals a known secret
+/// is read back as a digest, so it is compared by digest.
+fn contains_sent(found: &Stored, sent: &Stored, key: &InstanceKey) -> bool {
     if let (Stored::Leaf(leaf), Some(sent)) = (found, sent.as_plain())
         && let Some(digest) = leaf.digest()
     {
         return digest_of(key, sent) == digest;
     }
     match sent {
-        Stored::Leaf(StoredLeaf::Resolved { sent, .. }) => holds(found, &Stored::Plain(sent.clone()), key),
+        Stored::Leaf(StoredLeaf::Resolved { sent, .. }) => {
+            contains_sent(found, &Stored::Plain(sent.clone()), key)
+        }
         Stored::Leaf(_) => same(&found.comparable(), &sent.comparable()),
         _ => match (found.members(), sent.members()) {
             (Some(found), Some(sent)) => {
                 sent.iter().all(|(name, wanted)| match found.iter().find(|(other, _)| other == name) {
-                    Some((_, member)) => holds(member, wanted, key),
+                    Some((_, member)) => contains_sent(member, wanted, key),
                     None => is_secret(wanted) || wanted.as_plain().is_some_and(Json::is_null),
                 })
             }
@@ -250,13 +257,13 @@ mod tests {
     fn defaults_that_the_provider_added_do_not_matter_but_other_values_do() {
         let sent = Stored::Plain(json!({"name": "a", "size": {"cpu": 1}}));
         let found = |json| Stored::Plain(json);
-        assert!(holds(
+        assert!(contains_sent(
             &found(json!({"name": "a", "size": {"cpu": 1, "ram": 2}, "region": "r"})),
             &sent,
             &key()
         ));
-        assert!(!holds(&found(json!({"name": "a", "size": {"cpu": 2}})), &sent, &key()));
-        assert!(!holds(&found(json!({"name": "a"})), &sent, &key()));
+        assert!(!contains_sent(&found(json!({"name": "a", "size": {"cpu": 2}})), &sent, &key()));
+        assert!(!contains_sent(&found(json!({"name": "a"})), &sent, &key()));
     }
 
     #[test]
@@ -269,7 +276,7 @@ mod tests {
         let properties = [("zones".into(), set), ("template".into(), template)].into_iter().collect();
         let schema = Schema { type_name: "thing".into(), doc: "".into(), properties };
         let sent = Stored::Plain(json!({"zones": ["b", "a"], "template": "t"}));
-        let shows = |found| shows_sent(Some(&schema), &Stored::Plain(found), &sent, &key());
+        let shows = |found| matches_sent(Some(&schema), &Stored::Plain(found), &sent, &key());
         assert!(shows(json!({"zones": ["a", "b"]})));
         assert!(!shows(json!({"zones": ["a", "c"]})));
         assert!(!shows(json!({})));
@@ -286,12 +293,12 @@ mod tests {
             .into_iter()
             .collect(),
         );
-        assert!(holds(&Stored::Plain(json!({"name": "a"})), &sent, &key()));
+        assert!(contains_sent(&Stored::Plain(json!({"name": "a"})), &sent, &key()));
         let other = Stored::Leaf(StoredLeaf::Digest(digest_of(&key(), &json!("other"))));
         let found = Stored::object(
             [("name".into(), Stored::Plain(json!("a"))), ("pw".into(), other)].into_iter().collect(),
         );
-        assert!(!holds(&found, &sent, &key()));
+        assert!(!contains_sent(&found, &sent, &key()));
     }
 
     #[test]
@@ -302,14 +309,14 @@ mod tests {
             let members = [("name".into(), Stored::Plain(json!("a"))), ("text".into(), text)];
             Stored::object(members.into_iter().collect())
         };
-        assert!(holds(&concealed("both"), &sent, &key()));
-        assert!(!holds(&concealed("another"), &sent, &key()));
+        assert!(contains_sent(&concealed("both"), &sent, &key()));
+        assert!(!contains_sent(&concealed("another"), &sent, &key()));
     }
 
     #[test]
     fn a_unique_secret_is_found_by_its_digest() {
         let wanted = UniqueValue::Digest(digest_of(&key(), &json!("pw")));
-        assert!(has(&Stored::Plain(json!({"p": "pw"})), &Path::of(["p"]), &wanted, &key()));
-        assert!(!has(&Stored::Plain(json!({"p": "no"})), &Path::of(["p"]), &wanted, &key()));
+        assert!(has_unique_value(&Stored::Plain(json!({"p": "pw"})), &Path::of(["p"]), &wanted, &key()));
+        assert!(!has_unique_value(&Stored::Plain(json!({"p": "no"})), &Path::of(["p"]), &wanted, &key()));
     }
 }

@@ -6,17 +6,17 @@ use formwork_plugin::ResourcePlugin;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-/// Sees operations, their steps and the calls of plugins. It runs on their tasks, so it must not block.
+/// Receives notice of operations, their steps and plugin calls. It runs on their tasks, so it must not block.
 pub trait Monitor: Debug + Send + Sync + 'static {
-    /// The plugin to call in place of this one, which must behave the same.
+    /// Wraps a plugin to monitor its calls. The wrapper must behave like the plugin.
     fn wrap(&self, plugin: Arc<dyn ResourcePlugin>) -> Arc<dyn ResourcePlugin>;
 
-    /// This process begins or recovers an operation. `trace` is the W3C trace context of its request.
+    /// Called when this process begins or recovers an operation. `trace` is the W3C trace context of its request.
     fn began(&self, operation: &OperationId, plan: &Plan, trace: Option<&str>);
 
-    /// These events are durable, and the calls that they announce have not begun.
+    /// Called once these events are durable, before the calls that they announce begin.
     fn committed(&self, events: &[Event]);
 
-    /// An operation leaves this process.
+    /// Called when an operation leaves this process.
     fn ended(&self, operation: &OperationId, finished: &Finished);
 }

@@ -1,10 +1,10 @@
-//! Looking at objects before a plan is made: in parallel, each within its deadline.
+//! Reads live objects before a plan is made: in parallel, each with its own deadline.
 
-use crate::answer::{Shown, Unanswered};
+use crate::answer::{LiveProperties, QueryError};
 use crate::calls::missing_plugin;
 use crate::private::FreshPrivate;
 use crate::rate::{Rates, Share};
-use crate::reads::{Asking, PARALLEL, Until};
+use crate::reads::{PARALLEL, QueryClient, TimeLimit};
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::without_secrets;
 use crate::secrets::redact::OperationRedactor;
@@ -24,49 +24,49 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long one read may take where the type is not known, in milliseconds.
+/// The timeout of one read if the type is unknown, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;
 
-/// What observing needs.
+/// Makes the read-only plugin calls that are not part of an operation.
 pub(crate) struct Observer {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) registry: Arc<Registry>,
     pub(crate) rates: Arc<Rates>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) key: InstanceKey,
-    /// Where to leave the private bytes that reads give, and to find those of objects without a row.
+    /// Collects the private bytes that reads return, and supplies them for objects that have none stored.
     pub(crate) fresh: Option<Arc<FreshPrivate>>,
 }
 
-/// How long an object is looked at, in milliseconds.
+/// The time and rate limits for reading an object.
 #[derive(Clone, Copy, Debug)]
-struct Patience {
-    /// How long one read may take.
+struct ReadLimits {
+    /// The timeout of one read.
     timeout_millis: u64,
-    /// How long an effect may take to be visible.
+    /// How long an effect may take to become visible.
     settle_millis: u64,
-    /// How much of the namespace's pace it may take.
+    /// The share of the namespace's rate limit that the reads may use.
     share: Share,
 }
 
-/// Whether an object is what the provider answered to our last write.
-pub(crate) fn is_as_left(seen: &Observation, object: &Object) -> bool {
+/// Whether an observation equals the provider's response to the last write.
+pub(crate) fn is_unchanged(seen: &Observation, object: &Object) -> bool {
     match seen {
         Observation::Present { properties, .. } => same(&properties.comparable(), &object.echo.comparable()),
         Observation::Gone { .. } | Observation::Failed { .. } => false,
     }
 }
 
-/// The observation of an object whose provider could not be asked.
-fn unasked(row: &Row, failure: Failure) -> Observation {
+/// The observation of an object whose provider could not be called.
+fn not_queried(row: &Row, failure: Failure) -> Observation {
     Observation::Failed { row: row.id.clone(), message: failure.message, unreachable: false }
 }
 
-/// The configurations of targets, or why there is none, by stack and target.
+/// Each target's configuration, or the failure to resolve it, by stack and target.
 type Configs = BTreeMap<(StackId, TargetRev), Result<Config, Failure>>;
 
 impl Observer {
-    /// Looks at the rows' current objects. `known` has the secrets of targets that are not stored yet.
+    /// Reads the rows' current objects. `known` has the secrets of targets that are not stored yet.
     pub(crate) async fn observe(
         &self,
         request: ObserveRequest,
@@ -81,16 +81,16 @@ impl Observer {
                 return None;
             }
             let capabilities = rules.map(|rules| rules.capabilities().clone());
-            let patience = match capabilities {
+            let limits = match capabilities {
                 Some(capabilities) if !capabilities.read => return None,
                 Some(TypeCapabilities { timeout_millis, settle_millis, .. }) => {
-                    Patience { timeout_millis, settle_millis, share }
+                    ReadLimits { timeout_millis, settle_millis, share }
                 }
-                None => Patience { timeout_millis: TIMEOUT_MILLIS, settle_millis: 0, share },
+                None => ReadLimits { timeout_millis: TIMEOUT_MILLIS, settle_millis: 0, share },
             };
-            Some((row, object, patience))
+            Some((row, object, limits))
         });
-        let looks = readable.map(|(row, object, patience)| {
+        let reads = readable.map(|(row, object, limits)| {
             let context = CallContext {
                 trace: trace.clone(),
                 ..CallContext::observing(project.clone(), actor.clone(), self.clock.now())
@@ -98,44 +98,44 @@ impl Observer {
             let config = configs.get(&(row.stack.clone(), object.target.clone())).cloned();
             let config = config.unwrap_or_else(|| Ok(Config::default()));
             async move {
-                let seen = self.look(&row, &object, config, patience, context).await;
+                let seen = self.observe_object(&row, &object, config, limits, context).await;
                 (row.id, seen)
             }
         });
-        stream::iter(looks).buffer_unordered(PARALLEL).collect().await
+        stream::iter(reads).buffer_unordered(PARALLEL).collect().await
     }
 
-    async fn look(
+    async fn observe_object(
         &self,
         row: &Row,
         object: &Object,
         config: Result<Config, Failure>,
-        patience: Patience,
+        limits: ReadLimits,
         context: CallContext,
     ) -> Observation {
         match config {
-            Ok(config) => self.see(row, object, config, patience, context).await,
-            Err(failure) => unasked(row, failure),
+            Ok(config) => self.read_settled(row, object, config, limits, context).await,
+            Err(failure) => not_queried(row, failure),
         }
     }
 
-    /// What there is of an object. One that seems to be gone, or another than it was left, is looked at again once
-    /// an effect of ours must be visible: until then a read may show what was before.
-    async fn see(
+    /// Reads an object. If it seems deleted or changed, reads it again after the type's settle time, because until
+    /// then a read may show the state before the last write.
+    async fn read_settled(
         &self,
         row: &Row,
         object: &Object,
         config: Config,
-        patience: Patience,
+        limits: ReadLimits,
         context: CallContext,
     ) -> Observation {
-        let first = self.read(row, object, config.clone(), patience, context.clone()).await;
+        let first = self.read(row, object, config.clone(), limits, context.clone()).await;
         let has_failed = matches!(first, Observation::Failed { .. });
-        if patience.settle_millis == 0 || has_failed || is_as_left(&first, object) {
+        if limits.settle_millis == 0 || has_failed || is_unchanged(&first, object) {
             return first;
         }
-        tokio::time::sleep(Duration::from_millis(patience.settle_millis)).await;
-        self.read(row, object, config, patience, context).await
+        tokio::time::sleep(Duration::from_millis(limits.settle_millis)).await;
+        self.read(row, object, config, limits, context).await
     }
 
     async fn read(
@@ -143,16 +143,16 @@ impl Observer {
         row: &Row,
         object: &Object,
         config: Config,
-        Patience { timeout_millis, share, .. }: Patience,
+        ReadLimits { timeout_millis, share, .. }: ReadLimits,
         context: CallContext,
     ) -> Observation {
         let Some(plugin) = self.registry.plugin(&object.type_name) else {
-            return unasked(row, missing_plugin(&object.type_name));
+            return not_queried(row, missing_plugin(&object.type_name));
         };
         let request = ReadRequest {
             resource_type: object.type_name.clone(),
             native_id: object.native_id.clone(),
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             redact_sensitive: true,
             prior_properties: Some(without_secrets(&object.echo)),
         };
@@ -165,43 +165,42 @@ impl Observer {
         let Object { type_name, native_id, target, .. } = object;
         let private = match self.stored_private(&*plugin, &row.id, (type_name, native_id)).await {
             Ok(stored) => stored.or_else(|| self.fresh.as_ref()?.get(type_name, &target.name, native_id)),
-            Err(failure) => return unasked(row, failure),
+            Err(failure) => return not_queried(row, failure),
         };
-        let asking = self.asking(&*plugin, context, timeout_millis, share);
-        match asking.read_with_private(&request, private.as_ref()).await {
+        let client = self.client(&*plugin, context, timeout_millis, share);
+        match client.read_with_private(&request, private.as_ref()).await {
             Ok((Some(shown), refreshed)) => {
                 if let Some((fresh, private)) = self.fresh.as_ref().zip(refreshed.or(private)) {
                     fresh.insert(type_name, &target.name, native_id, private);
                 }
-                self.present(row, object, shown, &config.censor)
+                self.present(row, object, shown, &config.redactor)
             }
             Ok((None, _)) => Observation::Gone { row: row.id.clone(), native_id: object.native_id.clone() },
-            Err(unanswered) => Observation::Failed {
+            Err(error) => Observation::Failed {
                 row: row.id.clone(),
-                message: self.failure(row, config.secrets, &unanswered).await.message,
-                unreachable: unanswered.is_unreachable(),
+                message: self.failure(row, config.secrets, &error).await.message,
+                unreachable: error.is_unreachable(),
             },
         }
     }
 
-    /// The observation of an object that a provider shows.
+    /// Builds the observation of an existing object, with its secrets as digests.
     pub(crate) fn present(
         &self,
         row: &Row,
         object: &Object,
-        shown: Shown,
-        censor: &OperationRedactor,
+        shown: LiveProperties,
+        redactor: &OperationRedactor,
     ) -> Observation {
         Observation::Present {
             row: row.id.clone(),
             native_id: object.native_id.clone(),
-            properties: shown.concealed(self.secrecy(&secret_places(row), censor)),
+            properties: shown.concealed(self.secrecy(&secret_places(row), redactor)),
             at: self.clock.now(),
         }
     }
 
-    /// The properties of an object that a person names as the outcome of a step of a row; `None` if there
-    /// is no such object.
+    /// Reads the object that a user named as the outcome of a step; `None` if it does not exist.
     pub(crate) async fn adoptable(
         &self,
         context: CallContext,
@@ -214,38 +213,38 @@ impl Observer {
         let timeout = plan.types.get(&step.type_name).map(|pinned| pinned.capabilities.timeout_millis);
         let timeout_millis = timeout.unwrap_or(TIMEOUT_MILLIS);
         let target = target_row(rows.iter(), &step.stack, &step.target.name);
-        let place = TargetLocation::new(&step.target, target);
+        let location = TargetLocation::new(&step.target, target);
         let config =
-            place.config(&self.providers(&plan.project, &context.actor), &SecretSlots::new()).await?;
+            location.config(&self.providers(&plan.project, &context.actor), &SecretSlots::new()).await?;
         let request = ReadRequest {
             resource_type: step.type_name.clone(),
             native_id: native_id.clone(),
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             redact_sensitive: true,
             prior_properties: row.intent.as_ref().map(|intent| without_secrets(&intent.sent)),
         };
         let context = CallContext { label: Some(step.label.clone()), ..context };
-        let shown = match self.asking(&*plugin, context, timeout_millis, Share::Whole).read(&request).await {
+        let shown = match self.client(&*plugin, context, timeout_millis, Share::Whole).read(&request).await {
             Ok(shown) => shown,
-            Err(unanswered) => return Err(self.failure(row, config.secrets, &unanswered).await),
+            Err(error) => return Err(self.failure(row, config.secrets, &error).await),
         };
         let places = step.inputs.as_ref().map(secret_inputs).unwrap_or_default();
-        Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.censor))))
+        Ok(shown.map(|shown| shown.concealed(self.secrecy(&places, &config.redactor))))
     }
 
-    /// Questions to a plugin, each of which may take so long.
-    pub(crate) fn asking<'a>(
+    /// A client for read-only calls to a plugin, each with the given timeout.
+    pub(crate) fn client<'a>(
         &'a self,
         plugin: &'a dyn ResourcePlugin,
         context: CallContext,
         timeout_millis: u64,
         share: Share,
-    ) -> Asking<'a> {
-        let until = Until::Each(timeout_millis);
-        Asking { plugin, rates: &self.rates, clock: &*self.clock, context, until, share }
+    ) -> QueryClient<'a> {
+        let time_limit = TimeLimit::PerCall(timeout_millis);
+        QueryClient { plugin, rates: &self.rates, clock: &*self.clock, context, time_limit, share }
     }
 
-    /// The configuration of every target that objects live at, once each.
+    /// Resolves the configuration of each target that the rows' objects are on, once per target.
     pub(crate) async fn configs(
         &self,
         providers: &Providers<'_>,
@@ -261,14 +260,14 @@ impl Observer {
                 continue;
             }
             let declared = target_row(targets.iter(), &row.stack, &target.name);
-            let place = TargetLocation::new(target, declared);
-            let config = place.config(providers, known).await;
+            let location = TargetLocation::new(target, declared);
+            let config = location.config(providers, known).await;
             configs.insert(key, config);
         }
         configs
     }
 
-    /// What it takes to ask providers for the secrets of targets.
+    /// The dependencies for fetching a target's secrets from providers.
     pub(crate) fn providers<'a>(&'a self, project: &'a ProjectId, actor: &'a ActorId) -> Providers<'a> {
         Providers {
             store: &*self.store,
@@ -281,17 +280,17 @@ impl Observer {
         }
     }
 
-    /// No operation runs, so only the plaintexts of the target are known, and places.
-    fn secrecy<'a>(&'a self, places: &'a SecretPlaces, censor: &'a OperationRedactor) -> Secrecy<'a> {
-        Secrecy { places, censor, key: &self.key }
+    /// Outside an operation, only the target's plaintexts and the paths of secrets are known.
+    fn secrecy<'a>(&'a self, places: &'a SecretPlaces, redactor: &'a OperationRedactor) -> Secrecy<'a> {
+        Secrecy { places, redactor, key: &self.key }
     }
 
-    /// Why a read has no answer, in words, without the secrets that the row and its target keep.
-    async fn failure(&self, row: &Row, of_target: SecretSlots, unanswered: &Unanswered) -> Failure {
+    /// Converts a read's error to a failure, with the secrets of the row and its target redacted.
+    async fn failure(&self, row: &Row, of_target: SecretSlots, error: &QueryError) -> Failure {
         match open_row_slots(&*self.store, &self.key, &row.id, |_| true).await {
             Ok(mut known) => {
                 known.extend(of_target);
-                unanswered.failure(&OperationRedactor::new(&known))
+                error.failure(&OperationRedactor::new(&known))
             }
             Err(error) => {
                 tracing::warn!(%error, row = %row.id, "cannot tell which secrets to redact in a failure");

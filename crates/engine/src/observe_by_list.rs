@@ -5,21 +5,21 @@
 //! `reads_by_list` promises lists that are current enough for a plan.
 
 use crate::ObserveRequest;
-use crate::answer::Shown;
-use crate::observe::{Observer, is_as_left};
-use crate::reads::PAGE;
+use crate::answer::LiveProperties;
+use crate::observe::{Observer, is_unchanged};
+use crate::reads::PAGE_SIZE;
 use crate::targets::Config;
 use formwork_model::{Json, NativeId, Object, Observation, Row, RowId, SecretSlots, TypeRules};
 use formwork_plugin::{CallContext, ListRequest};
 use std::collections::BTreeMap;
 
-/// A page is asked for per so many objects at most, so a list that confirms nothing adds little to the reads.
+/// At most one page is requested for this many objects, so a list that confirms nothing adds few calls.
 const OBJECTS_PER_PAGE: usize = 8;
 
 /// The list parameter that names the wanted objects to a type that `reads_by_list`.
 const NATIVE_IDS: &str = "$nativeIds";
-/// The largest page that such a type is asked for.
-const LARGEST_PAGE: u32 = 1_000;
+/// The maximum page size requested for such a type.
+const MAX_PAGE_SIZE: u32 = 1_000;
 
 /// Objects of one type at one target.
 type Batch<'r> = BTreeMap<&'r NativeId, (&'r Row, &'r Object)>;
@@ -33,7 +33,7 @@ impl Observer {
         seen
     }
 
-    /// The observations of those objects that lists show as they were left.
+    /// Observes the objects that lists show to be unchanged since their last write.
     pub(crate) async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
         self.confirm_where(request, |_| true).await
     }
@@ -84,30 +84,34 @@ impl Observer {
             trace: request.trace.clone(),
             ..CallContext::observing(request.project.clone(), request.actor.clone(), self.clock.now())
         };
-        let asking = self.asking(&*plugin, context, rules.capabilities().timeout_millis, request.share);
+        let client = self.client(&*plugin, context, rules.capabilities().timeout_millis, request.share);
         let mut list = ListRequest {
             resource_type,
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             page_token: None,
-            page_size: PAGE,
+            page_size: PAGE_SIZE,
             list_parameters: BTreeMap::new(),
         };
         let names_objects = rules.abilities().reads_by_list;
         if names_objects {
             let ids = batch.keys().map(|id| Json::from(id.as_str()));
             list.list_parameters.insert(NATIVE_IDS.to_owned(), ids.collect());
-            list.page_size = u32::try_from(batch.len() * 2).unwrap_or(u32::MAX).min(LARGEST_PAGE);
+            list.page_size = u32::try_from(batch.len() * 2).unwrap_or(u32::MAX).min(MAX_PAGE_SIZE);
         }
         for _ in 0..batch.len() / OBJECTS_PER_PAGE {
-            // The reads that follow tell what is wrong.
-            let Ok(page) = asking.page(&list).await else { break };
+            // The individual reads that follow report the error.
+            let Ok(page) = client.page(&list).await else { break };
             let has_more =
                 page.next_page_token.is_some() && (names_objects || !page.resource_properties.is_empty());
             for (native_id, properties) in page.resource_properties {
                 let Some((row, object)) = batch.remove(&native_id) else { continue };
-                let seen =
-                    self.present(row, object, Shown { properties, digests: Vec::new() }, &config.censor);
-                confirmed.extend(Some(seen).filter(|seen| is_as_left(seen, object)));
+                let seen = self.present(
+                    row,
+                    object,
+                    LiveProperties { properties, digests: Vec::new() },
+                    &config.redactor,
+                );
+                confirmed.extend(Some(seen).filter(|seen| is_unchanged(seen, object)));
             }
             if !has_more || batch.is_empty() {
                 break;

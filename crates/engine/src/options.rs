@@ -1,24 +1,24 @@
-//! What an engine is told once, at its start.
+//! The engine's configuration.
 
 use crate::Monitor;
 use formwork_engine_core::Limits;
 use formwork_model::OwnerId;
 use std::sync::Arc;
 
-/// What an engine is told once, at its start.
+/// Settings that are fixed when an engine is created.
 #[derive(Clone, Debug)]
 pub struct EngineOptions {
-    /// Who this process is, as leases name it.
+    /// The identity of this process in leases.
     pub owner: OwnerId,
-    /// For how long leases are taken; they are renewed after a third of it.
+    /// The duration of a lease. It is renewed after a third of that time.
     pub lease_millis: u64,
-    /// The bounds of each operation.
+    /// The limits of each operation.
     pub limits: Limits,
-    /// How long a step waits for a plugin that is not there before it fails by name (INV-17).
+    /// How long a step waits for a missing plugin before it fails with an error that names it (INV-17).
     pub missing_plugin_millis: u64,
     /// How many operations may run at once.
     pub max_operations: usize,
-    /// What records metrics and traces.
+    /// The recorder of metrics and traces.
     pub monitor: Option<Arc<dyn Monitor>>,
     /// Whether the store is a database server that other processes use too. Leases are then never longer than
     /// `lease_millis`, so that another process can take over soon, and commits wait for a server that is restarting.
@@ -26,7 +26,7 @@ pub struct EngineOptions {
 }
 
 impl EngineOptions {
-    /// The usual values, for this process.
+    /// The default options for the given owner.
     pub fn new(owner: OwnerId) -> Self {
         Self {
             owner,

@@ -1,6 +1,7 @@
 //! Commits that wait for a database that is restarting.
 //!
-//! Recovery from the journal would lose the answers of the calls in flight, and leave their outcomes in doubt.
+//! Recovering from the journal instead would lose the answers of the calls in flight, and leave their outcomes
+//! unknown.
 
 use formwork_store_core::{LeaseGuard, Store, StoreError, Unit};
 use std::time::Duration;
@@ -11,7 +12,7 @@ pub(crate) const OUTAGE: Duration = Duration::from_secs(300);
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(250);
 
-/// Commits a unit, repeating it while the store is unavailable. A lease that ran out meanwhile is renewed, unless
+/// Commits a unit, retrying while the store is unavailable. A lease that expired meanwhile is renewed, unless
 /// another process has taken it.
 pub(crate) async fn commit(
     store: &dyn Store,
@@ -19,11 +20,12 @@ pub(crate) async fn commit(
     ttl_millis: u64,
     unit: Unit,
 ) -> Result<(), StoreError> {
-    let (until, mut is_in_doubt) = (Instant::now() + OUTAGE, false);
+    let until = Instant::now() + OUTAGE;
+    let mut is_in_doubt = false;
     loop {
         let error = match store.commit(guard, unit.clone()).await {
             Ok(()) => return Ok(()),
-            // Only this guard writes the journal, so an attempt without an answer was stored.
+            // Only this guard writes the journal, so an earlier attempt was stored although it reported an error.
             Err(StoreError::OutOfSequence { expected, found, .. })
                 if is_in_doubt && expected == found + unit.entries.len() as u64 =>
             {

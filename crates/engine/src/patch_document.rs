@@ -1,44 +1,46 @@
-//! The change of an update as RFC 6902, for providers that take patches.
+//! Builds an update's JSON Patch (RFC 6902), for providers that accept patches.
 
 use formwork_model::{FieldHint, Json, NestedHints, Path, Schema, Segment, Stored, same};
 use formwork_planner::{is_same, is_seen_as};
 use serde_json::json;
 
-/// What a patch is made from, besides what is there and what should be.
+/// The inputs for a patch, apart from the prior and desired properties.
 pub(crate) struct Patcher<'a> {
-    /// What the type says of its properties.
+    /// The type's schema.
     pub(crate) schema: &'a Schema,
-    /// What was sent last: only that is taken away again.
+    /// The properties last sent. Only these are ever removed.
     pub(crate) sent: &'a Stored,
-    /// What should be there with all its secrets.
+    /// The desired properties, with their secrets in plaintext.
     pub(crate) filled: &'a Json,
-    /// Where the provider keeps its own copy.
+    /// The paths at which the provider keeps its current value.
     pub(crate) kept: &'a [Path],
 }
 
-/// What is said of a value, and of the keys within it.
-type Said<'a> = (Option<&'a FieldHint>, Option<&'a NestedHints>);
+/// The hints for a value, and for the keys nested in it.
+type Hints<'a> = (Option<&'a FieldHint>, Option<&'a NestedHints>);
 
 impl<'a> Patcher<'a> {
-    /// The operations that turn what is there into what is sent now, in the order of the declaration, after those that
-    /// take something away. Objects are compared member by member, anything else as a whole and as the hints say;
-    /// unchanged secrets compare by digest. What cannot change in place is not mentioned, what must come with every
-    /// update always is. A write-only value is compared with what was sent last, since no provider returns it.
+    /// Returns the patch operations that turn `prior` into `desired`. Within each object, removals come first and
+    /// the rest follow in declaration order.
+    ///
+    /// Objects are compared member by member, and other values as a whole, following their hints. Unchanged secrets
+    /// compare by digest. Create-only properties are never included, and those required on update always are. A
+    /// write-only value is compared with the value last sent, because no provider returns it.
     pub(crate) fn document(&self, prior: &Stored, desired: &Stored) -> Json {
         let mut operations = Vec::new();
-        let said = |name: &str| -> Said<'a> {
+        let hints = |name: &str| -> Hints<'a> {
             let property = self.schema.property(name);
             property.map_or((None, None), |it| (Some(&it.hint), it.within.as_deref()))
         };
-        self.members(&mut Path::root(), &said, prior, desired, &mut operations);
+        self.members(&mut Path::root(), &hints, prior, desired, &mut operations);
         Json::Array(operations)
     }
 
-    /// Compares two objects, with what is said of each key; false if they aren't two.
+    /// Compares two objects member by member. Returns `false` if either value is not an object.
     fn members(
         &self,
         path: &mut Path,
-        said: &dyn Fn(&str) -> Said<'a>,
+        hints: &dyn Fn(&str) -> Hints<'a>,
         prior: &Stored,
         desired: &Stored,
         operations: &mut Vec<Json>,
@@ -48,7 +50,7 @@ impl<'a> Patcher<'a> {
             before.iter().filter(|(name, _)| desired.child(&Segment::Key(name.clone())).is_none())
         {
             path.push(Segment::Key(name.clone()));
-            let stays = said(name).0.is_some_and(|hint| hint.has_provider_default || hint.create_only);
+            let stays = hints(name).0.is_some_and(|hint| hint.has_provider_default || hint.create_only);
             if !stays && !self.kept.contains(path) && self.sent.at(path).is_some() {
                 operations.push(json!({ "op": "remove", "path": path.pointer() }));
             }
@@ -57,7 +59,7 @@ impl<'a> Patcher<'a> {
         for (name, desired) in &after {
             path.push(Segment::Key(name.clone()));
             let prior = prior.child(&Segment::Key(name.clone()));
-            self.member(path, said(name), prior.as_ref(), desired, operations);
+            self.member(path, hints(name), prior.as_ref(), desired, operations);
             path.pop();
         }
         true
@@ -66,7 +68,7 @@ impl<'a> Patcher<'a> {
     fn member(
         &self,
         path: &mut Path,
-        (hint, within): Said<'a>,
+        (hint, within): Hints<'a>,
         prior: Option<&Stored>,
         desired: &Stored,
         operations: &mut Vec<Json>,
@@ -87,23 +89,25 @@ impl<'a> Patcher<'a> {
         if unchanged && !always_within {
             return operations.extend(always.then(|| self.operation("add", path)).flatten());
         }
-        let said = |name: &str| -> Said<'a> {
+        let hints = |name: &str| -> Hints<'a> {
             let key = within.map(|within| within.key(name));
             key.map_or((None, None), |key| (Some(&key.hint), Some(&key.within)))
         };
         let goes_within = !always && !is_atomic(hint);
-        if !(goes_within && self.members(path, &said, prior, desired, operations)) && (always || !unchanged) {
+        if !(goes_within && self.members(path, &hints, prior, desired, operations)) && (always || !unchanged)
+        {
             operations.extend(self.operation(if unchanged { "add" } else { "replace" }, path));
         }
     }
 
-    /// Whether a value that is write-only, or has such keys, is as it was last sent and the rest of it is there.
-    fn is_written(&self, path: &Path, said: Said<'a>, prior: Option<&Stored>, desired: &Stored) -> bool {
-        let (Some(hint), Some(within)) = said else { return false };
+    /// Whether a value that is write-only, or has write-only keys, equals the value last sent, and its readable
+    /// part matches `prior`.
+    fn is_written(&self, path: &Path, hints: Hints<'a>, prior: Option<&Stored>, desired: &Stored) -> bool {
+        let (Some(hint), Some(within)) = hints else { return false };
         if !hint.write_only && !within.has(&|hint| hint.write_only) {
             return false;
         }
-        // A provider leaves out an object that has nothing but write-only keys.
+        // A provider omits an object that has only write-only keys.
         let is_there = || match prior {
             Some(prior) => is_seen_as(hint, within, desired, prior),
             None => {
@@ -138,7 +142,7 @@ mod tests {
         hint
     }
 
-    /// `spec` and `rules` say what is within them; all other properties are plain.
+    /// A schema in which only `spec` and `users` have hints for nested keys.
     fn schema() -> Schema {
         let mut within = NestedHints::default();
         within.insert(["fixed"], hint(|hint| hint.create_only = true));
@@ -178,7 +182,8 @@ mod tests {
     }
 
     fn plain_patch(prior: Json, desired: Json) -> Json {
-        let (prior, sent) = (Stored::Plain(prior), Stored::Plain(desired));
+        let prior = Stored::Plain(prior);
+        let sent = Stored::Plain(desired);
         let Stored::Plain(filled) = &sent else { unreachable!("it was just made") };
         patch(&prior, &prior, &sent, filled, &[])
     }
@@ -232,8 +237,8 @@ mod tests {
     fn a_write_only_value_is_sent_only_if_it_changed() {
         let declared =
             |once: bool, token: &str| json!({"once": once, "users": [{"id": 1, "token": token}], "x": 2});
-        let (prior, sent) =
-            (Stored::Plain(json!({"users": [{"id": 1}], "x": 1})), Stored::Plain(declared(true, "a")));
+        let prior = Stored::Plain(json!({"users": [{"id": 1}], "x": 1}));
+        let sent = Stored::Plain(declared(true, "a"));
         let paths = |desired: Json| {
             let patch = patch(&prior, &sent, &Stored::Plain(desired.clone()), &desired, &[]);
             patch.as_array().into_iter().flatten().map(|it| it["path"].clone()).collect::<Vec<_>>()

@@ -1,10 +1,11 @@
 //! Private bytes: a plugin's own record of an object.
 //!
-//! A row keeps them in a slot that is named after the object, encrypted like its other slots. They are written in the
-//! commit that writes the row, and wiped in the one that takes the object out of it. They never enter the journal.
+//! A row stores them in a slot that is named after the object, encrypted like its other slots. They are written in
+//! the commit that writes the row, and wiped in the commit that removes the object from it. They never enter the
+//! journal.
 
 use crate::Registry;
-use crate::answer::Raw;
+use crate::answer::RawResponse;
 use crate::slots::{RowSlotsError, SlotError, of_row};
 use formwork_model::{
     Action, InstanceKey, Json, NativeId, Object, Plan, Row, RowId, Secret, SecretSlots, SlotId, Step, StepId,
@@ -18,7 +19,7 @@ use formwork_store_core::{RowSlot, Store};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What the name of each slot with private bytes begins with. No digest does.
+/// The name prefix of slots with private bytes. No digest begins with it.
 const PREFIX: &str = "private:";
 
 /// Whether a slot holds private bytes, and not a secret value.
@@ -32,13 +33,13 @@ fn slot_of(type_name: &TypeName, native_id: &NativeId) -> SlotId {
     SlotId::new(format!("{PREFIX}{}", &digest[..32]))
 }
 
-/// The slot in which an operation brings the bytes of the object that a step takes over.
+/// The operation slot that carries the private bytes of the object that a step adopts.
 fn slot_of_step(step: StepId) -> SlotId {
     SlotId::new(format!("{PREFIX}step:{}", step.0))
 }
 
-/// The object that a step gives its row without a call that would answer with private bytes.
-fn taken_over(step: &Step, plan: &Plan) -> Option<NativeId> {
+/// The object that a step adds to its row without a call that would return private bytes.
+fn adopted_object(step: &Step, plan: &Plan) -> Option<NativeId> {
     match (&step.action, &step.before) {
         (Action::Adopt { native_id }, _) => Some(native_id.clone()),
         (Action::Record, Some(values)) if plan.types.get(&step.type_name)?.abilities().data_source => {
@@ -52,13 +53,13 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The private bytes that reads and imports gave during one planning. The questions of that planning use them instead
-/// of the stored ones. Only a step stores them.
+/// The private bytes that reads and imports returned during one planning. That planning's questions use them
+/// instead of the stored ones. They are stored only when a step runs.
 #[derive(Debug, Default)]
 pub struct FreshPrivate(Mutex<HashMap<(TypeName, TargetName, NativeId), Private>>);
 
 impl FreshPrivate {
-    /// Notes the bytes of an object.
+    /// Records an object's bytes.
     pub fn insert(&self, type_name: &TypeName, target: &TargetName, native_id: &NativeId, private: Private) {
         locked(&self.0).insert((type_name.clone(), target.clone(), native_id.clone()), private);
     }
@@ -73,8 +74,9 @@ impl FreshPrivate {
     pub fn hand_over(&self, plan: &Plan, secrets: &mut SecretSlots) {
         for step in &plan.steps {
             let private =
-                taken_over(step, plan).and_then(|id| self.get(&step.type_name, &step.target.name, &id));
+                adopted_object(step, plan).and_then(|id| self.get(&step.type_name, &step.target.name, &id));
             if let Some(private) = private {
+                // A slot holds JSON, so each byte is encoded as one character.
                 let text: String = private.expose().iter().copied().map(char::from).collect();
                 secrets.insert(slot_of_step(step.id), Secret::new(Json::String(text)));
             }
@@ -82,7 +84,7 @@ impl FreshPrivate {
     }
 }
 
-/// The private bytes that a row keeps of an object.
+/// Loads the private bytes that a row stores for an object.
 ///
 /// # Errors
 /// The store cannot be read, or they cannot be decrypted.
@@ -119,29 +121,29 @@ pub(crate) async fn read(
     Ok(ReadResult::present(request.resource_type, request.native_id, values.unwrap_or_default()).into())
 }
 
-/// An answer and the private bytes that came with it.
-pub(crate) fn split<T>(raw: Raw<WithPrivate<T>>) -> (Raw<T>, Option<Private>) {
+/// Separates a response from the private bytes that came with it.
+pub(crate) fn split<T>(raw: RawResponse<WithPrivate<T>>) -> (RawResponse<T>, Option<Private>) {
     match raw {
-        Raw::Answer(Ok(answer)) => (Raw::Answer(Ok(answer.result)), answer.private),
-        Raw::Answer(Err(error)) => (Raw::Answer(Err(error)), None),
-        Raw::Deadline => (Raw::Deadline, None),
+        RawResponse::Answer(Ok(answer)) => (RawResponse::Answer(Ok(answer.result)), answer.private),
+        RawResponse::Answer(Err(error)) => (RawResponse::Answer(Err(error)), None),
+        RawResponse::Deadline => (RawResponse::Deadline, None),
     }
 }
 
 /// The private bytes of one operation that are not stored yet.
 #[derive(Debug, Default)]
-pub(crate) struct Pending(Mutex<HashMap<(RowId, SlotId), Private>>);
+pub(crate) struct PendingPrivate(Mutex<HashMap<(RowId, SlotId), Private>>);
 
-impl Pending {
-    /// What the operation brings for objects that their rows do not have yet.
-    pub(crate) fn brought<'r>(
+impl PendingPrivate {
+    /// Collects the bytes that the operation's slots carry for objects that are not in their rows yet.
+    pub(crate) fn from_slots<'r>(
         plan: &Plan,
         slots: &SecretSlots,
         row_of: impl Fn(&Step) -> Option<&'r Row>,
     ) -> Self {
         let pending = Self::default();
         for step in &plan.steps {
-            let Some(native_id) = taken_over(step, plan) else { continue };
+            let Some(native_id) = adopted_object(step, plan) else { continue };
             let text = slots.get(&slot_of_step(step.id)).and_then(|slot| slot.expose().as_str());
             if let Some((text, row)) =
                 text.zip(row_of(step).filter(|row| !row.has(&step.type_name, &native_id)))
@@ -167,24 +169,26 @@ impl Pending {
 pub(crate) struct PrivateSlots(HashMap<RowId, BTreeSet<SlotId>>);
 
 impl PrivateSlots {
-    /// Those of rows as they are in the store.
+    /// Finds the slots of rows as they are in the store.
     pub(crate) fn of<'r>(rows: impl Iterator<Item = &'r Row>, registry: &Registry) -> Self {
         let slots = rows.map(|row| (row.id.clone(), slots_of(row, registry)));
         Self(slots.filter(|(_, slots)| !slots.is_empty()).collect())
     }
 
-    /// What has to be stored along with rows: the new bytes of their objects, and the removal of those of objects that
-    /// they no longer have.
+    /// Returns the slot changes to commit with these rows: new bytes for their objects, and removals for objects
+    /// that they no longer have.
     pub(crate) fn follow(
         &mut self,
         rows: &[Row],
-        pending: &Pending,
+        pending: &PendingPrivate,
         registry: &Registry,
         key: &InstanceKey,
     ) -> Vec<RowSlot> {
-        let (mut changes, mut pending) = (Vec::new(), locked(&pending.0));
+        let mut changes = Vec::new();
+        let mut pending = locked(&pending.0);
         for row in rows {
-            let (now, before) = (slots_of(row, registry), self.0.remove(&row.id).unwrap_or_default());
+            let now = slots_of(row, registry);
+            let before = self.0.remove(&row.id).unwrap_or_default();
             for slot in now.union(&before) {
                 let private = pending.remove(&(row.id.clone(), slot.clone()));
                 let sealed = match (now.contains(slot), private) {

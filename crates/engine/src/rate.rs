@@ -1,7 +1,7 @@
-//! How fast a provider may be called: one token bucket per namespace, for all operations.
+//! Rate limits for providers: one token bucket per namespace, shared by all operations.
 //!
-//! A bucket gives out reservations in the order of the asking. An operation holds at most one
-//! that is not yet due, so operations take turns.
+//! A bucket grants reservations in request order. An operation holds at most one that is not yet due, so operations
+//! take turns.
 
 use crate::Registry;
 use formwork_plugin::ResourcePlugin;
@@ -11,23 +11,24 @@ use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-/// No pace is slower than this, in calls per second.
-const SLOWEST: f64 = 0.2;
-/// A provider that throttles is given this long to feel the slower pace before it is slowed again.
-const REACTION: Duration = Duration::from_secs(1);
-/// How much of the pace is spare while somebody waits for other calls, and while nobody does.
+/// The minimum rate after throttling, in calls per second.
+const MIN_RATE: f64 = 0.2;
+/// The minimum time between two rate reductions, so that the first can take effect.
+const THROTTLE_COOLDOWN: Duration = Duration::from_secs(1);
+/// The fraction of the rate available to spare calls while the namespace is busy.
 const SPARE_WHEN_BUSY: f64 = 0.05;
+/// The fraction of the rate available to spare calls otherwise.
 const SPARE: f64 = 0.95;
-/// How long after somebody's call the namespace counts as busy.
+/// How long a namespace counts as busy after a call that was not spare.
 const BUSY: Duration = Duration::from_secs(1);
 
-/// How much of a namespace's pace a call may take.
+/// The share of a namespace's rate limit that a call may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Share {
-    /// Whatever there is: somebody waits for the answer.
+    /// The whole rate, because a caller is waiting for the result.
     #[default]
     Whole,
-    /// What others leave: nobody waits, and it must not slow down those who do.
+    /// Only unused capacity, for background work that must not slow down waiting callers.
     Spare,
 }
 
@@ -46,7 +47,8 @@ impl Rates {
 
     /// The bucket of a plugin's namespace, which several plugins may share.
     pub(crate) fn of(&self, plugin: &dyn ResourcePlugin) -> Arc<Bucket> {
-        let (namespace, now) = (plugin.namespace(), Instant::now());
+        let namespace = plugin.namespace();
+        let now = Instant::now();
         let declared = self.registry.rate_limit(namespace).map(f64::from);
         let mut buckets = self.buckets.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(bucket) = buckets.get(namespace) {
@@ -59,52 +61,62 @@ impl Rates {
     }
 }
 
-/// The pace of one namespace.
+/// The rate limiter of one namespace.
 #[derive(Debug)]
 pub(crate) struct Bucket {
     pace: Mutex<Pace>,
-    /// Whose turn it is to wait for a spare call: one at a time, so that none is reserved ahead of those that others
-    /// need at once.
+    /// Lets one task at a time wait for a spare call, so that spare calls are not reserved ahead of urgent ones.
     turn: Semaphore,
 }
 
 #[derive(Debug)]
 struct Pace {
-    /// What the namespace's plugins declare, in calls per second; `None` is no limit.
+    /// The limit that the namespace's plugins declare, in calls per second; `None` is no limit.
     declared: Option<f64>,
-    /// What is allowed now; `None` is no limit.
-    allowed: Option<Allowed>,
-    /// When the second began in which calls are counted, and how many there were.
+    /// The limit in effect; `None` is no limit.
+    allowed: Option<CurrentRate>,
+    /// The start of the current one-second window, and the number of calls in it.
     counting_since: Instant,
     counted: f64,
-    /// When somebody last took a call that was not spare.
+    /// The time of the last call that was not spare.
     busy: Option<Instant>,
-    /// When the next spare call may be taken.
+    /// The earliest time of the next spare call.
     spare: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Allowed {
+struct CurrentRate {
     /// Calls per second.
     rate: f64,
-    /// Where it rises to.
+    /// The rate to which it recovers after throttling.
     ceiling: f64,
     /// When the next call is due.
     next: Instant,
-    /// Until when it was raised for the time that passed.
+    /// The time up to which recovery has been applied.
     raised: Instant,
     /// When it was last lowered.
     lowered: Option<Instant>,
 }
 
+/// The result of trying to reserve a spare call.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SpareCall {
+    /// The call may be made immediately.
+    Now,
+    /// The call is reserved for this time.
+    DueAt(Instant),
+    /// Nothing was reserved; try again at this time.
+    RetryAt(Instant),
+}
+
 impl Bucket {
     fn new(declared: Option<f64>, now: Instant) -> Self {
-        let allowed = declared.map(|rate| Allowed::new(rate, rate, now));
+        let allowed = declared.map(|rate| CurrentRate::new(rate, rate, now));
         let pace = Pace { declared, allowed, counting_since: now, counted: 0.0, busy: None, spare: now };
         Self { pace: Mutex::new(pace), turn: Semaphore::new(1) }
     }
 
-    /// Takes a limit that became known meanwhile.
+    /// Applies a declared limit that changed after the bucket was created.
     fn declare(&self, declared: Option<f64>, now: Instant) {
         let mut pace = self.lock();
         if pace.declared == declared {
@@ -112,33 +124,30 @@ impl Bucket {
         }
         pace.declared = declared;
         let next = pace.allowed.map_or(now, |allowed| allowed.next);
-        pace.allowed = declared.map(|rate| Allowed { next, ..Allowed::new(rate, rate, now) });
+        pace.allowed = declared.map(|rate| CurrentRate { next, ..CurrentRate::new(rate, rate, now) });
     }
 
-    /// Reserves the next call: `None` if it may be made at once, otherwise when.
+    /// Reserves the next call. Returns when it is due, or `None` if it may be made immediately.
     pub(crate) fn reserve(&self, now: Instant) -> Option<Instant> {
         let mut pace = self.lock();
         pace.busy = Some(now);
         pace.take(now)
     }
 
-    /// Reserves a call of those that are spare.
-    ///
-    /// # Errors
-    /// There is none before that moment. Nothing is reserved then.
-    fn reserve_spare(&self, now: Instant) -> Result<Option<Instant>, Instant> {
+    /// Reserves a call from the spare capacity, if there is any.
+    fn reserve_spare(&self, now: Instant) -> SpareCall {
         let mut pace = self.lock();
         if let Some(allowed) = pace.allowed {
             let share = if pace.is_busy(now) { SPARE_WHEN_BUSY } else { SPARE };
             let interval = Duration::from_secs_f64(1.0 / (allowed.rate * share));
             let due = pace.spare.max(now.checked_sub(allowed.burst()).unwrap_or(now));
             if due > now {
-                // Looked at again before long: whoever was busy may be so no more.
-                return Err(due.min(now + BUSY));
+                // Check again soon, because the namespace may no longer be busy by then.
+                return SpareCall::RetryAt(due.min(now + BUSY));
             }
             pace.spare = due + interval;
         }
-        Ok(pace.take(now))
+        pace.take(now).map_or(SpareCall::Now, SpareCall::DueAt)
     }
 
     /// Waits for the next call.
@@ -153,26 +162,29 @@ impl Bucket {
     }
 
     async fn next_spare(&self) -> Option<Instant> {
-        // It is never closed.
+        // The semaphore is never closed, so this cannot fail.
         let _turn = self.turn.acquire().await;
         loop {
             match self.reserve_spare(Instant::now()) {
-                Ok(due) => return due,
-                Err(later) => tokio::time::sleep_until(later).await,
+                SpareCall::Now => return None,
+                SpareCall::DueAt(due) => return Some(due),
+                SpareCall::RetryAt(later) => tokio::time::sleep_until(later).await,
             }
         }
     }
 
-    /// The provider said THROTTLING: halves the rate. It recovers a twentieth per second.
+    /// Halves the rate after the provider reported `THROTTLING`. It recovers by a twentieth of the ceiling per
+    /// second.
     pub(crate) fn throttled(&self, now: Instant) {
         let mut pace = self.lock();
         let observed = pace.counted.max(1.0);
+        // Without a declared limit, the rate observed just now is the best estimate of the provider's.
         let ceiling = pace.declared.unwrap_or(observed);
-        let allowed = pace.allowed.get_or_insert_with(|| Allowed::new(observed, ceiling, now));
-        if allowed.lowered.is_some_and(|lowered| now.duration_since(lowered) < REACTION) {
+        let allowed = pace.allowed.get_or_insert_with(|| CurrentRate::new(observed, ceiling, now));
+        if allowed.lowered.is_some_and(|lowered| now.duration_since(lowered) < THROTTLE_COOLDOWN) {
             return;
         }
-        allowed.rate = (allowed.rate / 2.0).max(SLOWEST);
+        allowed.rate = (allowed.rate / 2.0).max(MIN_RATE);
         allowed.lowered = Some(now);
         allowed.raised = now;
         tracing::warn!(calls_per_second = allowed.rate, "the provider is throttling; reducing the call rate");
@@ -183,19 +195,20 @@ impl Bucket {
     }
 }
 
-impl Allowed {
+impl CurrentRate {
     fn new(rate: f64, ceiling: f64, now: Instant) -> Self {
         Self { rate, ceiling, next: now, raised: now, lowered: None }
     }
 
-    /// What a pause earns: at most a tenth of a second's calls, so that no second has many too many.
+    /// The credit that idle time earns: at most a tenth of a second's calls, so that no second exceeds the limit by
+    /// much.
     fn burst(&self) -> Duration {
         Duration::from_secs_f64((0.1 - 1.0 / self.rate).max(0.0))
     }
 }
 
 impl Pace {
-    /// Reserves the next call: `None` if it may be made at once, otherwise when.
+    /// Reserves the next call. Returns when it is due, or `None` if it may be made immediately.
     fn take(&mut self, now: Instant) -> Option<Instant> {
         self.count(now);
         self.recover(now);
@@ -235,10 +248,11 @@ impl Pace {
 mod tests {
     use super::*;
 
-    /// How many calls a bucket allows within some seconds, asked one after the other.
+    /// How many consecutive calls a bucket allows within `seconds`.
     fn calls_within(bucket: &Bucket, start: Instant, seconds: f64) -> u32 {
         let end = start + Duration::from_secs_f64(seconds);
-        let (mut now, mut calls) = (start, 0);
+        let mut now = start;
+        let mut calls = 0;
         while now <= end {
             now = bucket.reserve(now).unwrap_or(now).max(now + Duration::from_micros(1));
             calls += u32::from(now <= end);
@@ -307,18 +321,20 @@ mod tests {
         assert!((0..1000).all(|_| bucket.reserve(later).is_none()));
     }
 
-    /// How many spare calls a bucket gives within some seconds, and how many others.
+    /// How many spare calls, and how many other calls, a bucket allows within `seconds`.
     fn shared(seconds: u64, deploys: bool) -> (u32, u32) {
         let start = Instant::now();
         let bucket = Bucket::new(Some(100.0), start);
-        let (mut spare, mut others, mut next) = (0, 0, start);
+        let mut spare = 0;
+        let mut others = 0;
+        let mut next = start;
         for millis in 0..seconds * 1000 {
             let now = start + Duration::from_millis(millis);
             while deploys && next <= now {
                 next = bucket.reserve(now).unwrap_or(now).max(now + Duration::from_micros(1));
                 others += 1;
             }
-            spare += u32::from(bucket.reserve_spare(now).is_ok());
+            spare += u32::from(!matches!(bucket.reserve_spare(now), SpareCall::RetryAt(_)));
         }
         (spare, others)
     }
@@ -341,7 +357,7 @@ mod tests {
         let start = Instant::now();
         let bucket = Bucket::new(None, start);
         bucket.reserve(start);
-        assert!((0..1000).all(|_| bucket.reserve_spare(start) == Ok(None)));
+        assert!((0..1000).all(|_| bucket.reserve_spare(start) == SpareCall::Now));
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,10 +1,10 @@
-//! The read that follows a successful create or update whose answer has no properties. Without it, references to what
-//! the provider assigns could not be resolved.
+//! The read that follows a successful create or update whose response has no properties. Without it, references to
+//! provider-assigned values could not be resolved.
 
-use crate::answer::Shown;
+use crate::answer::LiveProperties;
 use crate::calls::Calls;
 use crate::rate::Share;
-use crate::reads::{Asking, Until};
+use crate::reads::{QueryClient, TimeLimit};
 use crate::secrets::inject::without_secrets;
 use formwork_model::{IntentKind, Json, NativeId, Plan, Row, Secret, Stored, TypeName};
 use formwork_plugin::{CallContext, Private, ReadRequest, ResourcePlugin};
@@ -13,19 +13,19 @@ use std::time::Duration;
 /// The pauses before further reads of an object that is not visible yet.
 const PAUSES: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(1_500)];
 
-/// How the object of a call can be read.
+/// The parameters for reading a call's object afterwards.
 pub(crate) struct ReadBack {
     type_name: TypeName,
     /// The object, if it was known before the answer.
     native_id: Option<NativeId>,
-    /// What an update sent. A create has no prior state.
+    /// The properties that an update sent. A create has no prior state.
     prior: Option<Stored>,
     settle_millis: u64,
     timeout_millis: u64,
 }
 
 impl ReadBack {
-    /// How to read the object of a row's open call; `None` for a delete, and for a type that cannot be read.
+    /// The read for a row's open call; `None` for a delete, and for a type that cannot be read.
     pub(crate) fn of(row: &Row, plan: &Plan) -> Option<Self> {
         let intent = row.intent.as_ref()?;
         let capabilities = &plan.types.get(&intent.type_name)?.capabilities;
@@ -39,14 +39,14 @@ impl ReadBack {
         })
     }
 
-    /// Reads the object. `None` if that fails: the call has succeeded all the same.
+    /// Reads the object. Returns `None` if that fails; the call still counts as successful.
     pub(crate) async fn read(
         self,
         calls: &Calls,
         plugin: &dyn ResourcePlugin,
         (context, target_config): (CallContext, Secret<Json>),
         (answered, private): (Option<NativeId>, Option<Private>),
-    ) -> Option<Shown> {
+    ) -> Option<LiveProperties> {
         let request = ReadRequest {
             resource_type: self.type_name,
             native_id: answered.or(self.native_id)?,
@@ -54,17 +54,17 @@ impl ReadBack {
             redact_sensitive: true,
             prior_properties: self.prior.as_ref().map(without_secrets),
         };
-        let asking = Asking {
+        let client = QueryClient {
             plugin,
             rates: &calls.rates,
             clock: &*calls.clock,
             context: CallContext { token: None, fence: None, ..context },
-            until: Until::Each(self.timeout_millis),
+            time_limit: TimeLimit::PerCall(self.timeout_millis),
             share: Share::Whole,
         };
         for pause in std::iter::once(Duration::from_millis(self.settle_millis)).chain(PAUSES) {
             tokio::time::sleep(pause).await;
-            if let (Some(shown), _) = asking.read_with_private(&request, private.as_ref()).await.ok()? {
+            if let (Some(shown), _) = client.read_with_private(&request, private.as_ref()).await.ok()? {
                 return Some(shown);
             }
         }

@@ -2,7 +2,7 @@
 //! are retried when the provider reports a temporary failure.
 
 use crate::Clock;
-use crate::answer::{Raw, Shown, Unanswered, found, page};
+use crate::answer::{LiveProperties, QueryError, RawResponse, page, read_result};
 use crate::calls::bounded;
 use crate::private;
 use crate::rate::{Rates, Share};
@@ -14,103 +14,106 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How many ids are asked for at once.
-pub(crate) const PAGE: u32 = 100;
-/// How many questions are asked side by side.
+/// The number of ids requested per page.
+pub(crate) const PAGE_SIZE: u32 = 100;
+/// The maximum number of concurrent queries.
 pub(crate) const PARALLEL: usize = 32;
-/// How often a question is asked again that the provider throttles or can't take just now.
-const AGAIN: u32 = 3;
-/// How long to wait before the first repetition.
+/// The maximum number of retries after throttling or another temporary failure.
+const MAX_RETRIES: u32 = 3;
+/// The pause before the first retry.
 const PAUSE: Duration = Duration::from_millis(500);
-/// The most pages that one list may have, whatever is on them.
-const PAGES: usize = 10_000;
-/// The most bytes that the ids of one list may take.
-const BYTES: usize = 64 << 20;
+/// The maximum number of pages in one list, however few ids they have.
+const MAX_PAGES: usize = 10_000;
+/// The maximum total size of one list's ids, in bytes.
+const MAX_ID_BYTES: usize = 64 << 20;
 
-/// When to give up.
+/// The time limit of a client's calls.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Until {
-    /// Each call after so many milliseconds.
-    Each(u64),
-    /// All calls at one moment.
-    All(Timestamp),
+pub(crate) enum TimeLimit {
+    /// A timeout for each call, in milliseconds.
+    PerCall(u64),
+    /// One deadline for all calls.
+    Overall(Timestamp),
 }
 
-/// Who asks a plugin, and how long.
-pub(crate) struct Asking<'a> {
+/// A client for read-only calls to one plugin, with rate limiting, timeouts and retries.
+pub(crate) struct QueryClient<'a> {
     pub(crate) plugin: &'a dyn ResourcePlugin,
     pub(crate) rates: &'a Rates,
     pub(crate) clock: &'a dyn Clock,
-    /// What the calls belong to. Each gets a deadline of its own.
+    /// The context of the calls. Its deadline and attempt are set for each call.
     pub(crate) context: CallContext,
-    pub(crate) until: Until,
-    /// How much of the namespace's pace they may take.
+    pub(crate) time_limit: TimeLimit,
+    /// The share of the namespace's rate limit that the calls may use.
     pub(crate) share: Share,
 }
 
-impl Asking<'_> {
-    /// What there is of an object; `None` is nothing.
+impl QueryClient<'_> {
+    /// Reads an object; `None` if it does not exist.
     ///
     /// # Errors
-    /// [`Unanswered`], also after some repetitions.
-    pub(crate) async fn read(&self, request: &ReadRequest) -> Result<Option<Shown>, Unanswered> {
+    /// [`QueryError`], after retries if the failure is temporary.
+    pub(crate) async fn read(&self, request: &ReadRequest) -> Result<Option<LiveProperties>, QueryError> {
         Ok(self.read_with_private(request, None).await?.0)
     }
 
-    /// The same with the object's private bytes, and the refreshed ones in the answer.
+    /// Like [`read`](Self::read), but sends the object's private bytes and returns the refreshed ones.
     pub(crate) async fn read_with_private(
         &self,
         request: &ReadRequest,
         bytes: Option<&Private>,
-    ) -> Result<(Option<Shown>, Option<Private>), Unanswered> {
+    ) -> Result<(Option<LiveProperties>, Option<Private>), QueryError> {
         let ask = |context: CallContext| {
-            let (request, bytes) = (request.clone(), bytes.cloned());
+            let request = request.clone();
+            let bytes = bytes.cloned();
             async move { private::read(self.plugin, &context, request, bytes).await }
         };
         let judge = |raw| {
             let (raw, refreshed) = private::split(raw);
-            Ok((found(raw)?, refreshed))
+            Ok((read_result(raw)?, refreshed))
         };
-        self.again(ask, judge).await
+        self.call_with_retries(ask, judge).await
     }
 
-    /// All ids of a list, page by page, until there are more than `most` of them or the time is over.
+    /// Fetches all pages of a list.
     ///
     /// # Errors
-    /// [`Unanswered`]: it can't be listed, or not to its end.
+    /// [`QueryError`]: a page failed, there are more than `most` ids, or the list is unfinished at `until`.
     pub(crate) async fn list(
         &self,
         first: ListRequest,
         most: usize,
         until: Timestamp,
-    ) -> Result<Listing, Unanswered> {
-        let (mut request, mut listing) = (first, Listing::default());
+    ) -> Result<Listing, QueryError> {
+        let mut request = first;
+        let mut listing = Listing::default();
         loop {
             let answer = self.page(&request).await?;
-            request.page_token = listing.take(answer, most)?;
+            request.page_token = listing.add_page(answer, most)?;
             if request.page_token.is_none() {
                 return Ok(listing);
             }
             if self.clock.now() >= until {
-                return Err(Unanswered::Endless("listing did not finish in time".to_owned()));
+                return Err(QueryError::ListIncomplete("listing did not finish in time".to_owned()));
             }
         }
     }
 
     /// One page of a list.
-    pub(crate) async fn page(&self, request: &ListRequest) -> Result<ListResult, Unanswered> {
+    pub(crate) async fn page(&self, request: &ListRequest) -> Result<ListResult, QueryError> {
         let ask = |context: CallContext| {
             let request = request.clone();
             async move { self.plugin.list(&context, request).await }
         };
-        self.again(ask, page).await
+        self.call_with_retries(ask, page).await
     }
 
-    pub(crate) async fn again<R, T, F>(
+    /// Makes a call with `ask` and interprets the response with `judge`, retrying temporary failures.
+    pub(crate) async fn call_with_retries<R, T, F>(
         &self,
         ask: impl Fn(CallContext) -> F,
-        judge: impl Fn(Raw<R>) -> Result<T, Unanswered>,
-    ) -> Result<T, Unanswered>
+        judge: impl Fn(RawResponse<R>) -> Result<T, QueryError>,
+    ) -> Result<T, QueryError>
     where
         F: Future<Output = Result<R, PluginError>>,
     {
@@ -119,28 +122,29 @@ impl Asking<'_> {
         loop {
             bucket.acquire(self.share).await;
             let now = self.clock.now();
-            let deadline = match self.until {
-                Until::Each(millis) => now.plus(millis),
-                Until::All(deadline) => deadline,
+            let deadline = match self.time_limit {
+                TimeLimit::PerCall(millis) => now.plus(millis),
+                TimeLimit::Overall(deadline) => deadline,
             };
             let context = CallContext { deadline, attempt: attempt + 1, ..self.context.clone() };
             let raw = bounded(self.plugin.namespace(), deadline.since(now), ask(context)).await;
-            let unanswered = match judge(raw) {
-                Err(unanswered) => unanswered,
+            let error = match judge(raw) {
+                Err(error) => error,
                 answered => return answered,
             };
-            let Some(code) = unanswered.code() else { return Err(unanswered) };
+            let Some(code) = error.code() else { return Err(error) };
             if code == OperationErrorCode::Throttling {
                 bucket.throttled(Instant::now());
             }
-            if !code.may_pass() || attempt == AGAIN {
-                return Err(unanswered);
+            if !code.may_pass() || attempt == MAX_RETRIES {
+                return Err(error);
             }
             let pause = PAUSE * 2_u32.pow(attempt);
-            if let Until::All(deadline) = self.until
+            // Return the provider's error rather than sleep past the deadline.
+            if let TimeLimit::Overall(deadline) = self.time_limit
                 && Duration::from_millis(deadline.since(self.clock.now())) <= pause
             {
-                return Err(unanswered);
+                return Err(error);
             }
             tokio::time::sleep(pause).await;
             attempt += 1;
@@ -148,22 +152,22 @@ impl Asking<'_> {
     }
 }
 
-/// The pages of a list so far.
+/// The accumulated pages of a list.
 #[derive(Default)]
 pub(crate) struct Listing {
     pub(crate) ids: Vec<NativeId>,
-    /// The properties of the objects that were listed with them.
+    /// The properties of the objects for which the list included them.
     pub(crate) properties: BTreeMap<NativeId, Json>,
     known: BTreeSet<NativeId>,
     bytes: usize,
     pages: usize,
-    /// Digests of the tokens that there were.
+    /// Digests of the page tokens seen so far, to detect a loop.
     tokens: BTreeSet<String>,
 }
 
 impl Listing {
-    /// Takes a page in; the token of the next.
-    fn take(&mut self, mut page: ListResult, most: usize) -> Result<Option<String>, Unanswered> {
+    /// Adds a page and returns the token of the next one.
+    fn add_page(&mut self, mut page: ListResult, most: usize) -> Result<Option<String>, QueryError> {
         for id in page.native_ids {
             self.bytes += id.as_str().len();
             if self.known.insert(id.clone()) {
@@ -172,20 +176,23 @@ impl Listing {
             }
         }
         if self.ids.len() > most {
-            return Err(Unanswered::Endless(format!("the list has more than {most} objects")));
+            return Err(QueryError::ListIncomplete(format!("the list has more than {most} objects")));
         }
-        if self.bytes > BYTES {
-            return Err(Unanswered::Endless(format!("the listed ids exceed {} MiB", BYTES >> 20)));
+        if self.bytes > MAX_ID_BYTES {
+            return Err(QueryError::ListIncomplete(format!(
+                "the listed ids exceed {} MiB",
+                MAX_ID_BYTES >> 20
+            )));
         }
         let Some(token) = page.next_page_token else { return Ok(None) };
         if !self.tokens.insert(sha256_hex(token.as_bytes())) {
             let message = "pagination does not end: a page token was repeated";
-            return Err(Unanswered::Endless(message.to_owned()));
+            return Err(QueryError::ListIncomplete(message.to_owned()));
         }
         self.pages += 1;
-        if self.pages == PAGES {
-            return Err(Unanswered::Endless(format!(
-                "pagination does not end: the limit of {PAGES} pages was reached"
+        if self.pages == MAX_PAGES {
+            return Err(QueryError::ListIncomplete(format!(
+                "pagination does not end: the limit of {MAX_PAGES} pages was reached"
             )));
         }
         Ok(Some(token))

@@ -1,4 +1,5 @@
-//! Tells plugins with receipts which calls are over: those whose outcomes are stored, and those that are given up.
+//! Tracks the calls of plugins that keep receipts, to report which are over: those whose outcomes are stored, and
+//! those that are abandoned.
 
 use crate::Registry;
 use formwork_model::{
@@ -8,7 +9,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tokio::task::JoinSet;
 
-/// How many tokens are released with one call while the operation runs.
+/// The number of closed tokens that triggers a release while the operation runs.
 const BATCH: usize = 256;
 
 /// A call that has a receipt.
@@ -25,13 +26,13 @@ pub(crate) struct OpenCall {
 pub(crate) struct Receipts {
     registry: Arc<Registry>,
     open: HashMap<RowId, OpenCall>,
-    /// The tokens that no intent names any more, once the current turn is committed.
+    /// The tokens that no intent will name once the current turn is committed.
     closed: Vec<(TypeName, ClientToken)>,
     tasks: JoinSet<()>,
 }
 
 impl Receipts {
-    /// Those of rows as they are in the store.
+    /// Finds the open calls of rows as they are in the store.
     pub(crate) fn of<'r>(rows: impl Iterator<Item = &'r Row>, registry: Arc<Registry>) -> Self {
         let mut receipts = Self { registry, open: HashMap::new(), closed: Vec::new(), tasks: JoinSet::new() };
         for row in rows {
@@ -40,7 +41,7 @@ impl Receipts {
         receipts
     }
 
-    /// Follows the records of a turn, and returns the unfinished calls that it gives up.
+    /// Applies the records of a turn, and returns the unfinished calls that it abandons.
     pub(crate) fn follow(&mut self, entries: &[JournalEntry], rows: &[Row]) -> Vec<OpenCall> {
         let given_up = entries.iter().filter_map(|entry| match &entry.entry {
             Entry::Settled {
@@ -84,14 +85,14 @@ impl Receipts {
         self.tasks.spawn(task);
     }
 
-    /// Releases tokens if enough have gathered. The turn that closed them must be committed.
+    /// Releases the closed tokens if a batch is full. The turn that closed them must already be committed.
     pub(crate) fn committed(&mut self) {
         if self.closed.len() >= BATCH {
             self.release();
         }
     }
 
-    /// Releases the rest, and waits until the plugins have heard everything.
+    /// Releases the remaining tokens, and waits for all pending plugin calls.
     pub(crate) async fn finish(&mut self) {
         while self.tasks.join_next().await.is_some() {}
         self.release();

@@ -1,11 +1,12 @@
-//! Questions to a provider during an operation: what an update would change now, and the values of a data source.
+//! Queries to a provider during an operation: the changes that an update would make now, and the values of a data
+//! source.
 
-use crate::answer::{Raw, Unanswered, Unmade};
+use crate::answer::{CallNotMade, QueryError, RawResponse};
 use crate::calls::Calls;
 use crate::opinions::data_values;
 use crate::receipts::OpenCall;
 use crate::secrets::inject::without_secrets;
-use crate::secrets::provider_held::Held;
+use crate::secrets::provider_held::SecretSources;
 use crate::secrets::redact::OperationRedactor;
 use crate::targets::TargetLocation;
 use formwork_engine_core::{AskAnswer, AskCall};
@@ -18,51 +19,61 @@ const CANCEL_MILLIS: u64 = 5_000;
 
 impl Calls {
     /// Asks the provider, with the secrets filled in.
-    pub(crate) async fn ask_provider(&self, call: AskCall, place: &TargetLocation, held: &Held) -> AskAnswer {
-        self.try_asking(call, place, held).await.unwrap_or_else(AskAnswer::Failed)
+    pub(crate) async fn ask_provider(
+        &self,
+        call: AskCall,
+        location: &TargetLocation,
+        sources: &SecretSources,
+    ) -> AskAnswer {
+        self.try_asking(call, location, sources).await.unwrap_or_else(AskAnswer::Failed)
     }
 
     async fn try_asking(
         &self,
         call: AskCall,
-        place: &TargetLocation,
-        held: &Held,
+        location: &TargetLocation,
+        sources: &SecretSources,
     ) -> Result<AskAnswer, Failure> {
         let AskCall { step, row, type_name, object, properties, secrets, deadline, .. } = call;
         let plugin = self.plugin(&type_name)?;
-        let config = self.target_config(&*plugin, place).await?;
-        let filled = self.filled((step, &row), &properties, secrets, held, deadline).await;
-        let (properties, secret_paths) = filled.map_err(Unmade::into_failure)?;
+        let config = self.target_config(&*plugin, location).await?;
+        let filled = self.filled((step, &row), &properties, secrets, sources, deadline).await;
+        let (properties, secret_paths) = filled.map_err(CallNotMade::into_failure)?;
         let context = CallContext { step: Some(step), row: Some(row.clone()), ..self.context(deadline) };
-        let censor = self.secrets.of_step(Some(step));
+        let redactor = self.secrets.of_step(Some(step));
+        // A question without an object is the read of a data source.
         let Some((native_id, prior)) = object else {
             let mut request = DataRequest::new(type_name.clone(), config, properties);
             request.secret_paths = secret_paths;
-            let result =
-                answer(self.bounded(&*plugin, deadline, plugin.read_data(&context, request)).await, &censor)?;
-            rejection(&result.problems, &censor)?;
+            let result = answer(
+                self.bounded(&*plugin, deadline, plugin.read_data(&context, request)).await,
+                &redactor,
+            )?;
+            rejection(&result.problems, &redactor)?;
             let (values, private) =
-                data_values(&result, &censor, &self.key).map_err(|it| it.failure(&censor))?;
+                data_values(&result, &redactor, &self.key).map_err(|it| it.failure(&redactor))?;
             self.private.put(&row, (&type_name, &data_id(&values)), private);
             return Ok(AskAnswer::Data(values));
         };
-        let private =
-            self.private_of(&*plugin, &row, (&type_name, &native_id)).await.map_err(Unmade::into_failure)?;
+        let private = self
+            .private_of(&*plugin, &row, (&type_name, &native_id))
+            .await
+            .map_err(CallNotMade::into_failure)?;
         let mut request =
             PlanChangeRequest::new(type_name, config, properties).with_object(native_id, private);
         request.secret_paths = secret_paths;
         request.prior_properties = Some(without_secrets(&prior));
         let opinion =
-            answer(self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await, &censor)?;
-        rejection(&opinion.problems, &censor)?;
+            answer(self.bounded(&*plugin, deadline, plugin.plan_change(&context, request)).await, &redactor)?;
+        rejection(&opinion.problems, &redactor)?;
         let changes = opinion.changes.into_iter().map(|change| change.path).collect();
         Ok(AskAnswer::Opinion { changes, replaces: !opinion.replace_paths.is_empty() })
     }
 
     /// Asks a plugin to stop a call that is no longer polled.
-    pub(crate) async fn stop_call(&self, call: OpenCall, place: &TargetLocation) {
+    pub(crate) async fn stop_call(&self, call: OpenCall, location: &TargetLocation) {
         let (Ok(plugin), Some(request_id)) = (self.plugin(&call.type_name), call.request_id) else { return };
-        let Ok(config) = self.target_config(&*plugin, place).await else { return };
+        let Ok(config) = self.target_config(&*plugin, location).await else { return };
         let context =
             CallContext { step: Some(call.step), ..self.context(self.clock.now().plus(CANCEL_MILLIS)) };
         let cancel = async {
@@ -73,12 +84,12 @@ impl Calls {
     }
 }
 
-fn answer<T>(raw: Raw<T>, censor: &OperationRedactor) -> Result<T, Failure> {
-    crate::answer::answered(raw).map_err(|unanswered: Unanswered| unanswered.failure(censor))
+fn answer<T>(raw: RawResponse<T>, redactor: &OperationRedactor) -> Result<T, Failure> {
+    crate::answer::answered(raw).map_err(|error: QueryError| error.failure(redactor))
 }
 
 /// The failure of a step whose final values the provider rejects.
-fn rejection(problems: &[PropertyProblem], censor: &OperationRedactor) -> Result<(), Failure> {
+fn rejection(problems: &[PropertyProblem], redactor: &OperationRedactor) -> Result<(), Failure> {
     if problems.is_empty() {
         return Ok(());
     }
@@ -89,6 +100,6 @@ fn rejection(problems: &[PropertyProblem], censor: &OperationRedactor) -> Result
             format!("`{}`: {}", problem.path, problem.message)
         }
     };
-    let message = censor.text(&problems.iter().map(text).collect::<Vec<_>>().join("; "));
+    let message = redactor.text(&problems.iter().map(text).collect::<Vec<_>>().join("; "));
     Err(Failure { code: OperationErrorCode::InvalidRequest.as_str().to_owned(), message, meta: None })
 }

@@ -1,9 +1,9 @@
-//! An operation from what the store has of it.
+//! Rebuilds an operation from its stored plan, rows and journal.
 
-use crate::driver::{Beginning, Caller, Driver, Parts};
+use crate::driver::{Driver, DriverParts, PreviousOwner, StartMode};
 use crate::lease::Lease;
 use crate::shared::Shared;
-use crate::slots::{Keeping, SlotError, open_all};
+use crate::slots::{SlotError, StoredSlots, open_all};
 use formwork_engine_core::{Operation, OperationSpec, ReplayError};
 use formwork_model::{
     InputLeaf, InputPart, Inputs, OperationId, Plan, Row, RowId, RowRef, Timestamp, target_stack,
@@ -15,21 +15,21 @@ use std::sync::Arc;
 /// Why an operation can't be recovered.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LoadError {
-    /// The store failed; it can be tried again.
+    /// The store failed; loading can be retried.
     #[error(transparent)]
     Store(StoreError),
-    /// What is stored makes no sense to this program.
+    /// The stored data cannot be interpreted.
     #[error("operation `{operation}` can't be read")]
     Unreadable {
-        /// Which operation.
+        /// The operation's id.
         operation: OperationId,
-        /// Why.
+        /// The cause.
         #[source]
         source: Unreadable,
     },
 }
 
-/// What of an operation can't be read.
+/// The part of an operation that cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Unreadable {
     /// A record.
@@ -41,7 +41,7 @@ pub(crate) enum Unreadable {
     /// It has no plan.
     #[error("its plan is missing")]
     NoPlan,
-    /// A secret of it.
+    /// One of its secrets.
     #[error(transparent)]
     Slot(#[from] SlotError),
     /// Its journal.
@@ -49,15 +49,15 @@ pub(crate) enum Unreadable {
     Journal(#[from] ReplayError),
 }
 
-/// An operation that was taken over, ready to go on.
+/// Loads an operation that was taken over, and builds the driver that resumes it.
 pub(crate) async fn load(
     shared: &Arc<Shared>,
     id: &OperationId,
     guard: LeaseGuard,
     asked_at: Timestamp,
-    caller: Caller,
+    previous_owner: PreviousOwner,
 ) -> Result<(Driver, Arc<Plan>), LoadError> {
-    // Reading a large plan may take longer than the lease lasts.
+    // Start renewing first, because reading a large plan may take longer than the lease lasts.
     let lease = Lease::keep(shared, guard, asked_at);
     let unreadable = |source| LoadError::Unreadable { operation: id.clone(), source };
     let stored = |error| match error {
@@ -72,7 +72,7 @@ pub(crate) async fn load(
     let slots = open_all(&shared.key, id, &sealed).map_err(|error| unreadable(error.into()))?;
     let journal = reader.journal(id).await.map_err(stored)?;
     let rows = rows_of(&*reader, &plan).await.map_err(stored)?;
-    let keeping = Keeping::of(&rows);
+    let stored_slots = StoredSlots::of(&rows);
     let spec = OperationSpec {
         id: id.clone(),
         plan: Arc::clone(&plan),
@@ -88,24 +88,24 @@ pub(crate) async fn load(
     if formwork_store_core::is_restored(&record) {
         operation.note_restored();
     }
-    let parts = Parts {
+    let parts = DriverParts {
         id: id.clone(),
         project: record.project,
         actor: record.actor,
-        // Who asked for it is gone.
+        // The original request's trace context is not stored.
         trace: None,
         plan: Arc::clone(&plan),
         operation,
         slots,
-        keeping,
+        stored_slots,
         lease,
-        beginning: Beginning::Resume { caller },
+        start_mode: StartMode::Resume { previous_owner },
     };
     Ok((Driver::new(shared, parts), plan))
 }
 
-/// All rows of the plan's stacks, the rows of other stacks that its steps refer to, and the project's targets, at which
-/// what goes may live as well.
+/// Loads all rows of the plan's stacks, the rows of other stacks that its steps refer to, and the project's
+/// targets, which objects being deleted may also be on.
 async fn rows_of(reader: &dyn Reader, plan: &Plan) -> Result<Vec<Row>, StoreError> {
     let mut rows = Vec::new();
     for stack in &plan.stacks {

@@ -1,4 +1,4 @@
-//! Which plugin serves which type.
+//! Maps resource types to the plugins that serve them.
 
 use crate::Monitor;
 use formwork_model::TypeName;
@@ -9,14 +9,14 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Which plugin serves which type. It may grow while operations run: a step whose plugin is
-/// still on its way waits for it, within [`EngineOptions::missing_plugin_millis`](crate::EngineOptions).
+/// Maps resource types to plugins. Plugins may be added while operations run: a step whose plugin is not registered
+/// yet waits for up to [`EngineOptions::missing_plugin_millis`](crate::EngineOptions).
 #[derive(Default)]
 pub struct Registry {
     plugins: RwLock<BTreeMap<TypeName, Arc<dyn ResourcePlugin>>>,
     /// The plugins that serve every type of their namespace, apart from those in `plugins`.
     namespaces: RwLock<Vec<Arc<dyn ResourcePlugin>>>,
-    /// The smallest limit that plugins of a namespace have, in calls per second.
+    /// The lowest rate limit among each namespace's plugins, in calls per second.
     limits: RwLock<BTreeMap<String, u32>>,
     grown: watch::Sender<()>,
     monitor: Option<Arc<dyn Monitor>>,
@@ -28,9 +28,9 @@ pub struct Registry {
 pub struct Clash {
     /// The type.
     pub type_name: TypeName,
-    /// The namespace of the plugin that has it.
+    /// The namespace of the plugin that already serves it.
     pub first: String,
-    /// The namespace of the plugin that wanted it too.
+    /// The namespace of the plugin that was being registered.
     pub second: String,
 }
 
@@ -40,7 +40,7 @@ impl Registry {
         Self::default()
     }
 
-    /// A registry without plugins, whose calls a monitor sees.
+    /// An empty registry that wraps each plugin with the monitor.
     pub fn monitored(monitor: Option<Arc<dyn Monitor>>) -> Self {
         Self { monitor, ..Self::default() }
     }
@@ -52,10 +52,10 @@ impl Registry {
         }
     }
 
-    /// Lets a plugin serve these types.
+    /// Registers a plugin for these types.
     ///
     /// # Errors
-    /// [`Clash`] if another plugin serves one of them; nothing is registered then.
+    /// [`Clash`] if another plugin serves one of them. Nothing is registered in that case.
     pub fn register(
         &self,
         plugin: Arc<dyn ResourcePlugin>,
@@ -81,8 +81,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Lets a plugin serve its whole namespace. It is asked nothing until that is used, since it may have thousands
-    /// of types.
+    /// Registers a plugin for its whole namespace. It is not queried until the namespace is used, because it may
+    /// have thousands of types.
     pub fn register_namespace(&self, plugin: Arc<dyn ResourcePlugin>) {
         self.namespaces.write().unwrap_or_else(PoisonError::into_inner).push(self.wrapped(plugin));
         self.grown.send_replace(());
@@ -103,7 +103,7 @@ impl Registry {
         *smallest = limit.min(*smallest);
     }
 
-    /// The calls per second that a namespace bears: the fewest that one of its plugins says; `None` if none does.
+    /// A namespace's rate limit in calls per second: the lowest that its plugins declare, or `None` if none does.
     pub(crate) fn rate_limit(&self, namespace: &str) -> Option<u32> {
         let known = self.limits.read().unwrap_or_else(PoisonError::into_inner).get(namespace).copied();
         let own =
@@ -124,11 +124,11 @@ impl Registry {
         first.cloned().or_else(|| self.serving_all_of(namespace))
     }
 
-    /// Waits until a type is served, or the time is over.
+    /// Waits until a type has a plugin, or the timeout elapses.
     pub(crate) async fn arrival(&self, type_name: &TypeName, within: Duration) {
         let mut grown = self.grown.subscribe();
         let served = grown.wait_for(|()| self.plugin(type_name).is_some());
-        // Whether it came in time is asked of the registry by whoever waited.
+        // The caller checks the registry to learn whether the plugin arrived.
         let _ = tokio::time::timeout(within, served).await;
     }
 }

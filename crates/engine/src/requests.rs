@@ -1,4 +1,4 @@
-//! What an engine is asked, and how it answers.
+//! The engine's request, result and error types.
 
 use crate::rate::Share;
 use formwork_model::{
@@ -14,15 +14,15 @@ use std::sync::Arc;
 pub struct BeginRequest {
     /// Its id.
     pub id: OperationId,
-    /// What it is for.
+    /// The kind of operation.
     pub kind: OperationKind,
     /// The project.
     pub project: ProjectId,
-    /// Who asks.
+    /// The caller.
     pub actor: ActorId,
-    /// The W3C trace context (`traceparent`) of who asks, for the providers' side.
+    /// The caller's W3C trace context (`traceparent`), which is passed to providers.
     pub trace: Option<String>,
-    /// The plan to carry out.
+    /// The plan to execute.
     pub plan: Arc<Plan>,
     /// The plaintexts of the plan's slots.
     pub secrets: SecretSlots,
@@ -30,52 +30,51 @@ pub struct BeginRequest {
     pub rows: Vec<Row>,
     /// The ids of the plan's new rows: the n-th is `RowRef::New(n)`.
     pub minted: Vec<RowId>,
-    /// Records of `control` that are stored along with it.
+    /// Records of `control` to store in the same commit.
     pub objects: Vec<ObjectWrite>,
-    /// Objects that must be there when it begins.
+    /// Objects that must exist in the store when the operation begins.
     pub requires: Vec<String>,
-    /// The decisions that let it begin; written with it or not at all.
+    /// The access decisions that allow the operation, written atomically with it.
     pub audit: Vec<AuditRecord>,
-    /// What a person decided about effects of earlier operations that can't be found out: for a
-    /// `resolve` step of the plan the object to adopt, or `None` if there is none.
+    /// The user's decisions about unknown outcomes of earlier operations: for each `resolve` step, the object to
+    /// adopt, or `None` if the call created none.
     pub decisions: BTreeMap<StepId, Option<NativeId>>,
     /// For each step that adopts an object: the rows that have or adopt its type and id in another scope.
     pub elsewhere: BTreeMap<StepId, Vec<RowId>>,
 }
 
-/// Why an operation did not begin; nothing is stored then.
+/// Why an operation did not begin. Nothing is stored in that case.
 #[derive(Debug, thiserror::Error)]
 pub enum BeginError {
     /// Another operation holds one of the stacks.
     #[error("operation `{}` holds the stack `{}`", .0.operation, .0.stack)]
     Held(LeaseHolder),
-    /// The ledger moved on since the plan was made: the first step that rests on something that is
-    /// no longer so.
+    /// The ledger changed after the plan was made. Holds the first step whose assumptions no longer hold.
     #[error("the ledger has changed since step {0} was planned")]
     Moved(StepId),
-    /// As many operations run as may.
+    /// The limit on concurrent operations is reached.
     #[error("{running} operations are already running, which is the limit")]
     TooMany {
-        /// How many run.
+        /// The number of running operations.
         running: usize,
     },
-    /// A decision comes too early: the call that it is about may still take effect.
+    /// A decision was made too early: the call that it settles may still take effect.
     #[error("the call that step {step} settles may still take effect until {until}", until = .until.0)]
     MayLand {
         /// The step.
         step: StepId,
-        /// Until when.
+        /// The latest time at which the call can take effect.
         until: Timestamp,
     },
-    /// The object that a person decided to adopt is not there, or can't be read.
+    /// The object that the user decided to adopt does not exist, cannot be read, or is already managed.
     #[error("the object to adopt in step {step} can't be read: {}", failure.as_ref().map_or("it does not exist", |failure| &failure.message))]
     NotAdoptable {
         /// The step.
         step: StepId,
-        /// Why it can't be read; `None` if it does not exist.
+        /// Why it cannot be adopted; `None` if it does not exist.
         failure: Option<Failure>,
     },
-    /// The engine shuts down.
+    /// The engine is shutting down.
     #[error("the engine is shutting down")]
     ShuttingDown,
     /// The store failed.
@@ -83,30 +82,30 @@ pub enum BeginError {
     Store(#[from] StoreError),
 }
 
-/// How a cancel went.
+/// The result of a request to cancel an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CancelOutcome {
-    /// The operation was told.
+    /// The request was delivered to the operation.
     Requested,
-    /// It does not run in this process: it is over, or another process has it.
+    /// The operation does not run in this process: it has finished, or another process owns it.
     NotRunning,
 }
 
-/// Objects to be looked at.
+/// A request to read the live state of objects.
 #[derive(Clone)]
 pub struct ObserveRequest {
     /// The project.
     pub project: ProjectId,
-    /// Who asks.
+    /// The caller.
     pub actor: ActorId,
-    /// The W3C trace context (`traceparent`) of who asks, for the providers' side.
+    /// The caller's W3C trace context (`traceparent`), which is passed to providers.
     pub trace: Option<String>,
-    /// The rows whose current objects are looked at.
+    /// The rows whose current objects are read.
     pub rows: Vec<Row>,
-    /// The rows of the targets that they live at; others are passed over.
+    /// The rows of the objects' targets. Other rows in this list are ignored.
     pub targets: Vec<Row>,
-    /// What the types can do.
+    /// The types' schemas and capabilities.
     pub types: Arc<dyn Catalog>,
-    /// How much of the providers' pace it may take.
+    /// The share of the providers' rate limits that the reads may use.
     pub share: Share,
 }

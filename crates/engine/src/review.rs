@@ -1,6 +1,6 @@
-//! Asking plugins to review the updates, replacements and deletes of a plan before it is applied.
+//! Asks plugins to review the updates, replacements and deletes of a plan before it is applied.
 
-use crate::answer::Raw;
+use crate::answer::RawResponse;
 use crate::calls::bounded;
 use crate::observe::Observer;
 use crate::secrets::inject::without_secrets;
@@ -15,17 +15,18 @@ use futures_util::future::join_all;
 use std::collections::{BTreeMap, HashMap};
 use std::convert::Infallible;
 
-/// How many reviews run at once. They are not paced: most plugins answer without calling their provider.
+/// The number of concurrent reviews. They are not rate-limited, because most plugins answer without calling their
+/// provider.
 const PARALLEL: usize = 8;
 /// How long one review may take, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;
-/// The most warnings, and the most rejections, that are kept of one review.
-const MOST_MESSAGES: usize = 100;
+/// The maximum number of warnings, and of rejections, kept from one review.
+const MAX_MESSAGES: usize = 100;
 
 /// A plan to be reviewed.
 #[derive(Clone, Copy, Debug)]
 pub struct ReviewPlan<'a> {
-    /// Who asks.
+    /// The caller.
     pub actor: &'a ActorId,
     /// The caller's W3C trace context.
     pub trace: Option<&'a str>,
@@ -83,7 +84,7 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// Gives a request the planned properties, with the plaintexts that the plan has.
+/// Adds the planned properties to a request, with the secrets whose plaintexts the plan has.
 fn set_desired(request: &mut ReviewRequest, after: &Planned, inputs: Option<&Inputs>, secrets: &SecretSlots) {
     let Ok(desired) = after.try_map::<Infallible, Infallible>(&mut |path, _| {
         let known = match inputs.and_then(|inputs| inputs.at(path)) {
@@ -114,24 +115,25 @@ impl Observer {
             request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned().collect();
         let providers = self.providers(&request.plan.project, request.actor);
         let configs = self.configs(&providers, &samples, &targets, &SecretSlots::new()).await;
-        let censor = OperationRedactor::new(request.secrets);
+        let redactor = OperationRedactor::new(request.secrets);
 
         let mut reviews = BTreeMap::new();
-        // After one failure the rest of that type at that target is not asked, or each would wait for its deadline.
+        // After a failure, skip the other reviews for that type and target, or each would wait for its deadline.
         let mut failures: BTreeMap<(&TypeName, &TargetName), String> = BTreeMap::new();
-        let only_place = Ok(Config::default());
+        let no_target = Ok(Config::default());
         for chunk in subjects.chunks(PARALLEL) {
             let mut calls = Vec::with_capacity(chunk.len());
             for subject in chunk {
                 let earlier =
                     failures.get(&(&subject.object.type_name, &subject.object.target.name)).cloned();
                 let config = configs.get(&(subject.row.stack.clone(), subject.object.target.clone()));
-                let (config, censor) = (config.unwrap_or(&only_place), &censor);
+                let config = config.unwrap_or(&no_target);
+                let redactor = &redactor;
                 calls.push(async move {
                     match (earlier, config) {
                         (Some(reason), _) => Err(reason),
                         (None, Err(failure)) => Err(failure.message.clone()),
-                        (None, Ok(config)) => self.review_one(request, subject, config, censor).await,
+                        (None, Ok(config)) => self.review_one(request, subject, config, redactor).await,
                     }
                 });
             }
@@ -149,13 +151,13 @@ impl Observer {
         reviews
     }
 
-    /// One review without secrets in its texts, or why there is none.
+    /// Requests one review and redacts its messages. The error is the reason that the plugin gave no review.
     async fn review_one(
         &self,
         request: ReviewPlan<'_>,
         subject: &Subject<'_>,
         config: &Config,
-        censor: &OperationRedactor,
+        redactor: &OperationRedactor,
     ) -> Result<Review, String> {
         // A missing plugin is reported by the planner.
         let Some(plugin) = self.registry.plugin(&subject.object.type_name) else {
@@ -169,15 +171,16 @@ impl Observer {
             trace: request.trace.map(str::to_owned),
             ..CallContext::observing(request.plan.project.clone(), request.actor.clone(), deadline)
         };
-        let call = plugin.review_change(&context, subject.request(config.told(&*plugin), request.secrets));
-        let redacted = |text: &str| censor.text(&config.censor.text(text));
+        let call =
+            plugin.review_change(&context, subject.request(config.for_plugin(&*plugin), request.secrets));
+        let redacted = |text: &str| redactor.text(&config.redactor.text(text));
         let mut review = match bounded(plugin.namespace(), TIMEOUT_MILLIS, call).await {
-            Raw::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,
-            Raw::Deadline => return Err(format!("no response within {} s", TIMEOUT_MILLIS / 1000)),
+            RawResponse::Answer(answer) => answer.map_err(|error| redacted(&error.to_string()))?,
+            RawResponse::Deadline => return Err(format!("no response within {} s", TIMEOUT_MILLIS / 1000)),
         };
-        let left_out = review.warnings.len().saturating_sub(MOST_MESSAGES);
-        review.warnings.truncate(MOST_MESSAGES);
-        review.rejections.truncate(MOST_MESSAGES);
+        let left_out = review.warnings.len().saturating_sub(MAX_MESSAGES);
+        review.warnings.truncate(MAX_MESSAGES);
+        review.rejections.truncate(MAX_MESSAGES);
         for text in review.warnings.iter_mut().chain(review.rejections.iter_mut().map(|it| &mut it.message)) {
             *text = redacted(text);
         }

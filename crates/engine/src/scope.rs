@@ -1,6 +1,6 @@
-//! Asking a plugin for the scope of a target.
+//! Asks a plugin for the scope of a target.
 
-use crate::answer::{Raw, Unanswered};
+use crate::answer::{QueryError, RawResponse};
 use crate::calls::bounded;
 use crate::observe::Observer;
 use crate::rate::Share;
@@ -9,11 +9,11 @@ use formwork_model::{ActorId, Failure, Json, Path, ProjectId, Row, SecretSlots, 
 use formwork_plugin::{CallContext, Scope, ScopeRequest};
 use std::time::Duration;
 
-/// How long the question may take in all, in milliseconds. It is asked at the end of an operation too, so this is well
-/// below the time that a lease has left.
+/// The total timeout of a scope request, in milliseconds. The scope is also requested at the end of an operation,
+/// so this is well below the time that a lease has left.
 const TIMEOUT_MILLIS: u64 = 8_000;
 
-/// A target to connect to: as it is stored, or as it is declared and not stored yet.
+/// A target to connect to, either stored or only declared so far.
 #[derive(Clone, Debug)]
 pub struct Endpoint {
     /// The target's row.
@@ -35,9 +35,9 @@ impl Observer {
         actor: &ActorId,
         target: &Endpoint,
     ) -> Result<Scope, Failure> {
-        let asking = self.ask_for_scope(project, actor, target);
+        let request = self.ask_for_scope(project, actor, target);
         let late = || Failure::new(WireCode::PluginUnavailable, "the target did not respond in time");
-        tokio::time::timeout(Duration::from_millis(TIMEOUT_MILLIS), asking)
+        tokio::time::timeout(Duration::from_millis(TIMEOUT_MILLIS), request)
             .await
             .unwrap_or_else(|_| Err(late()))
     }
@@ -57,11 +57,11 @@ impl Observer {
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let context =
             CallContext::observing(project.clone(), actor.clone(), self.clock.now().plus(TIMEOUT_MILLIS));
-        let request = ScopeRequest::new(config.told(&*plugin));
+        let request = ScopeRequest::new(config.for_plugin(&*plugin));
         match bounded(plugin.namespace(), TIMEOUT_MILLIS, plugin.scope(&context, request)).await {
-            Raw::Answer(Ok(scope)) => Ok(scope),
-            Raw::Answer(Err(error)) => Err(Unanswered::Failed(error).failure(&config.censor)),
-            Raw::Deadline => Err(Unanswered::Deadline.failure(&config.censor)),
+            RawResponse::Answer(Ok(scope)) => Ok(scope),
+            RawResponse::Answer(Err(error)) => Err(QueryError::Failed(error).failure(&config.redactor)),
+            RawResponse::Deadline => Err(QueryError::Deadline.failure(&config.redactor)),
         }
     }
 }

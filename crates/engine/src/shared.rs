@@ -1,4 +1,4 @@
-//! What all operations of an engine share, and which of them run.
+//! The state shared by an engine's operations, including the list of those that are running.
 
 use crate::rate::Rates;
 use crate::{Clock, EngineOptions, Hooks, OperationHandle, Registry};
@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
 
-/// What all operations of an engine share.
+/// The state shared by all operations of an engine.
 pub(crate) struct Shared {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) registry: Arc<Registry>,
@@ -40,26 +40,27 @@ impl Shared {
         hooks: Arc<dyn Hooks>,
         options: EngineOptions,
     ) -> Self {
-        let (state, stopping) = (Mutex::default(), watch::Sender::new(false));
+        let state = Mutex::default();
+        let stopping = watch::Sender::new(false);
         Self { store, registry, rates, key, clock, hooks, options, state, stopping }
     }
 
-    /// Whether the process shuts down.
+    /// Whether the process is shutting down.
     pub(crate) fn is_stopping(&self) -> bool {
         *self.stopping.borrow()
     }
 
-    /// Tells when the process shuts down.
+    /// Subscribes to the shutdown signal.
     pub(crate) fn stopping(&self) -> watch::Receiver<bool> {
         self.stopping.subscribe()
     }
 
-    /// The process shuts down.
+    /// Signals that the process is shutting down.
     pub(crate) fn stop(&self) {
         self.stopping.send_replace(true);
     }
 
-    /// Ends all tasks of operations.
+    /// Aborts the tasks of all operations.
     pub(crate) fn abort_all(&self) {
         self.lock().running.values().for_each(|(_, task)| task.abort());
     }
@@ -77,14 +78,15 @@ impl Shared {
         self.lock().permits.contains(id)
     }
 
-    /// Notes an operation whose task `spawn` starts; the task can't end before it is noted.
-    pub(crate) fn run_permit(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
+    /// Starts an operation's task with `spawn` and registers it. The lock is held throughout, so that the task
+    /// cannot unregister before it is registered.
+    pub(crate) fn register_task(&self, handle: OperationHandle, spawn: impl FnOnce() -> AbortHandle) {
         let mut state = self.lock();
         let task = spawn();
         state.running.insert(handle.id().clone(), (handle, task));
     }
 
-    /// Notes that an operation can't be recovered.
+    /// Logs and records that an operation cannot be recovered.
     pub(crate) fn report_unreadable(&self, id: &OperationId, error: &dyn std::error::Error) {
         let mut reason = error.to_string();
         let mut source = error.source();
@@ -112,7 +114,7 @@ pub(crate) struct RunPermit {
 }
 
 impl RunPermit {
-    /// A permit or, if the limit is reached, the number of running operations.
+    /// Takes a permit. If the limit is reached, the error is the number of running operations.
     pub(crate) fn take(shared: &Arc<Shared>, id: OperationId) -> Result<Self, usize> {
         let mut state = shared.lock();
         if state.permits.len() >= shared.options.max_operations {
@@ -122,7 +124,7 @@ impl RunPermit {
         Ok(Self { shared: Arc::clone(shared), id })
     }
 
-    /// A permit regardless of the limit, for an operation that had one before a crash.
+    /// Takes a permit regardless of the limit, for an operation that had one before a crash.
     pub(crate) fn force(shared: &Arc<Shared>, id: OperationId) -> Self {
         shared.lock().permits.insert(id.clone());
         Self { shared: Arc::clone(shared), id }

@@ -1,4 +1,4 @@
-//! The plaintexts of an operation, and which rows keep which of them.
+//! Encrypts and decrypts the secret slots of operations and rows, and tracks which rows store which slots.
 //!
 //! An operation's slot is encrypted under `operation:<id>:<slot>` and wiped when the operation ends. A row that will
 //! need the plaintext again stores it under `row:<row>:<slot>`.
@@ -19,11 +19,11 @@ pub(crate) enum SlotError {
     Sealed {
         /// The slot.
         slot: SlotId,
-        /// Why.
+        /// The cause.
         #[source]
         source: OpenError,
     },
-    /// What is in it is not a value.
+    /// Its plaintext is not JSON.
     #[error("the slot `{slot}` does not hold a JSON value")]
     NotJson {
         /// The slot.
@@ -31,7 +31,7 @@ pub(crate) enum SlotError {
     },
 }
 
-/// The slots of an operation, sealed.
+/// Encrypts an operation's slots.
 pub(crate) fn seal_all(
     key: &InstanceKey,
     operation: &OperationId,
@@ -41,7 +41,7 @@ pub(crate) fn seal_all(
     slots.iter().map(seal).collect()
 }
 
-/// The slots of an operation, opened.
+/// Decrypts an operation's slots.
 pub(crate) fn open_all(
     key: &InstanceKey,
     operation: &OperationId,
@@ -53,7 +53,7 @@ pub(crate) fn open_all(
     sealed.iter().map(open).collect()
 }
 
-/// A slot of a row, opened.
+/// Decrypts one slot of a row.
 fn open_row_slot(
     key: &InstanceKey,
     row: &RowId,
@@ -63,7 +63,7 @@ fn open_row_slot(
     open(key, &of_row(row, slot), slot, sealed)
 }
 
-/// The slots of a row that are wanted, as the store has them, opened.
+/// Loads and decrypts the wanted slots of a row, except those with private bytes.
 ///
 /// # Errors
 /// If the store can't be read, or one of them can't be opened.
@@ -81,10 +81,10 @@ pub(crate) async fn open_row_slots(
     wanted.map(|(slot, sealed)| Ok((slot.clone(), open_row_slot(key, row, slot, sealed)?))).collect()
 }
 
-/// The slots of a row can't be had.
+/// Why a row's slots could not be loaded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum RowSlotsError {
-    /// The store can't be read just now; its log says why.
+    /// The store could not be read. The cause is logged.
     #[error("the stored secrets can't be read")]
     Unread,
     /// One of them can't be opened.
@@ -93,7 +93,7 @@ pub(crate) enum RowSlotsError {
 }
 
 impl RowSlotsError {
-    /// It for a person.
+    /// Converts the error to a user-facing failure.
     pub(crate) fn failure(&self) -> Failure {
         let code = match self {
             Self::Unread => WireCode::InternalError,
@@ -126,21 +126,21 @@ fn open(key: &InstanceKey, place: &str, slot: &SlotId, sealed: &Sealed) -> Resul
         .map_err(|_| SlotError::NotJson { slot: slot.clone() })
 }
 
-/// Which rows keep which slots in the store.
+/// The secret slots that each row has in the store.
 #[derive(Debug, Default)]
-pub(crate) struct Keeping(BTreeMap<RowId, BTreeSet<SlotId>>);
+pub(crate) struct StoredSlots(BTreeMap<RowId, BTreeSet<SlotId>>);
 
-impl Keeping {
-    /// What rows that are in the store keep there: exactly the slots they mention.
+impl StoredSlots {
+    /// Finds the slots of stored rows. A stored row has exactly the slots that it mentions.
     pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>) -> Self {
-        let mut keeping = Self::default();
+        let mut stored_slots = Self::default();
         for row in rows {
-            keeping.set(&row.id, mentioned(row));
+            stored_slots.set(&row.id, mentioned(row));
         }
-        keeping
+        stored_slots
     }
 
-    /// What has to be stored along with rows so that each keeps exactly the slots it mentions.
+    /// Returns the slot changes to commit with these rows, so that each has exactly the slots that it mentions.
     pub(crate) fn follow(&mut self, rows: &[Row], slots: &SecretSlots, key: &InstanceKey) -> Vec<RowSlot> {
         let mut changes = Vec::new();
         for row in rows {
@@ -241,13 +241,13 @@ mod tests {
 
     #[test]
     fn a_row_keeps_the_slots_it_mentions_and_wipes_the_others() {
-        let mut keeping = Keeping::of([&row_with(&[])]);
-        let kept = keeping.follow(&[row_with(&["s1"])], &slots(), &key());
+        let mut stored_slots = StoredSlots::of([&row_with(&[])]);
+        let kept = stored_slots.follow(&[row_with(&["s1"])], &slots(), &key());
         let [RowSlot { slot, sealed: Some(sealed), .. }] = kept.as_slice() else { panic!("{kept:?}") };
         let opened = open_row_slot(&key(), &"row".into(), slot, sealed).expect("it opens for the row");
         assert_eq!(opened.expose(), &json!("hunter2"));
-        assert!(keeping.follow(&[row_with(&["s1"])], &slots(), &key()).is_empty());
-        let changed = keeping.follow(&[row_with(&["s2"])], &slots(), &key());
+        assert!(stored_slots.follow(&[row_with(&["s1"])], &slots(), &key()).is_empty());
+        let changed = stored_slots.follow(&[row_with(&["s2"])], &slots(), &key());
         let seen: Vec<_> =
             changed.iter().map(|change| (change.slot.as_str(), change.sealed.is_some())).collect();
         assert_eq!(seen, [("s2", true), ("s1", false)]);

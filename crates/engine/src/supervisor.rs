@@ -1,8 +1,8 @@
-//! The life of an operation in this process: it is driven, and after a fault of the store dropped
-//! and recovered from its journal, with growing pauses and not for ever.
+//! Supervises an operation in this process. After a store fault, its driver is dropped and rebuilt from the
+//! journal, with exponential back-off and a limited number of attempts.
 
-use crate::driver::{Caller, Driver, Stop};
-use crate::handle::{Ends, Finished};
+use crate::driver::{Driver, PreviousOwner, Stop};
+use crate::handle::{Finished, TaskChannels};
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
 use formwork_model::{Failure, OperationId, WireCode};
@@ -11,26 +11,31 @@ use serde_json::json;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How many faults in a row an operation bears without getting further.
-const FAULTS_IN_A_ROW: u32 = 8;
-/// How many faults it bears in all.
-const FAULTS: u32 = 64;
+/// The maximum number of consecutive faults without progress.
+const MAX_CONSECUTIVE_FAULTS: u32 = 8;
+/// The maximum total number of faults.
+const MAX_FAULTS: u32 = 64;
 /// The pause after the first fault; it doubles with each.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The longest pause.
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 
-/// Carries an operation out until it leaves this process.
-pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: Driver, mut ends: Ends) {
-    driver.tell_monitor();
-    let mut patience = Patience::default();
+/// Executes an operation until it leaves this process.
+pub(crate) async fn supervise(
+    shared: Arc<Shared>,
+    id: OperationId,
+    mut driver: Driver,
+    mut channels: TaskChannels,
+) {
+    driver.notify_monitor();
+    let mut budget = FaultBudget::default();
     let finished = loop {
         let reached = driver.sequence();
-        let stop = driver.run(&mut ends).await;
+        let stop = driver.run(&mut channels).await;
         if driver.sequence() > reached {
-            patience.in_a_row = 0;
+            budget.consecutive = 0;
         }
-        // Nothing more may be sent from here on.
+        // Dropping the driver stops any call that has not been sent yet.
         drop(driver);
         match stop {
             Stop::Done { status, failure } => break Finished::Done { status, failure },
@@ -41,10 +46,10 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
                      taken it over"
                 );
             }
-            Stop::Fault(StoreError::Referenced { row, by }) if !ends.refused.contains_key(&row) => {
+            Stop::Fault(StoreError::Referenced { row, by }) if !channels.refused.contains_key(&row) => {
                 tracing::warn!(%row, "other stacks refer to an object that would be deleted; keeping it");
-                ends.refused.insert(row, still_referenced(&by));
-                patience.excuse();
+                channels.refused.insert(row, still_referenced(&by));
+                budget.discount_last();
             }
             Stop::Fault(error) => {
                 tracing::error!(
@@ -53,7 +58,7 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
                 );
             }
         }
-        match reopen(&shared, &id, &mut patience).await {
+        match reopen(&shared, &id, &mut budget).await {
             Ok(reopened) => driver = reopened,
             Err(finished) => break finished,
         }
@@ -62,16 +67,20 @@ pub(crate) async fn supervise(shared: Arc<Shared>, id: OperationId, mut driver: 
     if let Some(monitor) = &shared.options.monitor {
         monitor.ended(&id, &finished);
     }
-    ends.waiting.send_replace(Vec::new());
-    ends.finished.send_replace(Some(finished));
+    channels.waiting.send_replace(Vec::new());
+    channels.finished.send_replace(Some(finished));
 }
 
-/// Takes the operation again: from ourselves even if the lease still runs, since nothing of ours
-/// acts under it any more; from another owner only once it ran out.
-async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience) -> Result<Driver, Finished> {
+/// Reacquires the operation's lease and rebuilds its driver. This process's own lease is taken over even before it
+/// expires, because nothing acts under it any more. Another owner's lease must have expired.
+async fn reopen(
+    shared: &Arc<Shared>,
+    id: &OperationId,
+    budget: &mut FaultBudget,
+) -> Result<Driver, Finished> {
     let options = &shared.options;
     loop {
-        let Some(pause) = patience.next() else {
+        let Some(pause) = budget.next() else {
             tracing::error!("stopping after too many faults; the next recovery resumes the operation");
             return Err(Finished::Left);
         };
@@ -84,14 +93,18 @@ async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience)
         let taken =
             shared.store.take_over(id, &options.owner, Some(&options.owner), options.lease_millis).await;
         match taken {
-            Ok(TakenOver::Taken(guard)) => match load(shared, id, guard, asked_at, Caller::Own).await {
-                Ok((driver, _)) => return Ok(driver),
-                Err(LoadError::Store(error)) => tracing::warn!(%error, "the operation can't be loaded yet"),
-                Err(error) => {
-                    shared.report_unreadable(id, &error);
-                    return Err(Finished::Left);
+            Ok(TakenOver::Taken(guard)) => {
+                match load(shared, id, guard, asked_at, PreviousOwner::ThisProcess).await {
+                    Ok((driver, _)) => return Ok(driver),
+                    Err(LoadError::Store(error)) => {
+                        tracing::warn!(%error, "the operation can't be loaded yet");
+                    }
+                    Err(error) => {
+                        shared.report_unreadable(id, &error);
+                        return Err(Finished::Left);
+                    }
                 }
-            },
+            }
             Ok(TakenOver::Held(_)) => return Err(Finished::Lost),
             Ok(TakenOver::Nothing) => return Err(ended(shared, id).await),
             Err(error) => tracing::warn!(%error, "the operation can't be taken over yet"),
@@ -99,7 +112,7 @@ async fn reopen(shared: &Arc<Shared>, id: &OperationId, patience: &mut Patience)
     }
 }
 
-/// Why something can't be deleted to which other stacks refer.
+/// The failure for a resource that cannot be deleted because other stacks refer to it.
 fn still_referenced(by: &[Referrer]) -> Failure {
     let named: Vec<_> = by.iter().map(|from| format!("`{}` of `{}`", from.label, from.stack)).collect();
     let message = format!("It can't be deleted: {} still refers to it.", named.join(", "));
@@ -108,7 +121,7 @@ fn still_referenced(by: &[Referrer]) -> Failure {
     Failure::new(WireCode::StillReferenced, message).meta(json!({ "references": references }))
 }
 
-/// How an operation ended whose last unit turned out to be durable.
+/// The result of an operation whose last commit turned out to be durable.
 async fn ended(shared: &Shared, id: &OperationId) -> Finished {
     match shared.store.reader().operation(id).await {
         Ok(Some(record)) if record.status.is_final() => {
@@ -118,28 +131,28 @@ async fn ended(shared: &Shared, id: &OperationId) -> Finished {
     }
 }
 
-/// How often the store may fail.
+/// Counts store faults against their limits.
 #[derive(Debug, Default)]
-struct Patience {
-    in_a_row: u32,
-    in_all: u32,
+struct FaultBudget {
+    consecutive: u32,
+    total: u32,
 }
 
-impl Patience {
-    /// The last fault was none of the store's.
-    fn excuse(&mut self) {
-        self.in_a_row = 0;
-        self.in_all = self.in_all.saturating_sub(1);
+impl FaultBudget {
+    /// Discounts the last fault, which was a rejection rather than a failure of the store.
+    fn discount_last(&mut self) {
+        self.consecutive = 0;
+        self.total = self.total.saturating_sub(1);
     }
 
-    /// The pause before the next attempt; `None`: there is none.
+    /// Counts a fault and returns the pause before the next attempt; `None` if a limit is exceeded.
     fn next(&mut self) -> Option<Duration> {
-        self.in_a_row += 1;
-        self.in_all += 1;
-        if self.in_a_row > FAULTS_IN_A_ROW || self.in_all > FAULTS {
+        self.consecutive += 1;
+        self.total += 1;
+        if self.consecutive > MAX_CONSECUTIVE_FAULTS || self.total > MAX_FAULTS {
             return None;
         }
-        Some((PAUSE * 2u32.pow(self.in_a_row - 1)).min(LONGEST_PAUSE))
+        Some((PAUSE * 2u32.pow(self.consecutive - 1)).min(LONGEST_PAUSE))
     }
 }
 
@@ -149,19 +162,19 @@ mod tests {
 
     #[test]
     fn pauses_grow_and_patience_ends() {
-        let mut patience = Patience::default();
-        let pauses: Vec<_> = std::iter::from_fn(|| patience.next()).collect();
-        assert_eq!(pauses.len(), FAULTS_IN_A_ROW as usize);
+        let mut budget = FaultBudget::default();
+        let pauses: Vec<_> = std::iter::from_fn(|| budget.next()).collect();
+        assert_eq!(pauses.len(), MAX_CONSECUTIVE_FAULTS as usize);
         assert!(pauses.is_sorted() && pauses.iter().all(|pause| *pause <= LONGEST_PAUSE));
     }
 
     #[test]
     fn progress_does_not_buy_patience_for_ever() {
-        let mut patience = Patience::default();
+        let mut budget = FaultBudget::default();
         let attempts = std::iter::from_fn(|| {
-            patience.in_a_row = 0;
-            patience.next()
+            budget.consecutive = 0;
+            budget.next()
         });
-        assert_eq!(attempts.count(), FAULTS as usize);
+        assert_eq!(attempts.count(), MAX_FAULTS as usize);
     }
 }

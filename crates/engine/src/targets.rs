@@ -1,5 +1,5 @@
-//! What a plugin is told of where an object lives: the configuration of its target, from the row
-//! that declares the target, with the secrets in it opened.
+//! Resolves the target configuration that a plugin receives: it comes from the target's row, with its secrets
+//! decrypted.
 
 use crate::secrets::fetch::Providers;
 use crate::secrets::inject::fill;
@@ -20,27 +20,27 @@ pub(crate) enum TargetLocation {
     /// The object's type has no targets.
     Only,
     /// An existing target.
-    Target(Box<Declared>),
+    Target(Box<StoredTarget>),
     /// A target that does not exist.
     Missing(TargetName),
 }
 
 /// A target as recorded in its row.
 #[derive(Clone, Debug)]
-pub(crate) struct Declared {
+pub(crate) struct StoredTarget {
     pub(crate) row: RowId,
     name: TargetName,
     sent: Stored,
 }
 
 impl TargetLocation {
-    /// Where a target is, given the row of its name.
+    /// Locates a target, given the row that has its name.
     pub(crate) fn new(target: &TargetRev, row: Option<&Row>) -> Self {
         if *target == TargetRev::default() {
             return Self::Only;
         }
         match row.and_then(|row| Some((row, row.current.as_ref()?))) {
-            Some((row, object)) => Self::Target(Box::new(Declared {
+            Some((row, object)) => Self::Target(Box::new(StoredTarget {
                 row: row.id.clone(),
                 name: target.name.clone(),
                 sent: object.sent.clone(),
@@ -49,17 +49,17 @@ impl TargetLocation {
         }
     }
 
-    /// Where the target of a row is; without one, a type's only place.
+    /// The location that a target's row describes; [`Only`](Self::Only) without a row.
     pub(crate) fn of_row(row: Option<&Row>) -> Self {
         let Some(row) = row else { return Self::Only };
         Self::new(&TargetRev { name: row.label.as_str().into(), revision: 0 }, Some(row))
     }
 
-    /// Its configuration. `known` is what an operation brought; the rest is in the store, or other resources' providers
-    /// are asked for it.
+    /// Resolves the target's configuration. Secrets come from `known`, which an operation supplies, or else from
+    /// the store or from other resources' providers.
     ///
     /// # Errors
-    /// If there is no such target, or a secret in it that can't be opened or had.
+    /// The target does not exist, or one of its secrets is unavailable.
     pub(crate) async fn config(
         &self,
         providers: &Providers<'_>,
@@ -68,7 +68,8 @@ impl TargetLocation {
         self.config_with(providers, known, Borrowing::Allowed).await
     }
 
-    /// The same, for a target that a secret is borrowed from: it may not borrow any itself.
+    /// Like [`config`](Self::config), for the target of an object that supplies a secret to another target. Its
+    /// configuration may not itself refer to another resource's secret.
     pub(crate) async fn lenders_config(&self, providers: &Providers<'_>) -> Result<Config, Failure> {
         self.config_with(providers, &SecretSlots::new(), Borrowing::Refused).await
     }
@@ -85,33 +86,33 @@ impl TargetLocation {
                 let message = format!("the target `{name}` does not exist");
                 Err(Failure::new(WireCode::ResourceNotFound, message))
             }
-            Self::Target(declared) => {
-                let mut config = declared.secrets(providers, known).await?;
+            Self::Target(stored) => {
+                let mut config = stored.secrets(providers, known).await?;
                 if borrowing == Borrowing::Allowed {
-                    // Boxed, since the lender is at a target, too.
-                    Box::pin(declared.borrow_into(providers, &mut config)).await?;
-                } else if let Some((path, ..)) = declared.borrowed().first() {
-                    return Err(declared.unavailable(&format!(
+                    // Boxed because this recurses: the object that supplies the secret is on a target too.
+                    Box::pin(stored.borrow_into(providers, &mut config)).await?;
+                } else if let Some((path, ..)) = stored.borrowed().first() {
+                    return Err(stored.unavailable(&format!(
                         "`{path}` refers to another resource's secret, so resources on this target cannot \
                          supply secrets to other targets"
                     )));
                 }
-                declared.filled(config)
+                stored.filled(config)
             }
         }
     }
 }
 
-/// Whether secrets of other resources may be in a configuration.
+/// Whether a configuration may refer to other resources' secrets.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Borrowing {
     Allowed,
     Refused,
 }
 
-/// The secrets of a configuration, and where they stand.
+/// The secrets of a configuration, and their paths.
 #[derive(Default)]
-struct Opened {
+struct ConfigSecrets {
     secrets: SecretSlots,
     fills: Vec<(Path, SlotId)>,
 }
@@ -122,17 +123,18 @@ pub(crate) struct Config {
     value: Secret<Json>,
     /// The secrets in it.
     pub(crate) secrets: SecretSlots,
-    /// What finds them in a text; one for all objects at the target.
-    pub(crate) censor: Arc<OperationRedactor>,
+    /// The redactor for those secrets, shared by all objects on the target.
+    pub(crate) redactor: Arc<OperationRedactor>,
 }
 
 impl Config {
     pub(crate) fn new(value: Json, secrets: SecretSlots) -> Self {
-        Self { value: Secret::new(value), censor: Arc::new(OperationRedactor::new(&secrets)), secrets }
+        Self { value: Secret::new(value), redactor: Arc::new(OperationRedactor::new(&secrets)), secrets }
     }
 
-    /// What a plugin is told of it. Of the secrets in it the plugin's host is told that they are some.
-    pub(crate) fn told(&self, plugin: &dyn ResourcePlugin) -> Secret<Json> {
+    /// Returns the configuration for a plugin call, after registering its secrets for redaction from the plugin's
+    /// log.
+    pub(crate) fn for_plugin(&self, plugin: &dyn ResourcePlugin) -> Secret<Json> {
         for secret in self.secrets.values() {
             plugin.conceal(secret);
         }
@@ -141,20 +143,24 @@ impl Config {
 }
 
 impl Default for Config {
-    /// That of a type's only place: nothing.
+    /// The empty configuration, for types that have no targets.
     fn default() -> Self {
         Self::new(Json::Object(serde_json::Map::new()), SecretSlots::new())
     }
 }
 
-impl Declared {
+impl StoredTarget {
     /// Whether it is the same target with the same configuration.
     pub(crate) fn is(&self, other: &Self) -> bool {
         self.row == other.row && self.sent == other.sent
     }
 
-    /// The secrets that the row keeps.
-    async fn secrets(&self, providers: &Providers<'_>, known: &SecretSlots) -> Result<Opened, Failure> {
+    /// Collects the secrets in the row's slots, from `known` or else from the store.
+    async fn secrets(
+        &self,
+        providers: &Providers<'_>,
+        known: &SecretSlots,
+    ) -> Result<ConfigSecrets, Failure> {
         let fills = self.fills()?;
         let mut secrets = SecretSlots::new();
         let mut missing = Vec::new();
@@ -170,10 +176,10 @@ impl Declared {
                     .await;
             secrets.extend(opened.map_err(|error| error.failure())?);
         }
-        Ok(Opened { secrets, fills })
+        Ok(ConfigSecrets { secrets, fills })
     }
 
-    /// The secrets of other resources in it: where, whose, and which.
+    /// The configuration's references to other resources' secrets: the path, the source row and the reference.
     fn borrowed(&self) -> Vec<(Path, RowId, Ref)> {
         let mut borrowed = Vec::new();
         self.sent.for_each_leaf(&mut |path, leaf| {
@@ -184,8 +190,12 @@ impl Declared {
         borrowed
     }
 
-    /// Asks for the secrets of other resources in it.
-    async fn borrow_into(&self, providers: &Providers<'_>, opened: &mut Opened) -> Result<(), Failure> {
+    /// Fetches the other resources' secrets that the configuration refers to.
+    async fn borrow_into(
+        &self,
+        providers: &Providers<'_>,
+        opened: &mut ConfigSecrets,
+    ) -> Result<(), Failure> {
         for (number, (path, row, reference)) in self.borrowed().into_iter().enumerate() {
             let value = providers.secret_of(&row, &reference).await.map_err(|failure| Failure {
                 message: format!(
@@ -194,7 +204,7 @@ impl Declared {
                 ),
                 ..failure
             })?;
-            // No slot of an operation or a row is called so.
+            // This name cannot collide with a slot of an operation or a row.
             let slot = SlotId::from(format!("target:{number}"));
             opened.secrets.insert(slot.clone(), value);
             opened.fills.push((path, slot));
@@ -203,7 +213,7 @@ impl Declared {
     }
 
     /// The configuration with its secrets.
-    fn filled(&self, Opened { secrets, fills }: Opened) -> Result<Config, Failure> {
+    fn filled(&self, ConfigSecrets { secrets, fills }: ConfigSecrets) -> Result<Config, Failure> {
         let pieces =
             |(path, slot): (Path, SlotId)| SecretFill { path, pieces: vec![SecretPiece::Slot(slot)] };
         let fills: Vec<_> = fills.into_iter().map(pieces).collect();
@@ -213,7 +223,7 @@ impl Declared {
         Ok(Config::new(value, secrets))
     }
 
-    /// Where in the properties which slot stands.
+    /// The path and slot of each sealed secret. Fails if a secret is stored only as a digest.
     fn fills(&self) -> Result<Vec<(Path, SlotId)>, Failure> {
         let mut fills = Vec::new();
         let mut lost = None;
@@ -236,29 +246,29 @@ impl Declared {
     }
 }
 
-/// The configurations that an operation knows, each as long as its target is as it was.
+/// An operation's cache of target configurations. An entry is valid while its target is unchanged.
 #[derive(Debug, Default)]
-pub(crate) struct Targets(Mutex<BTreeMap<RowId, (Declared, Config)>>);
+pub(crate) struct ConfigCache(Mutex<BTreeMap<RowId, (StoredTarget, Config)>>);
 
-impl Targets {
-    /// The configuration of a place, if it is known.
-    pub(crate) fn get(&self, place: &TargetLocation) -> Option<Config> {
-        let TargetLocation::Target(declared) = place else { return None };
+impl ConfigCache {
+    /// A target's cached configuration, if it is still valid.
+    pub(crate) fn get(&self, location: &TargetLocation) -> Option<Config> {
+        let TargetLocation::Target(stored) = location else { return None };
         let known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (of, config) = known.get(&declared.row)?;
-        of.is(declared).then(|| config.clone())
+        let (of, config) = known.get(&stored.row)?;
+        of.is(stored).then(|| config.clone())
     }
 
-    /// Keeps the configuration of a place.
-    pub(crate) fn put(&self, place: &TargetLocation, config: &Config) {
-        if let TargetLocation::Target(declared) = place {
+    /// Caches a target's configuration.
+    pub(crate) fn put(&self, location: &TargetLocation, config: &Config) {
+        if let TargetLocation::Target(stored) = location {
             let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-            known.insert(declared.row.clone(), (Declared::clone(declared), config.clone()));
+            known.insert(stored.row.clone(), (StoredTarget::clone(stored), config.clone()));
         }
     }
 }
 
-/// The row of the target that a name means in a stack: the stack's own, or the project's.
+/// Finds the row of a named target: the stack's own, or else the project's.
 pub(crate) fn target_row<'r>(
     rows: impl Iterator<Item = &'r Row>,
     stack: &StackId,

@@ -1,6 +1,6 @@
-//! The bounds that plugins set on their types' calls, fetched when an operation first needs them.
+//! The limits that plugins set on their types' calls, fetched when an operation first needs them.
 
-use crate::answer::Raw;
+use crate::answer::RawResponse;
 use crate::calls::bounded;
 use formwork_engine_core::TypeLimits;
 use formwork_model::TypeName;
@@ -24,7 +24,9 @@ impl FetchedLimits {
             return;
         }
         let ask = async { Ok(plugin.call_limits(type_name).await) };
-        let Raw::Answer(Ok(asked)) = bounded(plugin.namespace(), TIMEOUT_MILLIS, ask).await else { return };
+        let RawResponse::Answer(Ok(asked)) = bounded(plugin.namespace(), TIMEOUT_MILLIS, ask).await else {
+            return;
+        };
         let limits = TypeLimits {
             attempts: asked.max_attempts.map(|attempts| attempts.clamp(1, MAX_ATTEMPTS)),
             poll_millis: asked.poll_limit_millis.map(|millis| millis.min(MAX_POLL_MILLIS)),

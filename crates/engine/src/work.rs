@@ -1,13 +1,13 @@
-//! What an operation has under way: calls, reads and lookups as tasks, timers, and the queues in
-//! which calls wait for their turn.
+//! An operation's work in progress: tasks for calls, reads and lookups, timers, and the queues in which calls wait
+//! for the rate and concurrency limits.
 //!
-//! Nothing here is durable: after a crash all of it is gone, and the operation asks again.
+//! Nothing here is durable. After a crash, the recovered operation requests it all again.
 
-use crate::answer::Unmade;
-use crate::calls::{Calls, Poll, Whose, places_of};
-use crate::lookup::{Owned, find};
+use crate::answer::CallNotMade;
+use crate::calls::{Calls, OwningRow, Poll, places_of};
+use crate::lookup::{OwnedIds, find};
 use crate::read_back::ReadBack;
-use crate::secrets::provider_held::Held;
+use crate::secrets::provider_held::SecretSources;
 use crate::secrets::to_digests::{SecretPlaces, digest_places};
 use crate::targets::TargetLocation;
 use formwork_engine_core::{
@@ -23,21 +23,21 @@ use std::time::Duration;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 use tokio::time::Instant;
 
-/// What an operation has under way.
+/// The tasks, timers and queued calls of one operation.
 pub(crate) struct Work {
     calls: Arc<Calls>,
     plan: Arc<Plan>,
-    /// How many calls, reads and lookups may be under way at once.
+    /// The maximum number of concurrent calls, reads and lookups.
     concurrency: usize,
     missing_plugin_millis: u64,
-    tasks: JoinSet<Done>,
+    tasks: JoinSet<TaskOutput>,
     under_way: HashMap<Id, (TaskKind, AbortHandle)>,
-    /// How many of them only wait.
+    /// The number of tasks in `under_way` that only wait.
     idle: usize,
-    /// Permits that were given out and whose calls have not begun.
+    /// The number of granted permits whose calls have not started.
     granted: usize,
     lanes: BTreeMap<String, Lane>,
-    /// Types whose plugin was waited for in vain.
+    /// Types whose plugin did not arrive in time.
     given_up: BTreeSet<TypeName>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     ready: VecDeque<Input>,
@@ -50,54 +50,54 @@ enum TaskKind {
     Read(StepId),
     Ask(StepId),
     Find(StepId),
-    /// It only waits.
+    /// Waits for the rate limit or for a plugin.
     Wait,
 }
 
-/// What a task came back with.
-enum Done {
+/// The output of a spawned task.
+enum TaskOutput {
     Input(Input),
-    /// The answer to a call, and what the call still waits for.
+    /// The answer to a call, and the provider's status message if the call is in progress.
     Answered(CallId, (Answer, Option<String>)),
     /// The lane's reserved call is due.
     LaneDue(String),
-    /// A plugin came, or was waited for in vain.
-    Arrived(Box<Turn>),
+    /// A plugin was registered, or the wait for it timed out.
+    Arrived(Box<QueuedCall>),
 }
 
-/// The calls of one namespace, in the order in which they were asked for.
+/// The queued calls of one namespace, in request order.
 #[derive(Default)]
 struct Lane {
-    waiting: VecDeque<Turn>,
-    pass: Pass,
+    waiting: VecDeque<QueuedCall>,
+    reservation: Reservation,
 }
 
-/// Whether a lane's next call may be made.
+/// The state of the rate-limit reservation for a lane's next call.
 #[derive(Default, PartialEq, Eq)]
-enum Pass {
-    /// It has to be asked for.
+enum Reservation {
+    /// No reservation has been made.
     #[default]
     None,
     /// It is reserved and not yet due.
     Reserved,
-    /// It is there.
+    /// It is due.
     Due,
 }
 
-/// Something that counts against a namespace's rate.
-enum Turn {
+/// A request that counts against a namespace's rate limit.
+enum QueuedCall {
     Permit(PermitRequest),
     Read {
         call: Box<ReadCall>,
-        place: TargetLocation,
+        location: TargetLocation,
         places: SecretPlaces,
-        whose: Option<Box<Whose>>,
+        owner: Option<Box<OwningRow>>,
         asked_at: Timestamp,
     },
     Ask {
         call: Box<AskCall>,
-        place: TargetLocation,
-        held: Held,
+        location: TargetLocation,
+        sources: SecretSources,
         asked_at: Timestamp,
     },
     Poll {
@@ -108,7 +108,7 @@ enum Turn {
     },
 }
 
-impl Turn {
+impl QueuedCall {
     fn type_name(&self) -> &TypeName {
         match self {
             Self::Permit(request) => &request.type_name,
@@ -120,7 +120,7 @@ impl Turn {
 }
 
 impl Work {
-    /// Nothing under way.
+    /// Creates an empty set of work.
     pub(crate) fn new(
         calls: Arc<Calls>,
         plan: Arc<Plan>,
@@ -143,92 +143,102 @@ impl Work {
         }
     }
 
-    /// Whether a provider has something of this operation to answer.
+    /// Whether any call to a provider is in flight.
     pub(crate) fn is_calling(&self) -> bool {
         self.calling() > 0
     }
 
-    /// Starts a call. Its intent is durable.
+    /// Starts a call. Its intent must already be durable.
     pub(crate) fn call(
         &mut self,
         call: Call,
         fence: Option<Fence>,
         row: Option<&Row>,
-        place: TargetLocation,
-        held: Held,
+        location: TargetLocation,
+        sources: SecretSources,
     ) {
-        let (calls, places, id) = (Arc::clone(&self.calls), places_of(row), call.id);
+        let calls = Arc::clone(&self.calls);
+        let places = places_of(row);
+        let id = call.id;
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan));
         self.spawn(TaskKind::Call(id), async move {
-            let answer = match calls.prepare(call, &place, held, fence, places).await {
+            let answer = match calls.prepare(call, &location, sources, fence, places).await {
                 Ok(prepared) => calls.make(prepared, read_back).await,
-                Err(unmade) => (unmade.into(), None),
+                Err(not_made) => (not_made.into(), None),
             };
-            Done::Answered(id, answer)
+            TaskOutput::Answered(id, answer)
         });
     }
 
     /// Stops waiting for a call.
     pub(crate) fn cancel(&mut self, call: CallId) {
         let is_it = |(task_kind, _): &&(TaskKind, AbortHandle)| matches!(task_kind, TaskKind::Call(id) if *id == call);
-        // The task's end is noticed like any other; it just has no answer.
+        // The aborted task is joined like any other, but yields no answer.
         if let Some((_, abort)) = self.under_way.values().find(is_it) {
             abort.abort();
         }
     }
 
-    /// Starts a search. It keeps the pace of its namespace by itself.
-    pub(crate) fn find(&mut self, call: LookupCall, row: Option<&Row>, place: TargetLocation, owned: Owned) {
-        let (calls, places, step) = (Arc::clone(&self.calls), places_of(row), call.step);
+    /// Starts a lookup. It applies the namespace's rate limit itself, so it is not queued.
+    pub(crate) fn find(
+        &mut self,
+        call: LookupCall,
+        row: Option<&Row>,
+        location: TargetLocation,
+        owned: OwnedIds,
+    ) {
+        let calls = Arc::clone(&self.calls);
+        let places = places_of(row);
+        let step = call.step;
         self.spawn(TaskKind::Find(step), async move {
-            let found = find(&calls, call, &place, places, owned).await;
-            Done::Input(Input::LookupDone { step, found })
+            let found = find(&calls, call, &location, places, owned).await;
+            TaskOutput::Input(Input::LookupDone { step, found })
         });
     }
 
-    /// Asks for a permit.
+    /// Queues a request for a permit.
     pub(crate) fn request_permit(&mut self, request: PermitRequest) {
-        self.enqueue(Turn::Permit(request));
+        self.enqueue(QueuedCall::Permit(request));
     }
 
-    /// The permits that can be given out at once.
+    /// Starts the queued work that the limits allow, and returns the ready inputs, including the granted permits.
     pub(crate) fn take_permits(&mut self) -> Vec<Input> {
-        self.pump();
+        self.start_queued();
         self.ready.drain(..).collect()
     }
 
-    /// Reads an object once it is its turn.
-    pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, place: TargetLocation) {
+    /// Queues a read.
+    pub(crate) fn read(&mut self, call: ReadCall, row: Option<&Row>, location: TargetLocation) {
         let asked_at = self.calls.clock.now();
-        let whose = row.map(|row| Box::new(Whose::of(row, &call.native_id)));
+        let owner = row.map(|row| Box::new(OwningRow::of(row, &call.native_id)));
         let mut places = places_of(row);
-        // The row of an object that is being adopted does not know yet where its secrets are.
+        // The row of an object that is being adopted has no secret paths yet, so take them from the plan.
         let adopting = self
             .plan
             .step(call.step)
             .filter(|step| matches!(step.action, formwork_model::Action::Adopt { .. }));
         places.extend(adopting.and_then(|step| step.before.as_ref()).into_iter().flat_map(digest_places));
-        self.enqueue(Turn::Read { call: Box::new(call), place, places, whose, asked_at });
+        self.enqueue(QueuedCall::Read { call: Box::new(call), location, places, owner, asked_at });
     }
 
-    /// Asks a provider once it is its turn.
-    pub(crate) fn ask(&mut self, call: Box<AskCall>, place: TargetLocation, held: Held) {
-        self.enqueue(Turn::Ask { call, place, held, asked_at: self.calls.clock.now() });
+    /// Queues a question to a provider.
+    pub(crate) fn ask(&mut self, call: Box<AskCall>, location: TargetLocation, sources: SecretSources) {
+        self.enqueue(QueuedCall::Ask { call, location, sources, asked_at: self.calls.clock.now() });
     }
 
-    /// Polls once it is its turn.
+    /// Queues a poll.
     pub(crate) fn poll(&mut self, poll: Poll, row: Option<&Row>) {
         let asked_at = self.calls.clock.now();
         let read_back = row.and_then(|row| ReadBack::of(row, &self.plan)).map(Box::new);
-        self.enqueue(Turn::Poll { poll, places: places_of(row), read_back, asked_at });
+        self.enqueue(QueuedCall::Poll { poll, places: places_of(row), read_back, asked_at });
     }
 
-    /// Tells when a moment has come.
+    /// Sets a timer, which yields [`Input::TimerDue`].
     pub(crate) fn set_timer(&mut self, timer: &Timer) {
         self.timers.insert((timer.at, timer.key));
     }
 
-    /// What has happened, without waiting. `open`: calls may begin.
+    /// Returns the inputs that are ready, without waiting. Queued calls start only if `open` is true.
     pub(crate) fn take_ready(&mut self, open: bool) -> Vec<Input> {
         while let Some(done) = self.tasks.try_join_next_with_id() {
             self.finished(done);
@@ -242,12 +252,12 @@ impl Work {
             self.ready.push_back(Input::TimerDue(key));
         }
         if open {
-            self.pump();
+            self.start_queued();
         }
         self.ready.drain(..).collect()
     }
 
-    /// Waits until there may be something to take.
+    /// Waits until an input may be ready.
     pub(crate) async fn changed(&mut self) {
         let timer = self.timers.first().map(|(at, _)| at.since(self.calls.clock.now()).max(1));
         let due = async {
@@ -266,23 +276,24 @@ impl Work {
         }
     }
 
-    /// The acts that follow from the permits have been started.
+    /// Resets the count of granted permits when their calls start.
     pub(crate) fn permits_used(&mut self) {
         self.granted = 0;
     }
 
-    fn enqueue(&mut self, turn: Turn) {
-        let type_name = turn.type_name();
+    fn enqueue(&mut self, queued: QueuedCall) {
+        let type_name = queued.type_name();
         match self.calls.registry.plugin(type_name) {
-            Some(plugin) => self.lane(&*plugin).waiting.push_back(turn),
-            // The call will say by itself that nobody is there to take it.
-            None if self.given_up.contains(type_name) => self.begin(turn),
+            Some(plugin) => self.lane(&*plugin).waiting.push_back(queued),
+            // Do not wait again: the call itself reports the missing plugin.
+            None if self.given_up.contains(type_name) => self.begin(queued),
             None => {
-                let (calls, type_name) = (Arc::clone(&self.calls), type_name.clone());
+                let calls = Arc::clone(&self.calls);
+                let type_name = type_name.clone();
                 let within = Duration::from_millis(self.missing_plugin_millis);
                 self.spawn(TaskKind::Wait, async move {
                     calls.registry.arrival(&type_name, within).await;
-                    Done::Arrived(Box::new(turn))
+                    TaskOutput::Arrived(Box::new(queued))
                 });
             }
         }
@@ -292,8 +303,8 @@ impl Work {
         self.lanes.entry(plugin.namespace().to_owned()).or_default()
     }
 
-    /// Begins what may begin: within the concurrency, at the pace of each namespace.
-    fn pump(&mut self) {
+    /// Starts as many queued calls as the concurrency limit and each namespace's rate limit allow.
+    fn start_queued(&mut self) {
         let namespaces: Vec<String> = self
             .lanes
             .iter()
@@ -302,8 +313,8 @@ impl Work {
             .collect();
         for namespace in namespaces {
             while self.has_room() {
-                let Some(turn) = self.next_turn(&namespace) else { break };
-                self.begin(turn);
+                let Some(queued) = self.dequeue(&namespace) else { break };
+                self.begin(queued);
             }
         }
     }
@@ -316,81 +327,84 @@ impl Work {
         self.under_way.len() - self.idle
     }
 
-    /// The next of a lane, if it may begin now.
-    fn next_turn(&mut self, namespace: &str) -> Option<Turn> {
+    /// Dequeues a lane's next call if the rate limit allows it now.
+    fn dequeue(&mut self, namespace: &str) -> Option<QueuedCall> {
         let lane = self.lanes.get_mut(namespace)?;
         let first = lane.waiting.front()?;
-        match lane.pass {
-            Pass::Due => {}
-            Pass::Reserved => return None,
-            Pass::None => {
+        match lane.reservation {
+            Reservation::Due => {}
+            Reservation::Reserved => return None,
+            Reservation::None => {
                 // A plugin does not unregister, so the lane's plugin is still there.
                 let plugin = self.calls.registry.plugin(first.type_name())?;
                 if let Some(due) = self.calls.rates.of(&*plugin).reserve(Instant::now()) {
-                    lane.pass = Pass::Reserved;
+                    lane.reservation = Reservation::Reserved;
                     let namespace = namespace.to_owned();
                     self.spawn(TaskKind::Wait, async move {
                         tokio::time::sleep_until(due).await;
-                        Done::LaneDue(namespace)
+                        TaskOutput::LaneDue(namespace)
                     });
                     return None;
                 }
             }
         }
-        lane.pass = Pass::None;
+        lane.reservation = Reservation::None;
         lane.waiting.pop_front()
     }
 
-    fn begin(&mut self, turn: Turn) {
-        match turn {
-            Turn::Permit(PermitRequest { step, kind, .. }) => {
+    fn begin(&mut self, queued: QueuedCall) {
+        match queued {
+            QueuedCall::Permit(PermitRequest { step, kind, .. }) => {
                 self.granted += 1;
                 self.ready.push_back(Input::PermitGranted { step, kind });
             }
-            Turn::Read { mut call, place, places, whose, asked_at } => {
+            QueuedCall::Read { mut call, location, places, owner, asked_at } => {
                 call.deadline = self.postponed(call.deadline, asked_at);
-                let (calls, step) = (Arc::clone(&self.calls), call.step);
+                let calls = Arc::clone(&self.calls);
+                let step = call.step;
                 self.spawn(TaskKind::Read(step), async move {
-                    let answer = calls.read(*call, &place, places, whose).await;
-                    Done::Input(Input::ReadDone { step, answer })
+                    let answer = calls.read(*call, &location, places, owner).await;
+                    TaskOutput::Input(Input::ReadDone { step, answer })
                 });
             }
-            Turn::Ask { mut call, place, held, asked_at } => {
+            QueuedCall::Ask { mut call, location, sources, asked_at } => {
                 call.deadline = self.postponed(call.deadline, asked_at);
-                let (calls, step) = (Arc::clone(&self.calls), call.step);
+                let calls = Arc::clone(&self.calls);
+                let step = call.step;
                 self.spawn(TaskKind::Ask(step), async move {
-                    Done::Input(Input::AskDone {
+                    TaskOutput::Input(Input::AskDone {
                         step,
-                        answer: calls.ask_provider(*call, &place, &held).await,
+                        answer: calls.ask_provider(*call, &location, &sources).await,
                     })
                 });
             }
-            Turn::Poll { mut poll, places, read_back, asked_at } => {
+            QueuedCall::Poll { mut poll, places, read_back, asked_at } => {
                 poll.deadline = self.postponed(poll.deadline, asked_at);
-                let (calls, call) = (Arc::clone(&self.calls), poll.call);
+                let calls = Arc::clone(&self.calls);
+                let call = poll.call;
                 self.spawn(TaskKind::Call(call), async move {
                     let answer = match calls.prepare_poll(poll, places).await {
                         Ok(prepared) => calls.make(prepared, read_back.map(|boxed| *boxed)).await,
-                        Err(unmade) => (unmade.into(), None),
+                        Err(not_made) => (not_made.into(), None),
                     };
-                    Done::Answered(call, answer)
+                    TaskOutput::Answered(call, answer)
                 });
             }
         }
     }
 
-    /// A deadline, later by the time that was spent waiting for a turn.
+    /// Extends a deadline by the time spent in the queue.
     fn postponed(&self, deadline: Timestamp, asked_at: Timestamp) -> Timestamp {
         deadline.plus(self.calls.clock.now().since(asked_at))
     }
 
-    fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = Done> + Send + 'static) {
+    fn spawn(&mut self, task_kind: TaskKind, task: impl Future<Output = TaskOutput> + Send + 'static) {
         let abort = self.tasks.spawn(task);
         self.idle += usize::from(matches!(task_kind, TaskKind::Wait));
         self.under_way.insert(abort.id(), (task_kind, abort));
     }
 
-    fn finished(&mut self, done: Result<(Id, Done), JoinError>) {
+    fn finished(&mut self, done: Result<(Id, TaskOutput), JoinError>) {
         let id = match &done {
             Ok((id, _)) => *id,
             Err(error) => error.id(),
@@ -398,43 +412,43 @@ impl Work {
         let task_kind = self.under_way.remove(&id).map(|(task_kind, _)| task_kind);
         self.idle -= usize::from(matches!(task_kind, Some(TaskKind::Wait)));
         match done {
-            Ok((_, Done::Input(input))) => self.ready.push_back(input),
-            Ok((_, Done::Answered(call, (answer, note)))) => {
+            Ok((_, TaskOutput::Input(input))) => self.ready.push_back(input),
+            Ok((_, TaskOutput::Answered(call, (answer, note)))) => {
                 self.ready.extend(note.map(|note| Input::Noted { call, note }));
                 self.ready.push_back(Input::Answered { call, answer });
             }
-            Ok((_, Done::LaneDue(namespace))) => {
+            Ok((_, TaskOutput::LaneDue(namespace))) => {
                 if let Some(lane) = self.lanes.get_mut(&namespace) {
-                    lane.pass = Pass::Due;
+                    lane.reservation = Reservation::Due;
                 }
             }
-            Ok((_, Done::Arrived(turn))) => {
-                if self.calls.registry.plugin(turn.type_name()).is_none() {
-                    self.given_up.insert(turn.type_name().clone());
+            Ok((_, TaskOutput::Arrived(queued))) => {
+                if self.calls.registry.plugin(queued.type_name()).is_none() {
+                    self.given_up.insert(queued.type_name().clone());
                 }
-                self.enqueue(*turn);
+                self.enqueue(*queued);
             }
             Err(error) if error.is_cancelled() => {}
-            // A panic in a plugin is caught at the call, so this one is ours: the operation must
-            // not wait for ever for an answer that does not come.
-            Err(_) => self.ready.extend(task_kind.and_then(broken)),
+            // A plugin's panic is caught at the call, so this panic is the engine's. Report it, or the operation
+            // would wait for ever for an answer.
+            Err(_) => self.ready.extend(task_kind.and_then(panic_input)),
         }
     }
 }
 
 impl Drop for Work {
     fn drop(&mut self) {
-        // Calls that are out may finish; nobody listens. What is not out stays in.
+        // Calls that were sent may finish, and their answers are ignored. No other call is sent.
         self.calls.closed.store(true, Ordering::SeqCst);
         self.tasks.detach_all();
     }
 }
 
 /// The input that reports a panicked task to its operation.
-fn broken(task_kind: TaskKind) -> Option<Input> {
+fn panic_input(task_kind: TaskKind) -> Option<Input> {
     let failure = Failure::new(WireCode::InternalError, "the call could not be executed");
     match task_kind {
-        TaskKind::Call(call) => Some(Input::Answered { call, answer: Unmade::Unasked(failure).into() }),
+        TaskKind::Call(call) => Some(Input::Answered { call, answer: CallNotMade::Unasked(failure).into() }),
         TaskKind::Read(step) => {
             Some(Input::ReadDone { step, answer: ReadAnswer::Failed { code: None, failure } })
         }

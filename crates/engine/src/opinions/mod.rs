@@ -1,8 +1,9 @@
-//! Asks providers the planner's questions, side by side. Secrets are opened for the question and kept out of the answer.
+//! Asks providers the planner's questions, in parallel. Secrets are decrypted for each question and redacted from
+//! its answer.
 
 mod secrets;
 
-use crate::answer::{Unanswered, answered};
+use crate::answer::{QueryError, answered};
 use crate::calls::missing_plugin;
 use crate::observe::Observer;
 use crate::private::FreshPrivate;
@@ -24,47 +25,49 @@ use secrets::Opener;
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-/// The most problems, and the most warnings, that are kept of one answer.
-const MOST_MESSAGES: usize = 100;
+/// The maximum number of problems, and of warnings, kept from one answer.
+const MAX_MESSAGES: usize = 100;
 
-/// Questions to be asked.
+/// A batch of the planner's questions.
 #[derive(Clone, Copy)]
 pub struct AskRequest<'a> {
     /// The project.
     pub project: &'a ProjectId,
-    /// Who asks.
+    /// The caller.
     pub actor: &'a ActorId,
     /// The caller's W3C trace context.
     pub trace: Option<&'a str>,
     /// The questions.
     pub questions: &'a [Question],
-    /// The rows that they name, and those of their targets.
+    /// The rows that the questions name, and the rows of their targets.
     pub rows: &'a [Row],
-    /// What the types can do.
+    /// The types' schemas and capabilities.
     pub types: &'a dyn Catalog,
-    /// The private bytes that this planning has read. The values of data sources are added.
+    /// The private bytes read during this planning. The values of data sources are added to it.
     pub fresh: &'a FreshPrivate,
 }
 
 impl Observer {
-    /// An answer to every question. One that could not be asked has a failure.
+    /// Answers every question. If one could not be asked, its opinion has a failure.
     pub(crate) async fn ask(&self, request: AskRequest<'_>) -> Vec<(QuestionKey, Opinion)> {
         let opener = Opener::new(self, request);
-        // After a timeout the rest of that type at that target is not asked, or each would wait for its deadline.
-        let silent = Mutex::new(HashMap::new());
+        // After a timeout, skip the other questions for that type and target, or each would wait for its deadline.
+        let timed_out = Mutex::new(HashMap::new());
         let ask = |index: usize| {
-            let (question, opener, silent) = (&request.questions[index], &opener, &silent);
-            let place = (&question.type_name, &question.target.name);
+            let question = &request.questions[index];
+            let opener = &opener;
+            let timed_out = &timed_out;
+            let key = (&question.type_name, &question.target.name);
             let asked = async move {
                 let earlier: Option<Failure> =
-                    silent.lock().unwrap_or_else(PoisonError::into_inner).get(&place).cloned();
+                    timed_out.lock().unwrap_or_else(PoisonError::into_inner).get(&key).cloned();
                 let answer = match earlier {
                     Some(failure) => Err(failure),
                     None => self.ask_one(opener, question).await,
                 };
                 let opinion = answer.unwrap_or_else(|failure| {
                     if failure.code == WireCode::RequestTimeout.as_str() {
-                        silent.lock().unwrap_or_else(PoisonError::into_inner).insert(place, failure.clone());
+                        timed_out.lock().unwrap_or_else(PoisonError::into_inner).insert(key, failure.clone());
                     }
                     Opinion { failure: Some(failure.message), ..Opinion::default() }
                 });
@@ -86,34 +89,35 @@ impl Observer {
         if question.object.is_some() {
             known.extend(opener.sent_secrets(row).await?);
         }
-        let censor = OperationRedactor::new(&known);
+        let redactor = OperationRedactor::new(&known);
         let context = CallContext {
             stack: Some(question.stack.clone()),
             row: row.cloned(),
             label: Some(question.label.clone()),
             ..opener.context()
         };
-        let asking = self.asking(&*plugin, context, opener.timeout(type_name), Share::Whole);
+        let client = self.client(&*plugin, context, opener.timeout(type_name), Share::Whole);
         let plugin = &*plugin;
         if plugin.abilities(type_name).data_source {
-            let mut request = DataRequest::new(type_name.clone(), config.told(plugin), opened.value);
+            let mut request = DataRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
             request.secret_paths = opened.secret_paths;
             let ask = |context: CallContext| {
                 let request = request.clone();
                 async move { plugin.read_data(&context, request).await }
             };
-            let result = asking.again(ask, answered).await.map_err(|it| unanswered(&it, &censor))?;
-            let mut opinion = messages(&result.problems, &result.warnings, &censor);
+            let result =
+                client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
+            let mut opinion = messages(&result.problems, &result.warnings, &redactor);
             if result.problems.is_empty() {
                 let (values, private) =
-                    data_values(&result, &censor, &self.key).map_err(|it| it.failure(&censor))?;
+                    data_values(&result, &redactor, &self.key).map_err(|it| it.failure(&redactor))?;
                 opener.request.fresh.insert(type_name, &target.name, &data_id(&values), private);
                 opinion.values = Some(values);
             }
             return Ok(opinion);
         }
         let mut places: SecretPlaces = opened.secret_paths.iter().cloned().collect();
-        let mut request = PlanChangeRequest::new(type_name.clone(), config.told(plugin), opened.value);
+        let mut request = PlanChangeRequest::new(type_name.clone(), config.for_plugin(plugin), opened.value);
         (request.unknown_paths, request.secret_paths) = (opened.unknown_paths, opened.secret_paths);
         request.pending_dependencies = question.pending_dependencies;
         if let Some((native_id, prior)) = &question.object {
@@ -126,39 +130,42 @@ impl Observer {
             let request = request.clone();
             async move { plugin.plan_change(&context, request).await }
         };
-        let answer = asking.again(ask, answered).await.map_err(|it| unanswered(&it, &censor))?;
+        let answer =
+            client.call_with_retries(ask, answered).await.map_err(|it| query_failure(&it, &redactor))?;
         let changes = answer.changes.into_iter().filter(|_| question.object.is_some());
         Ok(Opinion {
-            changes: changes.map(|change| concealed(change, &places, &censor)).collect(),
+            changes: changes.map(|change| concealed(change, &places, &redactor)).collect(),
             replace_paths: answer.replace_paths,
             unless_changed: answer.unless_changed,
-            ..messages(&answer.problems, &answer.warnings, &censor)
+            ..messages(&answer.problems, &answer.warnings, &redactor)
         })
     }
 }
 
-fn unanswered(why: &Unanswered, censor: &OperationRedactor) -> Failure {
+/// Converts an error to a failure. A deadline that the plugin reports becomes a timeout, like the engine's own.
+fn query_failure(why: &QueryError, redactor: &OperationRedactor) -> Failure {
     match why {
-        Unanswered::Failed(formwork_plugin::PluginError::Deadline { .. }) => {
-            Unanswered::Deadline.failure(censor)
+        QueryError::Failed(formwork_plugin::PluginError::Deadline { .. }) => {
+            QueryError::Deadline.failure(redactor)
         }
-        _ => why.failure(censor),
+        _ => why.failure(redactor),
     }
 }
 
 /// An opinion with these problems and warnings, redacted.
-fn messages(problems: &[PropertyProblem], warnings: &[String], censor: &OperationRedactor) -> Opinion {
-    let problems = problems.iter().take(MOST_MESSAGES).map(|it| (it.path.clone(), censor.text(&it.message)));
-    let warnings = warnings.iter().take(MOST_MESSAGES).map(|text| censor.text(text));
+fn messages(problems: &[PropertyProblem], warnings: &[String], redactor: &OperationRedactor) -> Opinion {
+    let problems = problems.iter().take(MAX_MESSAGES).map(|it| (it.path.clone(), redactor.text(&it.message)));
+    let warnings = warnings.iter().take(MAX_MESSAGES).map(|text| redactor.text(text));
     Opinion { problems: problems.collect(), warnings: warnings.collect(), ..Opinion::default() }
 }
 
-/// A change without its values if either may hold a secret that the provider does not know to be one.
-fn concealed(change: PropertyChange, places: &SecretPlaces, censor: &OperationRedactor) -> ProviderChange {
+/// Drops both values of a change if either may contain a secret, even one that the provider does not mark.
+fn concealed(change: PropertyChange, places: &SecretPlaces, redactor: &OperationRedactor) -> ProviderChange {
     let PropertyChange { path, before, after, unknown, secret, .. } = change;
     let holds_secret = |value: &Json| {
+        // A value that is nested too deeply is hidden too.
         let mut found = depth(value) > INPUT_DEPTH;
-        formwork_secret::for_each_text(value, &mut |text| found = found || censor.finds(text));
+        formwork_secret::for_each_text(value, &mut |text| found = found || redactor.finds(text));
         found
     };
     let secret = secret
@@ -173,8 +180,8 @@ fn concealed(change: PropertyChange, places: &SecretPlaces, censor: &OperationRe
     }
 }
 
-/// Whether one path may lie at or below the other. Indices do not count: a provider sorts sets, and may have one object
-/// where a list of one was declared.
+/// Whether one path may be a prefix of the other. Indices are ignored, because a provider sorts sets and may have
+/// an object where a one-item list was declared.
 fn may_overlap(left: &Path, right: &Path) -> bool {
     let is_key = |segment: &&Segment| matches!(segment, Segment::Key(_));
     left.segments()
@@ -184,21 +191,21 @@ fn may_overlap(left: &Path, right: &Path) -> bool {
         .all(|(left, right)| left == right)
 }
 
-/// What the ledger may keep of a data source's values, and all of them as its private bytes.
+/// Returns a data source's values in stored form, and the complete values as its private bytes.
 ///
 /// # Errors
 /// They are nested too deeply.
 pub(crate) fn data_values(
     result: &DataResult,
-    censor: &OperationRedactor,
+    redactor: &OperationRedactor,
     key: &InstanceKey,
-) -> Result<(Stored, Private), Unanswered> {
+) -> Result<(Stored, Private), QueryError> {
     let values = result.properties.expose();
     if depth(values) > INPUT_DEPTH {
-        return Err(Unanswered::Nonsense(crate::answer::deeper()));
+        return Err(QueryError::Malformed(crate::answer::too_deep_message()));
     }
     let places = result.secret_paths.iter().cloned().collect();
-    let stored = conceal(values.clone(), &[], Secrecy { places: &places, censor, key });
+    let stored = conceal(values.clone(), &[], Secrecy { places: &places, redactor, key });
     Ok((stored, Private::new(values.to_string().into_bytes())))
 }
 
@@ -210,10 +217,10 @@ mod tests {
 
     #[test]
     fn a_change_is_secret_by_its_place_or_by_its_text() {
-        let censor = OperationRedactor::new(&[("s".into(), Secret::new(json!("hunter2hunter2")))].into());
+        let redactor = OperationRedactor::new(&[("s".into(), Secret::new(json!("hunter2hunter2")))].into());
         let places = [Path::of(["user"]).index(1).key("password")].into();
         let shown = |path: Path, after: Json| {
-            concealed(PropertyChange::new(path, Some(json!("old")), Some(after)), &places, &censor).after
+            concealed(PropertyChange::new(path, Some(json!("old")), Some(after)), &places, &redactor).after
         };
         assert_eq!(shown(Path::of(["user"]).index(0).key("password"), json!("x")), None);
         assert_eq!(shown(Path::of(["user"]), json!([])), None);

@@ -1,5 +1,5 @@
-//! Opens the secrets of questions: those of declarations, of rows, and of other resources' providers. Each target is
-//! opened once, and each object that lends secrets is read once.
+//! Resolves the secrets in the planner's questions: those from declarations, from rows, and from other resources'
+//! providers. Each target is resolved once, and each object that supplies secrets is read once.
 
 use super::AskRequest;
 use crate::calls::missing_plugin;
@@ -23,24 +23,24 @@ use std::hash::Hash;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::OnceCell;
 
-/// How long one call may take where the type is not known, in milliseconds.
+/// The timeout of one call if the type is unknown, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 60_000;
 
-/// Properties with their secrets in the clear.
-pub(super) struct Opened {
+/// Properties with their secrets in plaintext.
+pub(super) struct OpenedProperties {
     pub(super) value: Secret<Json>,
     pub(super) unknown_paths: Vec<Path>,
     pub(super) secret_paths: Vec<Path>,
-    /// The secrets, and those that they are made of.
+    /// The secrets, and the secrets that they are built from.
     pub(super) secrets: SecretSlots,
 }
 
 type Cell<V> = Arc<OnceCell<Result<V, Failure>>>;
 
-/// Results that are worked out once, by whoever needs them first.
-struct Once<K, V>(Mutex<HashMap<K, Cell<V>>>);
+/// A cache whose entries are each computed once, by the first task that needs them.
+struct OnceMap<K, V>(Mutex<HashMap<K, Cell<V>>>);
 
-impl<K: Eq + Hash, V: Clone> Once<K, V> {
+impl<K: Eq + Hash, V: Clone> OnceMap<K, V> {
     fn new() -> Self {
         Self(Mutex::new(HashMap::new()))
     }
@@ -51,21 +51,23 @@ impl<K: Eq + Hash, V: Clone> Once<K, V> {
     }
 }
 
+/// Resolves and caches the secrets and target configurations for one batch of questions.
 pub(super) struct Opener<'a> {
     observer: &'a Observer,
     pub(super) request: AskRequest<'a>,
     rows: HashMap<&'a RowId, &'a Row>,
     targets: Vec<&'a Row>,
-    /// By stack, name, and whether it is the declared one.
-    configs: Once<(StackId, TargetName, bool), Config>,
-    lent: Once<(TypeName, TargetName, NativeId), Arc<Secret<Json>>>,
+    /// Keyed by stack, target name, and whether the configuration is declared rather than stored.
+    configs: OnceMap<(StackId, TargetName, bool), Config>,
+    /// The unredacted properties of the objects that supply secrets.
+    lent: OnceMap<(TypeName, TargetName, NativeId), Arc<Secret<Json>>>,
 }
 
 impl<'a> Opener<'a> {
     pub(super) fn new(observer: &'a Observer, request: AskRequest<'a>) -> Self {
         let rows = request.rows.iter().map(|row| (&row.id, row)).collect();
         let targets = request.rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).collect();
-        Self { observer, request, rows, targets, configs: Once::new(), lent: Once::new() }
+        Self { observer, request, rows, targets, configs: OnceMap::new(), lent: OnceMap::new() }
     }
 
     pub(super) fn row(&self, id: Option<&RowId>) -> Option<&'a Row> {
@@ -82,7 +84,7 @@ impl<'a> Opener<'a> {
         self.request.types.get(type_name).map_or(TIMEOUT_MILLIS, |rules| rules.capabilities().timeout_millis)
     }
 
-    /// The configuration of a target, as it is declared or else as it is stored.
+    /// A target's declared configuration, or else its stored one.
     pub(super) fn config<'s>(
         &'s self,
         stack: &'s StackId,
@@ -90,12 +92,12 @@ impl<'a> Opener<'a> {
     ) -> BoxFuture<'s, Result<Config, Failure>> {
         let work = async move {
             if let Some(declared) = &target.declared {
-                let Opened { value, secrets, .. } = self.open(declared).await?;
+                let OpenedProperties { value, secrets, .. } = self.open(declared).await?;
                 return Ok(Config::new(value.expose().get("config").cloned().unwrap_or_default(), secrets));
             }
             let row = target_row(self.targets.iter().copied(), stack, &target.name);
-            let place = TargetLocation::new(&TargetRev { name: target.name.clone(), revision: 0 }, row);
-            place
+            let location = TargetLocation::new(&TargetRev { name: target.name.clone(), revision: 0 }, row);
+            location
                 .config(
                     &self.observer.providers(self.request.project, self.request.actor),
                     &SecretSlots::new(),
@@ -105,7 +107,7 @@ impl<'a> Opener<'a> {
         self.configs.get((stack.clone(), target.name.clone(), target.declared.is_some()), work).boxed()
     }
 
-    /// The private bytes of an object: those that this planning has read, or else the stored ones.
+    /// An object's private bytes: those read during this planning, or else the stored ones.
     pub(super) async fn private(
         &self,
         plugin: &dyn ResourcePlugin,
@@ -118,7 +120,7 @@ impl<'a> Opener<'a> {
         }
     }
 
-    /// The secrets that a row has sent before, which a provider may repeat as old values.
+    /// The secrets that were sent for a row before, which a provider may return as old values.
     pub(super) async fn sent_secrets(&self, row: Option<&RowId>) -> Result<SecretSlots, Failure> {
         let Some(row) = self.row(row).filter(|row| !crate::slots::mentioned(row).is_empty()) else {
             return Ok(SecretSlots::new());
@@ -132,8 +134,8 @@ impl<'a> Opener<'a> {
             .map_err(|error| error.failure())
     }
 
-    /// The properties with their secrets. One that nobody holds any more counts as unknown.
-    pub(super) async fn open(&self, value: &QuestionValue) -> Result<Opened, Failure> {
+    /// Fills in the properties' secrets. A secret whose plaintext is unavailable counts as unknown.
+    pub(super) async fn open(&self, value: &QuestionValue) -> Result<OpenedProperties, Failure> {
         let mut digests: Vec<Digest> = Vec::new();
         value.planned.for_each_leaf(&mut |_, leaf| {
             if let PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) = leaf {
@@ -152,7 +154,8 @@ impl<'a> Opener<'a> {
                 (None, None) => {}
             }
         }
-        let (mut unknown_paths, mut secret_paths) = (Vec::new(), Vec::new());
+        let mut unknown_paths = Vec::new();
+        let mut secret_paths = Vec::new();
         let Ok(filled) = value.planned.try_map::<Infallible, Infallible>(&mut |path, leaf| {
             let known = match leaf {
                 PlannedLeaf::Secret(digest) | PlannedLeaf::Kept(digest) => {
@@ -164,10 +167,11 @@ impl<'a> Opener<'a> {
             Ok(Some(Tree::Plain(known.map(|it| it.expose().clone()).unwrap_or_default())))
         });
         let value = Secret::new(filled.and_then(Tree::into_plain).unwrap_or_default());
-        Ok(Opened { value, unknown_paths, secret_paths, secrets })
+        Ok(OpenedProperties { value, unknown_paths, secret_paths, secrets })
     }
 
-    /// A secret from its pieces. Those of other resources are added to `secrets`, since they are secret by themselves.
+    /// Joins a secret from its pieces. Pieces from other resources are added to `secrets`, so that they are also
+    /// redacted on their own.
     async fn join(
         &self,
         pieces: &[Piece],
@@ -179,7 +183,7 @@ impl<'a> Opener<'a> {
             values.push(match piece {
                 Piece::Value(value) => value.clone(),
                 Piece::Lent(lender) => {
-                    let value = self.borrow(lender).await?;
+                    let value = self.fetch_lent(lender).await?;
                     secrets.insert(SlotId::new(format!("{slot}:{index}")), value.clone());
                     value
                 }
@@ -191,10 +195,11 @@ impl<'a> Opener<'a> {
         })
     }
 
-    async fn borrow(&self, lender: &Lender) -> Result<Secret<Json>, Failure> {
+    async fn fetch_lent(&self, lender: &Lender) -> Result<Secret<Json>, Failure> {
         let key = (lender.type_name.clone(), lender.target.clone(), lender.native_id.clone());
-        let told = self.lent.get(key, self.told(lender)).await?;
-        let mut value = lender.path.get(told.expose()).filter(|value| !value.is_null()).cloned();
+        let properties = self.lent.get(key, self.read_unredacted(lender)).await?;
+        let mut value = lender.path.get(properties.expose()).filter(|value| !value.is_null()).cloned();
+        // A provider never returns a write-only value, so fall back to the copy that the row stores.
         if let (None, Some(row), Some(slot)) = (&value, &lender.row, &lender.written) {
             value = self.slots(row, |it| it == slot).await?.remove(slot).map(Secret::into_exposed);
         }
@@ -203,8 +208,8 @@ impl<'a> Opener<'a> {
             .ok_or_else(|| unavailable(lender, &format!("its provider does not return `{}`", lender.path)))
     }
 
-    /// The properties of an object, secrets included.
-    async fn told(&self, lender: &Lender) -> Result<Arc<Secret<Json>>, Failure> {
+    /// Reads an object's properties, including its secrets.
+    async fn read_unredacted(&self, lender: &Lender) -> Result<Arc<Secret<Json>>, Failure> {
         let Lender { type_name, native_id, target, stack, .. } = lender;
         let plugin = self.observer.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
         let private = self.private(&*plugin, lender.row.as_ref(), (type_name, target, native_id)).await?;
@@ -226,13 +231,13 @@ impl<'a> Opener<'a> {
         let request = ReadRequest {
             resource_type: type_name.clone(),
             native_id: native_id.clone(),
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             redact_sensitive: false,
             prior_properties: None,
         };
-        let asking = self.observer.asking(&*plugin, self.context(), self.timeout(type_name), Share::Whole);
-        // What the provider says of a failure is left out: it was asked to tell a secret.
-        match asking.read_with_private(&request, private.as_ref()).await {
+        let client = self.observer.client(&*plugin, self.context(), self.timeout(type_name), Share::Whole);
+        // The provider's error message is dropped, because it may contain the requested secret.
+        match client.read_with_private(&request, private.as_ref()).await {
             Ok((Some(shown), _)) => Ok(Arc::new(Secret::new(shown.properties))),
             Ok((None, _)) => Err(unavailable(lender, "its object no longer exists")),
             Err(_) => Err(unavailable(lender, "it cannot be read")),
@@ -245,7 +250,7 @@ fn unavailable(lender: &Lender, why: &str) -> Failure {
 }
 
 impl Observer {
-    /// The private bytes that a row keeps of an object; none for a type without any.
+    /// The private bytes that a row stores for an object; `None` if its type has none.
     pub(crate) async fn stored_private(
         &self,
         plugin: &dyn ResourcePlugin,

@@ -3,7 +3,7 @@
 
 use crate::Clock;
 use crate::Registry;
-use crate::answer::Raw;
+use crate::answer::RawResponse;
 use crate::calls::{bounded, missing_plugin};
 use crate::rate::{Rates, Share};
 use crate::targets::{TargetLocation, target_row};
@@ -14,10 +14,10 @@ use formwork_model::{
 use formwork_plugin::{CallContext, OperationErrorCode, ReadRequest};
 use formwork_store_core::{Store, StoreError};
 
-/// How long one question may take, in milliseconds.
+/// The timeout of one read, in milliseconds.
 const TIMEOUT_MILLIS: u64 = 30_000;
 
-/// What it takes to ask providers.
+/// The dependencies for fetching secrets from providers.
 pub(crate) struct Providers<'a> {
     pub(crate) store: &'a dyn Store,
     pub(crate) key: &'a InstanceKey,
@@ -29,10 +29,10 @@ pub(crate) struct Providers<'a> {
 }
 
 impl Providers<'_> {
-    /// What a reference to a row's secret is to, just now: as the ledger holds it, or as its provider tells it.
+    /// Resolves a reference to a row's secret: from the ledger if it has the plaintext, or else from the provider.
     ///
     /// # Errors
-    /// It is not to be had.
+    /// The secret is unavailable.
     pub(crate) async fn secret_of(&self, id: &RowId, reference: &Ref) -> Result<Secret<Json>, Failure> {
         let row = self.store.reader().row(id).await.map_err(|error| unreadable(&error))?;
         let Some((row, object)) = row.as_ref().and_then(|row| Some((row, row.current.as_ref()?))) else {
@@ -46,19 +46,19 @@ impl Providers<'_> {
         if let Some(value) = held_in_clear(object, &path) {
             return part_of(value, reference);
         }
-        let place = self.place(row, object).await?;
-        let told = self.told((&row.id, object), &place, reference).await?;
-        match path.get(&told) {
+        let location = self.locate(row, object).await?;
+        let properties = self.read_unredacted((&row.id, object), &location, reference).await?;
+        match path.get(&properties) {
             Some(value) if !value.is_null() => part_of(value.clone(), reference),
-            _ => match self.written(row, object, &path).await? {
+            _ => match self.stored_write_only(row, object, &path).await? {
                 Some(value) => part_of(value.expose().clone(), reference),
                 None => Err(unavailable(reference, "its provider does not return it")),
             },
         }
     }
 
-    /// A write-only secret, as the row has it sealed.
-    async fn written(
+    /// Decrypts the row's stored copy of a write-only secret.
+    async fn stored_write_only(
         &self,
         row: &Row,
         object: &Object,
@@ -71,8 +71,8 @@ impl Providers<'_> {
         Ok(opened.map_err(|error| error.failure())?.remove(&slot))
     }
 
-    /// Where an object lives.
-    async fn place(&self, row: &Row, object: &Object) -> Result<TargetLocation, Failure> {
+    /// Locates an object's target.
+    async fn locate(&self, row: &Row, object: &Object) -> Result<TargetLocation, Failure> {
         if object.target == TargetRev::default() {
             return Ok(TargetLocation::Only);
         }
@@ -82,20 +82,20 @@ impl Providers<'_> {
         Ok(TargetLocation::new(&object.target, target_row(rows.iter(), &row.stack, &object.target.name)))
     }
 
-    /// The properties of an object, secrets included.
-    async fn told(
+    /// Reads an object's properties, including its secrets.
+    async fn read_unredacted(
         &self,
         (row, object): (&RowId, &Object),
-        place: &TargetLocation,
+        location: &TargetLocation,
         reference: &Ref,
     ) -> Result<Json, Failure> {
         let type_name = &object.type_name;
         let plugin = self.registry.plugin(type_name).ok_or_else(|| missing_plugin(type_name))?;
-        let config = place.lenders_config(self).await?;
+        let config = location.lenders_config(self).await?;
         let request = ReadRequest {
             resource_type: type_name.clone(),
             native_id: object.native_id.clone(),
-            target_config: config.told(&*plugin),
+            target_config: config.for_plugin(&*plugin),
             redact_sensitive: false,
             prior_properties: None,
         };
@@ -107,24 +107,24 @@ impl Providers<'_> {
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let deadline = self.clock.now().plus(TIMEOUT_MILLIS);
         let context = CallContext::observing(self.project.clone(), self.actor.clone(), deadline);
-        // What the provider says of a failure is left out: it was asked to tell a secret.
+        // The provider's error message is dropped, because it may contain the requested secret.
         let read = crate::private::read(&*plugin, &context, request, private);
         match crate::private::split(bounded(plugin.namespace(), TIMEOUT_MILLIS, read).await).0 {
-            Raw::Answer(Ok(answer)) => match answer.error_code {
+            RawResponse::Answer(Ok(answer)) => match answer.error_code {
                 None => Ok(answer.resource_properties.unwrap_or_default()),
                 Some(OperationErrorCode::NotFound) => {
                     Err(unavailable(reference, "its object no longer exists"))
                 }
                 Some(code) => Err(unavailable(reference, &format!("its provider returned `{code}`"))),
             },
-            Raw::Answer(Err(_)) | Raw::Deadline => {
+            RawResponse::Answer(Err(_)) | RawResponse::Deadline => {
                 Err(unavailable(reference, "its provider does not respond"))
             }
         }
     }
 }
 
-/// A property as the provider answered it, if the ledger has it in the clear.
+/// A property as the provider last returned it, if the ledger has its plaintext.
 fn held_in_clear(object: &Object, path: &Path) -> Option<Json> {
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let mut answered = std::iter::once(&object.echo).chain(observed);
@@ -134,7 +134,7 @@ fn held_in_clear(object: &Object, path: &Path) -> Option<Json> {
     })
 }
 
-/// The part of a value that a reference names, where the value is itself JSON.
+/// Selects the part of a value that a reference names. A string value is parsed as JSON first.
 fn part_of(value: Json, reference: &Ref) -> Result<Secret<Json>, Failure> {
     let Some(part) = &reference.json else { return Ok(Secret::new(value)) };
     let whole = match &value {

@@ -10,13 +10,13 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-/// The shortest text that is tried, in bytes: shorter ones occur by chance.
-const SHORTEST: usize = 6;
-/// The longest text that is searched, in bytes.
-const LONGEST: usize = 64 << 10;
+/// The minimum length of a candidate, in bytes. Shorter strings match by coincidence.
+const MIN_CANDIDATE_BYTES: usize = 6;
+/// The maximum length of a searched string, in bytes.
+const MAX_TEXT_BYTES: usize = 64 << 10;
 const REPLACEMENT: &str = "(secret)";
 
-/// Secrets by their digests.
+/// Recognises secrets by their digests.
 #[derive(Clone, Debug)]
 pub(crate) struct Recogniser {
     key: InstanceKey,
@@ -24,7 +24,7 @@ pub(crate) struct Recogniser {
 }
 
 impl Recogniser {
-    /// One that knows what these rows were given; `None` if they were given no secret.
+    /// Builds a recogniser for the secrets in these rows; `None` if they have none.
     pub(crate) fn of<'a>(rows: impl IntoIterator<Item = &'a Row>, key: &InstanceKey) -> Option<Self> {
         let rows: BTreeMap<&RowId, &Row> = rows.into_iter().map(|row| (&row.id, row)).collect();
         let is_shown = |leaf: &StoredLeaf| match leaf {
@@ -34,7 +34,8 @@ impl Recogniser {
             }
             _ => false,
         };
-        let (mut digests, mut shown) = (Vec::new(), BTreeSet::new());
+        let mut digests = Vec::new();
+        let mut shown = BTreeSet::new();
         for row in rows.values() {
             let objects =
                 row.current.iter().chain(&row.deposed).flat_map(|object| [&object.sent, &object.echo]);
@@ -46,14 +47,14 @@ impl Recogniser {
                 });
             }
         }
-        // What everybody may see where it comes from is no secret, though it was put into one.
+        // A value that is public in its source row is not a secret, even if it was passed to a secret property.
         digests.retain(|digest| !shown.contains(&digest.hex()));
         digests.sort_unstable_by_key(Digest::hex);
         digests.dedup();
         (!digests.is_empty()).then(|| Self { key: key.clone(), digests })
     }
 
-    /// The text without the secrets in it; borrowed where there is none.
+    /// Replaces the secrets in a string. The result is borrowed if there are none.
     pub(crate) fn redact<'t>(&self, text: &'t str) -> Cow<'t, str> {
         let mut found: Vec<Range<usize>> =
             candidates(text).into_iter().filter(|range| self.is_secret(&text[range.clone()])).collect();
@@ -61,7 +62,8 @@ impl Recogniser {
             return Cow::Borrowed(text);
         }
         found.sort_unstable_by_key(|range| (range.start, range.end));
-        let (mut redacted, mut copied) = (String::new(), 0);
+        let mut redacted = String::new();
+        let mut copied = 0;
         for range in found {
             if range.start >= copied {
                 redacted.push_str(&text[copied..range.start]);
@@ -78,10 +80,10 @@ impl Recogniser {
     }
 }
 
-/// The parts of a text that may be a secret: the whole, quotations, words, words without the marks
-/// around them, and what stands beside a `:` or `=` in one.
+/// The ranges of a string that may be a secret: the whole string, quoted parts, words with and without surrounding
+/// punctuation, and the parts of a word on either side of `:` or `=`.
 fn candidates(text: &str) -> Vec<Range<usize>> {
-    if text.len() > LONGEST {
+    if text.len() > MAX_TEXT_BYTES {
         return Vec::new();
     }
     let mut parts = vec![trimmed(text, 0..text.len(), char::is_whitespace)];
@@ -92,23 +94,23 @@ fn candidates(text: &str) -> Vec<Range<usize>> {
     for word in
         split(text, 0..text.len(), |letter| letter.is_whitespace() || "\"'`<>()[]{},;".contains(letter))
     {
-        parts.push(trimmed(text, word.clone(), is_mark));
+        parts.push(trimmed(text, word.clone(), is_punctuation));
         for piece in split(text, word.clone(), |letter| ":=".contains(letter)) {
-            parts.push(trimmed(text, piece, is_mark));
+            parts.push(trimmed(text, piece, is_punctuation));
         }
         parts.push(word);
     }
-    parts.retain(|range| range.len() >= SHORTEST);
+    parts.retain(|range| range.len() >= MIN_CANDIDATE_BYTES);
     parts.sort_unstable_by_key(|range| (range.start, range.end));
     parts.dedup();
     parts
 }
 
-fn is_mark(letter: char) -> bool {
+fn is_punctuation(letter: char) -> bool {
     letter.is_ascii_punctuation()
 }
 
-/// The pieces of a part of a text between certain characters.
+/// Splits a range of a string at the characters for which `is_border` holds.
 fn split(text: &str, part: Range<usize>, is_border: impl Fn(char) -> bool) -> Vec<Range<usize>> {
     let mut pieces = Vec::new();
     let mut from = part.start;

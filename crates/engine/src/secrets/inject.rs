@@ -6,12 +6,12 @@ use formwork_model::{Json, Path, Secret, Segment, SlotId, Stored, StoredLeaf, as
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 
-/// A slot whose plaintext nobody holds.
+/// A slot whose plaintext is unavailable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("the plaintext of slot `{0}` is not available")]
 pub(crate) struct EmptySlot(pub(crate) SlotId);
 
-/// The value with its secrets in the clear.
+/// Returns the value with its secrets in plaintext.
 pub(crate) fn fill<'a>(
     stored: &Stored,
     fills: &[SecretFill],
@@ -39,7 +39,7 @@ pub(crate) fn fill<'a>(
     Ok(Secret::new(filled))
 }
 
-/// The value without its secrets, for "what it was".
+/// Returns the value without its secrets, for use as prior properties.
 pub(crate) fn without_secrets(stored: &Stored) -> Json {
     let plain: Result<_, Infallible> = stored.try_map::<Infallible, _>(&mut |_, leaf| {
         Ok(match leaf {
@@ -64,14 +64,14 @@ fn join<'a>(
         match piece {
             SecretPiece::Text(part) | SecretPiece::Shown(part) => text.push_str(part),
             SecretPiece::Slot(slot) => text.push_str(&as_text(of_slot(slot)?.expose())),
-            // What a provider alone knew is in a slot by now.
+            // Provider-held secrets should have been fetched into slots before this point.
             SecretPiece::Output(output) => return Err(EmptySlot(SlotId::from(output.label.as_str()))),
         }
     }
     Ok(Json::String(text))
 }
 
-/// Puts a value where the stored form has no leaf for it, making the objects on the way.
+/// Inserts a value at a path where the stored form has no leaf, creating intermediate objects.
 fn put(into: &mut Json, path: &Path, value: Json) {
     let mut place = into;
     for segment in path.segments() {

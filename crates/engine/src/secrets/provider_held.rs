@@ -1,7 +1,7 @@
 //! Secrets that only a provider holds and that a call for another resource needs. They are fetched just before the
 //! call and are never stored.
 
-use crate::answer::{Raw, Unmade};
+use crate::answer::{CallNotMade, RawResponse};
 use crate::calls::Calls;
 use crate::rate::Share;
 use crate::slots::open_row_slots;
@@ -12,20 +12,20 @@ use formwork_model::{
 };
 use formwork_plugin::ReadRequest;
 
-/// Where the objects live whose secrets a call needs.
+/// The targets of the objects whose secrets a call needs.
 #[derive(Debug, Default)]
-pub(crate) struct Held(Vec<((StackId, TargetRev), TargetLocation)>);
+pub(crate) struct SecretSources(Vec<((StackId, TargetRev), TargetLocation)>);
 
-impl Held {
-    pub(crate) fn put(&mut self, output: &SecretOutput, place: TargetLocation) {
-        self.0.push(((output.stack.clone(), output.target.clone()), place));
+impl SecretSources {
+    pub(crate) fn put(&mut self, output: &SecretOutput, location: TargetLocation) {
+        self.0.push(((output.stack.clone(), output.target.clone()), location));
     }
 
-    fn place(&self, output: &SecretOutput) -> Option<&TargetLocation> {
+    fn location(&self, output: &SecretOutput) -> Option<&TargetLocation> {
         let of = |((stack, target), _): &&((StackId, TargetRev), TargetLocation)| {
             *stack == output.stack && *target == output.target
         };
-        self.0.iter().find(of).map(|(_, place)| place)
+        self.0.iter().find(of).map(|(_, location)| location)
     }
 }
 
@@ -47,23 +47,24 @@ pub(crate) fn outputs_in(secrets: &[SecretFill]) -> impl Iterator<Item = &Secret
 }
 
 impl Calls {
-    /// Asks providers for the secrets that a call needs of theirs, and puts them into `slots` of this call alone.
+    /// Fetches the provider-held secrets in `fills` into `slots`, which belong to this call only, and returns the
+    /// fills with those pieces pointing to the slots.
     ///
     /// # Errors
-    /// [`Unmade`]: one of them is not to be had.
-    pub(crate) async fn ask_for(
+    /// [`CallNotMade`]: one of the secrets is unavailable.
+    pub(crate) async fn fetch_secrets(
         &self,
         fills: Vec<SecretFill>,
-        held: &Held,
+        sources: &SecretSources,
         not_after: Timestamp,
         slots: &mut SecretSlots,
-    ) -> Result<Vec<SecretFill>, Unmade> {
+    ) -> Result<Vec<SecretFill>, CallNotMade> {
         let mut asked = Vec::with_capacity(fills.len());
         for (index, mut fill) in fills.into_iter().enumerate() {
             for (part, piece) in fill.pieces.iter_mut().enumerate() {
                 let SecretPiece::Output(output) = piece else { continue };
-                let value = self.ask(output, held, not_after).await?;
-                // No slot of an operation or a row is called so.
+                let value = self.fetch_secret(output, sources, not_after).await?;
+                // This name cannot collide with a slot of an operation or a row.
                 let slot = SlotId::from(format!("call:{index}:{part}"));
                 slots.insert(slot.clone(), value);
                 *piece = SecretPiece::Slot(slot);
@@ -73,15 +74,15 @@ impl Calls {
         Ok(asked)
     }
 
-    async fn ask(
+    async fn fetch_secret(
         &self,
         output: &SecretOutput,
-        held: &Held,
+        sources: &SecretSources,
         not_after: Timestamp,
-    ) -> Result<Secret<Json>, Unmade> {
-        let plugin = self.plugin(&output.type_name).map_err(Unmade::Refused)?;
-        let place = held.place(output).ok_or_else(|| refused(output, "its target is unknown"))?;
-        let target_config = self.target_config(&*plugin, place).await.map_err(Unmade::Refused)?;
+    ) -> Result<Secret<Json>, CallNotMade> {
+        let plugin = self.plugin(&output.type_name).map_err(CallNotMade::Refused)?;
+        let location = sources.location(output).ok_or_else(|| refused(output, "its target is unknown"))?;
+        let target_config = self.target_config(&*plugin, location).await.map_err(CallNotMade::Refused)?;
         let request = ReadRequest {
             resource_type: output.type_name.clone(),
             native_id: output.native_id.clone(),
@@ -92,34 +93,34 @@ impl Calls {
         let private = self.private_of(&*plugin, &output.row, (&output.type_name, &output.native_id)).await?;
         self.rates.of(&*plugin).acquire(Share::Whole).await;
         let context = self.context(not_after);
-        // What the provider says of a failure is left out: it was asked to tell a secret.
+        // The provider's error message is dropped, because it may contain the requested secret.
         let answer = match self.read_raw(&*plugin, &context, request, private).await.0 {
-            Raw::Answer(Ok(answer)) => answer,
-            Raw::Answer(Err(_)) | Raw::Deadline => {
-                return Err(Unmade::Unsent(failure(output, "its provider does not respond")));
+            RawResponse::Answer(Ok(answer)) => answer,
+            RawResponse::Answer(Err(_)) | RawResponse::Deadline => {
+                return Err(CallNotMade::Unsent(failure(output, "its provider does not respond")));
             }
         };
         match answer.error_code {
             None => {}
             Some(OperationErrorCode::NotFound) => return Err(refused(output, "its object no longer exists")),
             Some(code) if code.may_pass() => {
-                return Err(Unmade::Unsent(failure(output, &format!("its provider returned `{code}`"))));
+                return Err(CallNotMade::Unsent(failure(output, &format!("its provider returned `{code}`"))));
             }
             Some(code) => return Err(refused(output, &format!("its provider returned `{code}`"))),
         }
         let properties = answer.resource_properties.unwrap_or_default();
-        let told = output.path.get(&properties).filter(|value| !value.is_null());
-        // A provider never tells a write-only value; the row that was given it has it sealed.
+        let returned = output.path.get(&properties).filter(|value| !value.is_null());
+        // A provider never returns a write-only value, so fall back to the copy that the row stores.
         let sealed = match &output.sealed {
-            Some((row, slot)) if told.is_none() => {
+            Some((row, slot)) if returned.is_none() => {
                 let opened = open_row_slots(&*self.store, &self.key, row, |it| it == slot).await;
-                opened.map_err(|error| Unmade::Unsent(error.failure()))?.remove(slot)
+                opened.map_err(|error| CallNotMade::Unsent(error.failure()))?.remove(slot)
             }
             _ => None,
         };
-        match told.or(sealed.as_ref().map(Secret::expose)) {
+        match returned.or(sealed.as_ref().map(Secret::expose)) {
             Some(value) => {
-                // What it told it knows: from now on it may not be in its log either.
+                // The plugin has seen this secret, so it must be redacted from the plugin's log too.
                 plugin.conceal(&Secret::new(value.clone()));
                 let part = select(value.clone(), output.json.as_ref());
                 let secret =
@@ -132,8 +133,8 @@ impl Calls {
     }
 }
 
-fn refused(output: &SecretOutput, why: &str) -> Unmade {
-    Unmade::Refused(failure(output, why))
+fn refused(output: &SecretOutput, why: &str) -> CallNotMade {
+    CallNotMade::Refused(failure(output, why))
 }
 
 fn failure(output: &SecretOutput, why: &str) -> Failure {

@@ -10,36 +10,36 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The maximum stored length of a provider's message, in bytes.
-pub(crate) const LONGEST: usize = 4096;
-/// How much longer than a secret the longest of its spellings may be (escaped twice).
-const SPELLING: usize = 8;
+pub(crate) const MAX_MESSAGE_BYTES: usize = 4096;
+/// The maximum factor by which encoding lengthens a secret (when it is escaped twice).
+const MAX_ENCODING_FACTOR: usize = 8;
 
 /// Removes an operation's secrets from a provider's messages and properties.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OperationRedactor {
     redactor: Redactor,
-    /// No spelling of a secret is longer than this, in bytes.
+    /// An upper bound on the length of any encoding of a secret, in bytes.
     longest_secret: usize,
-    /// Those that only their digests are known of.
+    /// The secrets of earlier operations, of which only digests are known.
     earlier: Option<Arc<Recogniser>>,
 }
 
 impl OperationRedactor {
-    /// A censor that knows these secrets.
+    /// Creates a redactor for these secrets.
     pub(crate) fn new(slots: &SecretSlots) -> Self {
-        let mut censor = Self::default();
+        let mut redactor = Self::default();
         for (_, secret) in slots.iter().filter(|(slot, _)| !crate::private::is_private(slot)) {
-            censor.add(secret.expose());
+            redactor.add(secret.expose());
         }
-        censor
+        redactor
     }
 
     fn add(&mut self, secret: &Json) {
         self.redactor.add_json(secret);
-        self.longest_secret = self.longest_secret.max(SPELLING * longest_text(secret));
+        self.longest_secret = self.longest_secret.max(MAX_ENCODING_FACTOR * longest_text(secret));
     }
 
-    /// Whether a text holds a secret.
+    /// Whether a string contains a secret.
     pub(crate) fn finds(&self, text: &str) -> bool {
         let is_changed = |shown: Cow<'_, str>| matches!(shown, Cow::Owned(_));
         is_changed(self.redactor.redact(text))
@@ -51,25 +51,25 @@ impl OperationRedactor {
         self.redactor.is_empty() && self.earlier.is_none()
     }
 
-    /// The text without secrets, cut where it is too long.
+    /// Redacts a string, and truncates it if it is too long.
     pub(crate) fn text(&self, text: &str) -> String {
-        let searched = cut(text, 4 * LONGEST + self.longest_secret);
+        let searched = truncate(text, 4 * MAX_MESSAGE_BYTES + self.longest_secret);
         let redacted = self.redactor.redact(searched);
         let redacted = match &self.earlier {
             Some(earlier) => Cow::Owned(earlier.redact(&redacted).into_owned()),
             None => redacted,
         };
-        // Where the text was cut it may have split a secret, whose first part was not found.
+        // Truncation may have split a secret, whose first part would then not have been redacted.
         let split = if searched.len() < text.len() { self.longest_secret } else { 0 };
-        let kept = cut(&redacted, LONGEST.min(redacted.len().saturating_sub(split)));
+        let kept = truncate(&redacted, MAX_MESSAGE_BYTES.min(redacted.len().saturating_sub(split)));
         let rest = if kept.len() < redacted.len() { "…" } else { "" };
         format!("{}{rest}", kept.replace('\0', "\u{FFFD}"))
     }
 
-    /// The value without secrets; `None` if it is too large to be kept.
+    /// Redacts a JSON value; `None` if it is too large to store.
     pub(crate) fn facts(&self, value: &Json) -> Option<Json> {
         let facts = self.clean(value);
-        (facts.to_string().len() <= LONGEST).then_some(facts)
+        (facts.to_string().len() <= MAX_MESSAGE_BYTES).then_some(facts)
     }
 
     fn clean(&self, value: &Json) -> Json {
@@ -84,23 +84,23 @@ impl OperationRedactor {
     }
 }
 
-/// The secrets of an operation: those of its slots, and for each step those that only the run
-/// knows, such as a secret output that another resource refers to.
+/// The secrets of an operation: those in its slots, and for each step those that become known only at run time,
+/// such as another resource's secret output.
 #[derive(Debug)]
 pub(crate) struct KnownSecrets {
-    /// Of the operation's slots, and of the targets that were called so far.
+    /// Redacts the secrets of the operation's slots and of the targets used so far.
     common: Mutex<Arc<OperationRedactor>>,
     learned: Mutex<BTreeMap<StepId, Arc<OperationRedactor>>>,
 }
 
 impl KnownSecrets {
-    /// The secrets of an operation's slots, and those that its rows were given before.
+    /// Starts with the secrets in an operation's slots, and those that earlier operations sent for its rows.
     pub(crate) fn new(slots: &SecretSlots, earlier: Option<Recogniser>) -> Self {
-        let censor = OperationRedactor { earlier: earlier.map(Arc::new), ..OperationRedactor::new(slots) };
-        Self { common: Mutex::new(Arc::new(censor)), learned: Mutex::default() }
+        let redactor = OperationRedactor { earlier: earlier.map(Arc::new), ..OperationRedactor::new(slots) };
+        Self { common: Mutex::new(Arc::new(redactor)), learned: Mutex::default() }
     }
 
-    /// What a step's provider may not repeat.
+    /// The redactor for the responses to a step's calls.
     pub(crate) fn of_step(&self, step: Option<StepId>) -> Arc<OperationRedactor> {
         let learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
         step.and_then(|step| learned.get(&step)).map_or_else(|| self.common(), Arc::clone)
@@ -110,22 +110,24 @@ impl KnownSecrets {
         Arc::clone(&self.common.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Remembers what is told to the providers of many steps. Of a step that has a secret of its own
-    /// it has to be learned first.
+    /// Adds secrets that apply to all steps. For a step with secrets of its own, call this before
+    /// [`learn`](Self::learn), which copies the common secrets.
     pub(crate) fn learn_all(&self, secrets: &SecretSlots) {
         if secrets.is_empty() {
             return;
         }
         let mut common = self.common.lock().unwrap_or_else(PoisonError::into_inner);
-        let censor = Arc::make_mut(&mut common);
+        let redactor = Arc::make_mut(&mut common);
         for secret in secrets.values() {
-            censor.add(secret.expose());
+            redactor.add(secret.expose());
         }
     }
 
-    /// Remembers what is put into a step's call and stands in no slot of the operation, unless it is no secret where
-    /// it comes from: a provider may repeat that.
-    /// `slots` are the operation's and the call's own; what is in a text with other things counts by itself, too.
+    /// Adds the secrets in a step's call that are in none of the operation's slots. Values that are public at their
+    /// source are skipped, because a provider may repeat those.
+    ///
+    /// `slots` are the operation's and `own` are the call's. A secret that is interpolated into a string is also
+    /// added on its own.
     pub(crate) fn learn(
         &self,
         step: StepId,
@@ -138,23 +140,23 @@ impl KnownSecrets {
             SecretPiece::Shown(_) => true,
             SecretPiece::Text(_) | SecretPiece::Output(_) => false,
         };
-        let mut censor = None;
+        let mut redactor = None;
         for fill in fills.iter().filter(|fill| !fill.pieces.iter().all(is_known)) {
             let Some(secret) = fill.path.get(filled) else { continue };
-            let censor = censor.get_or_insert_with(|| OperationRedactor::clone(&self.common()));
-            censor.add(secret);
+            let redactor = redactor.get_or_insert_with(|| OperationRedactor::clone(&self.common()));
+            redactor.add(secret);
             let pieces = fill.pieces.iter().filter(|_| fill.pieces.len() > 1);
             for piece in pieces {
                 if let SecretPiece::Slot(slot) = piece
                     && let Some(secret) = own.get(slot)
                 {
-                    censor.add(secret.expose());
+                    redactor.add(secret.expose());
                 }
             }
         }
-        if let Some(censor) = censor {
+        if let Some(redactor) = redactor {
             let mut learned = self.learned.lock().unwrap_or_else(PoisonError::into_inner);
-            learned.insert(step, Arc::new(censor));
+            learned.insert(step, Arc::new(redactor));
         }
     }
 }
@@ -169,8 +171,8 @@ fn longest_text(value: &Json) -> usize {
     }
 }
 
-/// The text up to some length, not splitting a character.
-fn cut(text: &str, longest: usize) -> &str {
+/// Truncates a string to at most `longest` bytes, at a character boundary.
+fn truncate(text: &str, longest: usize) -> &str {
     if text.len() <= longest {
         return text;
     }
@@ -184,14 +186,14 @@ mod tests {
     use formwork_model::Secret;
     use serde_json::json;
 
-    fn censor() -> OperationRedactor {
+    fn redactor() -> OperationRedactor {
         OperationRedactor::new(&[("s".into(), Secret::new(json!("correct horse")))].into_iter().collect())
     }
 
     #[test]
     fn a_secret_is_taken_out_of_texts_keys_and_values() {
-        assert_eq!(censor().text("bad password `correct horse`"), "bad password `(secret)`");
-        let facts = censor().facts(&json!({"correct horse": ["x correct horse", 1]}));
+        assert_eq!(redactor().text("bad password `correct horse`"), "bad password `(secret)`");
+        let facts = redactor().facts(&json!({"correct horse": ["x correct horse", 1]}));
         assert_eq!(facts, Some(json!({"(secret)": ["x (secret)", 1]})));
     }
 
@@ -208,31 +210,31 @@ mod tests {
 
     #[test]
     fn a_long_text_is_cut_at_a_character() {
-        let text = censor().text(&"é".repeat(LONGEST));
-        assert_eq!(text.chars().count(), LONGEST / 2 + 1);
+        let text = redactor().text(&"é".repeat(MAX_MESSAGE_BYTES));
+        assert_eq!(text.chars().count(), MAX_MESSAGE_BYTES / 2 + 1);
         assert!(text.ends_with('…'));
     }
 
     #[test]
     fn a_secret_that_the_cut_would_split_is_not_shown_in_part() {
-        let counting: String = (0..LONGEST).map(|number| number.to_string() + ",").collect();
+        let counting: String = (0..MAX_MESSAGE_BYTES).map(|number| number.to_string() + ",").collect();
         let slots = [("s".into(), Secret::new(json!(counting.clone())))].into_iter().collect();
-        let censor = OperationRedactor::new(&slots);
-        for before in [0, 100, 3 * LONGEST, 5 * LONGEST, 9 * LONGEST] {
+        let redactor = OperationRedactor::new(&slots);
+        for before in [0, 100, 3 * MAX_MESSAGE_BYTES, 5 * MAX_MESSAGE_BYTES, 9 * MAX_MESSAGE_BYTES] {
             let text = format!("{}{}", "-".repeat(before), counting.repeat(20));
-            let shown = censor.text(&text);
+            let shown = redactor.text(&text);
             assert!(!shown.contains("1,2"), "{before}: {shown}");
-            assert!(shown.len() <= LONGEST + '…'.len_utf8());
+            assert!(shown.len() <= MAX_MESSAGE_BYTES + '…'.len_utf8());
         }
     }
 
     #[test]
     fn what_not_every_store_can_keep_is_replaced() {
-        assert_eq!(censor().facts(&json!({"a\0": "b\0c"})), Some(json!({"a\u{FFFD}": "b\u{FFFD}c"})));
+        assert_eq!(redactor().facts(&json!({"a\0": "b\0c"})), Some(json!({"a\u{FFFD}": "b\u{FFFD}c"})));
     }
 
     #[test]
     fn facts_that_are_too_large_are_left_out() {
-        assert_eq!(censor().facts(&json!(vec!["long"; LONGEST])), None);
+        assert_eq!(redactor().facts(&json!(vec!["long"; MAX_MESSAGE_BYTES])), None);
     }
 }

@@ -8,19 +8,19 @@ use formwork_model::{
 use indexmap::IndexMap;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where in a row's properties secrets are known to stand.
+/// The paths in a row's properties that are known to hold secrets.
 pub(crate) type SecretPlaces = BTreeSet<Path>;
 
-/// The places at which anything that the row keeps has a secret.
+/// The paths of the secrets in a row's objects and open intent.
 ///
-/// An observation and a guard's read use the same places, so that their fingerprints agree.
+/// An observation and a guard's read use the same paths, so that their fingerprints agree.
 pub(crate) fn secret_places(row: &Row) -> SecretPlaces {
     let objects = row.current.iter().chain(&row.deposed);
     let kept = objects.flat_map(|object| [&object.sent, &object.echo]);
     kept.chain(row.intent.iter().map(|intent| &intent.sent)).flat_map(digest_places).collect()
 }
 
-/// The places at which a stored value has a secret.
+/// The paths of the secrets in a stored value.
 pub(crate) fn digest_places(stored: &Stored) -> SecretPlaces {
     let mut places = SecretPlaces::new();
     stored.for_each_leaf(&mut |path, leaf| {
@@ -31,7 +31,7 @@ pub(crate) fn digest_places(stored: &Stored) -> SecretPlaces {
     places
 }
 
-/// The places at which a step sends secrets.
+/// The paths at which a step sends secrets.
 pub(crate) fn secret_inputs(inputs: &Inputs) -> SecretPlaces {
     let mut places = SecretPlaces::new();
     inputs.for_each_leaf(&mut |path, leaf| {
@@ -47,32 +47,32 @@ pub(crate) fn secret_inputs(inputs: &Inputs) -> SecretPlaces {
     places
 }
 
-/// What has to be known to keep secrets out of the ledger.
+/// The inputs for replacing secrets with digests.
 #[derive(Clone, Copy)]
 pub(crate) struct Secrecy<'a> {
-    /// Where secrets are known to stand.
+    /// The paths that are known to hold secrets.
     pub(crate) places: &'a SecretPlaces,
-    /// Which texts hold a secret.
-    pub(crate) censor: &'a OperationRedactor,
-    /// What digests are made under.
+    /// Detects secrets inside strings.
+    pub(crate) redactor: &'a OperationRedactor,
+    /// The key for digests.
     pub(crate) key: &'a InstanceKey,
 }
 
-/// What the ledger may keep of a provider's properties.
+/// Converts a provider's properties to their stored form.
 ///
-/// A provider leaves secrets out, but one that does not must not put them into the ledger: a value
-/// at a place of a secret, and a text that holds a secret of the operation, become digests.
-/// `digests` are of secrets that the provider left out.
+/// Providers should omit secrets, but the ledger must stay free of them even if one does not. A value at a secret
+/// path, and a string that contains one of the operation's secrets, therefore become digests. `digests` has those
+/// of the secrets that the provider omitted.
 pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Secrecy<'_>) -> Stored {
-    let Secrecy { places, censor, key } = secrecy;
+    let Secrecy { places, redactor, key } = secrecy;
     let mut leaves: BTreeMap<Path, Digest> = digests.iter().cloned().collect();
     for place in places {
         if let Some(value) = place.get(&properties).filter(|value| !value.is_null()) {
             leaves.entry(place.clone()).or_insert_with(|| digest_of(key, value));
         }
     }
-    if !censor.is_empty() {
-        find_secrets(&properties, &mut Path::root(), censor, key, &mut leaves);
+    if !redactor.is_empty() {
+        find_secrets(&properties, &mut Path::root(), redactor, key, &mut leaves);
     }
     if leaves.is_empty() {
         return Stored::Plain(properties);
@@ -80,29 +80,29 @@ pub(crate) fn conceal(properties: Json, digests: &[(Path, Digest)], secrecy: Sec
     place_leaves(Some(properties), &mut Path::root(), &leaves)
 }
 
-/// Adds the texts that hold a secret.
+/// Adds a digest to `leaves` for each string that contains a secret.
 fn find_secrets(
     value: &Json,
     path: &mut Path,
-    censor: &OperationRedactor,
+    redactor: &OperationRedactor,
     key: &InstanceKey,
     leaves: &mut BTreeMap<Path, Digest>,
 ) {
     match value {
-        Json::String(text) if censor.finds(text) => {
+        Json::String(text) if redactor.finds(text) => {
             leaves.entry(path.clone()).or_insert_with(|| digest_of(key, value));
         }
         Json::Array(items) => {
             for (index, item) in items.iter().enumerate() {
                 path.push(Segment::Index(index));
-                find_secrets(item, path, censor, key, leaves);
+                find_secrets(item, path, redactor, key, leaves);
                 path.pop();
             }
         }
         Json::Object(members) => {
             for (name, member) in members {
                 path.push(Segment::Key(name.as_str().into()));
-                find_secrets(member, path, censor, key, leaves);
+                find_secrets(member, path, redactor, key, leaves);
                 path.pop();
             }
         }
@@ -110,14 +110,14 @@ fn find_secrets(
     }
 }
 
-/// The value as a tree with the leaves at their paths; a leaf of a missing member adds it.
+/// Builds a tree from a value, with the digests in `leaves` at their paths. Missing object members are added.
 fn place_leaves(value: Option<Json>, path: &mut Path, leaves: &BTreeMap<Path, Digest>) -> Stored {
     if let Some(digest) = leaves.get(path) {
         return Stored::Leaf(StoredLeaf::Digest(*digest));
     }
     let here = path.clone();
     let depth = here.segments().len();
-    // The paths below one path follow it directly in the order of paths.
+    // In path order, a path's descendants directly follow it.
     let mut below = leaves.range(&here..).map(|(leaf, _)| leaf).take_while(|leaf| here.contains(leaf));
     let Some(first) = below.next() else { return Stored::Plain(value.unwrap_or_default()) };
     let names = std::iter::once(first).chain(below).filter_map(|leaf| leaf.segments().get(depth));
@@ -152,7 +152,7 @@ fn place_leaves(value: Option<Json>, path: &mut Path, leaves: &BTreeMap<Path, Di
             }
             Stored::object(placed)
         }
-        // A leaf below a plain value has no place.
+        // A scalar has no children, so leaves below it are dropped.
         Some(plain) => Stored::Plain(plain),
     }
 }
@@ -170,8 +170,9 @@ mod tests {
     fn concealed(properties: Json, digests: &[(Path, Digest)], places: &[Path], secret: &str) -> Stored {
         let slots = [("s".into(), Secret::new(json!(secret)))].into_iter().collect();
         let places = places.iter().cloned().collect();
-        let (censor, key) = (OperationRedactor::new(&slots), key());
-        conceal(properties, digests, Secrecy { places: &places, censor: &censor, key: &key })
+        let redactor = OperationRedactor::new(&slots);
+        let key = key();
+        conceal(properties, digests, Secrecy { places: &places, redactor: &redactor, key: &key })
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Finding what nobody declared.
+//! Discovery of unmanaged objects.
 
 use crate::common;
 
@@ -30,7 +30,7 @@ struct Cloud {
     throttled: Mutex<u32>,
     /// How many lists are throttled.
     lists_throttled: Mutex<u32>,
-    /// What the pages say of the next, in turn and for ever; empty is as it is.
+    /// The next-page tokens to return, in an endless cycle; if empty, pagination is normal.
     tokens: Vec<&'static str>,
     pages: Mutex<usize>,
     bad_query: bool,
@@ -44,7 +44,7 @@ impl Cloud {
     }
 }
 
-/// Whether there was one left.
+/// Decrements a counter, and returns whether it was above zero.
 fn spent(left: &Mutex<u32>) -> bool {
     let mut left = left.lock().unwrap_or_else(PoisonError::into_inner);
     let was_left = *left > 0;
@@ -230,7 +230,7 @@ async fn what_no_row_stands_for_is_found_page_by_page_and_passed_over_where_a_fi
 #[tokio::test(start_paused = true)]
 async fn children_are_listed_below_each_parent_whether_that_is_asked_for_or_not() {
     let found = discover(Cloud::new(&buckets()), &[ITEM], &[(BUCKET, "b2")]).await;
-    // Two buckets have one name, so the plugin names one item twice; it is found once.
+    // Two buckets share a name, so the plugin lists one item twice; it is reported once.
     assert_eq!(labels(&found), ["today", "cat", "x"]);
     let parents: Vec<_> = found.found.iter().map(|one| one.parent.clone().expect("it has one").1).collect();
     assert_eq!(parents, ["b1", "b2", "b3"].map(NativeId::from));

@@ -1,4 +1,4 @@
-//! What the store, the lease and the end of a process do to an operation.
+//! Operations under store faults, lost leases and process exits.
 
 use crate::common;
 
@@ -140,7 +140,7 @@ async fn a_clock_that_jumps_costs_no_object_and_makes_none_twice() {
         world.provider.open_gate();
         let mut finished = handle.finished().await;
         if finished != succeeded() {
-            // Its leases ran out at once: whoever looks next goes on with it.
+            // Its leases expired immediately, so the next recovery continues it.
             assert!(matches!(finished, Finished::Lost | Finished::Left), "{finished:?}");
             let next = world.engine_as("owner-2", Arc::new(NoHooks));
             let recovered = next.recover(&|_| true).await.expect("the store reads");

@@ -354,7 +354,7 @@ async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
     assert_eq!(world.provider.created(), 1, "what a list without its parent leaves out is not made again");
     assert!(row(&world.rows().await, "child").current.is_some());
 
-    // INV-2: nobody knows below what to look, so that what is not found may be there.
+    // INV-2: the parent is unknown, so an object that the list does not show may still exist.
     let world = World::new();
     world.provider.lists_below("value");
     world.provider.next(Operation::Create, "child", How::Lost);
@@ -369,7 +369,7 @@ async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
 #[tokio::test(start_paused = true)]
 async fn an_object_that_differs_from_what_was_sent_is_not_taken_for_ours() {
     let world = World::new();
-    // The effect is another client's: same name, another value.
+    // Another client created the object: same name, different value.
     let theirs = Inputs::Plain(json!({"name": "a", "value": "theirs"}));
     let first = PlanMaker::create().stack("other").creates_as("T", "theirs", theirs, &[]).plan();
     assert_eq!(run(&world.engine(), "first", first, Vec::new()).await, succeeded());
@@ -394,7 +394,7 @@ async fn a_person_decides_about_a_create_once_it_can_have_no_more_effect() {
     let world = World::new();
     let engine = world.engine();
     let nowhere = |can: &mut TypeCapabilities| can.lookup = LookupRule::None;
-    // The provider fails at once, having made the object: its call could still be under way.
+    // The call fails immediately after creating the object, so it could still be in flight.
     world.provider.next(Operation::Create, "a", How::Lost);
     let create = PlanMaker::create().on_failure(OnFailure::Continue).capable("T", nowhere);
     let handle = begin(&engine, "op", create.creates("a", &[]).plan(), Vec::new()).await;
@@ -523,7 +523,7 @@ async fn observing_tells_present_gone_and_failed_and_leaves_out_what_cannot_be_r
     assert_eq!(of("u"), None);
 }
 
-/// A provider may show for a while what was before: nothing is made twice, or called drift, for that (INV-2).
+/// A provider may return stale reads for a while. They must not cause a duplicate create or count as drift (INV-2).
 #[tokio::test(start_paused = true)]
 async fn what_seems_gone_or_changed_is_looked_at_again_once_effects_must_be_visible() {
     let stale =

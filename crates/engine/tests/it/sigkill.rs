@@ -2,8 +2,8 @@
 //! again. A write that the cloud has received takes effect even if the child dies first. In the end the cloud's log is
 //! compared with the ledger and its journals: INV-1, INV-2, INV-3, and INV-12, INV-13 on the way out.
 //!
-//! No step waits for a time to pass: the moments are counted in lines of the cloud's log, so a slow
-//! machine only takes longer.
+//! The test does not depend on timing: kill points are counted in lines of the cloud's log, so a slow machine only
+//! takes longer.
 
 use formwork_engine::{
     BeginError, BeginRequest, Engine, EngineOptions, Finished, NoHooks, ObserveRequest, Registry, Share,
@@ -29,19 +29,19 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How many kills a run has.
+/// The number of kills in a run.
 const KILLS: &str = "FORMWORK_SIGKILLS";
-/// The seed of a run, to repeat it as far as it can be repeated.
+/// The random seed, which reproduces a run as far as scheduling allows.
 const SEED: &str = "FORMWORK_SIGKILL_SEED";
 /// Set for the child: the directory with its store and the cloud's files.
 const DIRECTORY: &str = "FORMWORK_SIGKILL_DIRECTORY";
-/// Set for the last child, which brings everything to an end.
+/// Set for the last child, which runs to completion.
 const LAST: &str = "FORMWORK_SIGKILL_LAST";
 
 const STACK: &str = "stack";
 const TYPES: [&str; 4] = ["Cloud::Token", "Cloud::Polled", "Cloud::Named", "Cloud::Unique"];
 const RESOURCES: u32 = 12;
-/// How long anything may take before the test gives up on it.
+/// The timeout of every wait in the test.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 #[test]
@@ -75,7 +75,7 @@ fn no_kill_loses_doubles_or_orphans_an_object() {
     judge(&cloud, directory.path());
 }
 
-/// What the parent runs as a child: does nothing on its own.
+/// The entry point of the child process. It does nothing when run as an ordinary test.
 #[test]
 fn child() {
     let Some(directory) = std::env::var_os(DIRECTORY).map(PathBuf::from) else { return };
@@ -149,7 +149,7 @@ impl Drop for Running {
     }
 }
 
-/// A small generator of numbers that only have to be different.
+/// A small pseudo-random generator; its quality does not matter.
 struct Dice(u64);
 
 impl Dice {
@@ -163,7 +163,7 @@ impl Dice {
     }
 }
 
-/// A life of the child: recovers, and then deploys one random state after the other.
+/// One run of the child: it recovers, then deploys one random state after another.
 async fn live(directory: &FilePath, mut dice: Dice, last: bool) {
     let host = Host::open(directory);
     let recovered = host.engine.recover(&|_| true).await.expect("the store reads");
@@ -280,7 +280,7 @@ impl Host {
         }
     }
 
-    /// From wherever the kills left it to "desired", and to a plan without effect.
+    /// Converges from the state that the kills left to the final desired state, until the plan is empty.
     async fn bring_to_an_end(&self) {
         let desired = desired(|number| Some(u64::from(number)));
         for number in 0..6 {
@@ -302,7 +302,7 @@ impl Host {
     }
 }
 
-/// A stack of resources, each with a value if it is to be there; some refer to others.
+/// Builds a stack with each resource for which `value` returns a value. Some resources refer to others.
 fn desired(mut value: impl FnMut(u32) -> Option<u64>) -> Desired {
     let mut resources: Vec<ResourceDesired> = Vec::new();
     for number in 0..RESOURCES {
@@ -413,7 +413,7 @@ impl Catalog for Types {
     }
 }
 
-/// Holds the cloud's log against the ledger and its journals.
+/// Checks the cloud's log against the ledger and its journals.
 fn judge(cloud: &FakeCloud, directory: &FilePath) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
     let (rows, intents) = runtime.block_on(async {

@@ -1,4 +1,4 @@
-//! What a plugin is told of where an object lives.
+//! The target configuration that a plugin receives.
 
 use crate::common;
 
@@ -43,7 +43,7 @@ async fn deploy(world: &World, plan: Plan) -> formwork_engine::Finished {
     engine(world).begin(request).await.expect("it begins").finished().await
 }
 
-/// What the provider was told of the target with the last call of an operation.
+/// The target configuration that the provider received in the last call of this kind.
 fn told(provider: &Provider, operation: Operation) -> Value {
     let calls = provider.received().into_iter().rev();
     calls.filter(|call| call.operation == operation).map(|call| call.target).next().expect("it was called")

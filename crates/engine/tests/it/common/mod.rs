@@ -1,5 +1,4 @@
-//! What the engine's tests share: a provider in memory, plans made by hand, a world around an
-//! engine.
+//! Shared test fixtures: an in-memory provider, hand-built plans, and the environment of an engine.
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses its part")]
 
 pub mod plans;
@@ -17,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::time::Instant;
 
-/// A clock that goes with tokio's, so that paused time pauses it too, and that somebody may set.
+/// A clock that follows tokio's, so that paused time pauses it too. Tests can also make it jump.
 pub struct TokioClock {
     since: Instant,
     set_by: AtomicI64,
@@ -28,7 +27,7 @@ impl TokioClock {
         Arc::new(Self { since: Instant::now(), set_by: AtomicI64::new(0) })
     }
 
-    /// Sets the clock by so much, forwards or back.
+    /// Moves the clock forwards or back by `millis`.
     pub fn jump(&self, millis: i64) {
         self.set_by.fetch_add(millis, Ordering::SeqCst);
     }
@@ -98,7 +97,7 @@ impl World {
         self.store.reader().events(&operation.into(), 0, 10_000).await.expect("the store reads")
     }
 
-    /// Everything that the store keeps in the clear of an operation, as text.
+    /// Everything that the store holds unencrypted for an operation, as one string.
     pub async fn all_text(&self, operation: &str) -> String {
         let reader = self.store.reader();
         let journal = reader.journal(&operation.into()).await.expect("the store reads");
@@ -109,7 +108,7 @@ impl World {
     }
 }
 
-/// A request to carry a plan out.
+/// A request to execute a plan.
 pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
     BeginRequest {
         id: id.into(),
@@ -129,7 +128,7 @@ pub fn request(id: &str, plan: &Arc<Plan>, rows: Vec<Row>) -> BeginRequest {
     }
 }
 
-/// Begins, and waits for the end.
+/// Begins an operation and waits for it to finish.
 pub async fn run(engine: &Arc<Engine>, id: &str, plan: Plan, rows: Vec<Row>) -> Finished {
     begin(engine, id, plan, rows).await.finished().await
 }

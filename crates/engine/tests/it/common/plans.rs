@@ -1,4 +1,4 @@
-//! Plans made by hand.
+//! Hand-built plans.
 
 use formwork_model::{
     Action, Cause, Concurrency, Condition, DeletionPolicy, Guard, ImmutableRule, InputLeaf, Inputs, Kind,
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What the tests' types can do.
+/// The capabilities of the test types.
 pub fn capabilities() -> TypeCapabilities {
     TypeCapabilities {
         read: true,
@@ -92,7 +92,7 @@ impl PlanMaker {
         self
     }
 
-    /// Lets a list of a type be told a property of the parent.
+    /// Makes listing a type require a property of its parent.
     pub fn listed_below(mut self, type_name: &str, property: &str) -> Self {
         self.plan.types.get_mut(type_name).expect("a known type").list_parameters = vec![property.into()];
         self
@@ -115,7 +115,7 @@ impl PlanMaker {
         self
     }
 
-    /// Lets the last step's object live at a target.
+    /// Puts the last step's object on a target.
     pub fn at(mut self, target: &str) -> Self {
         let step = self.plan.steps.last_mut().expect("a step");
         step.target = TargetRev { name: target.into(), revision: 0 };
@@ -143,7 +143,7 @@ impl PlanMaker {
         self
     }
 
-    /// Settles an earlier effect of a row.
+    /// Resolves a row's unknown outcome.
     pub fn resolves(mut self, row: &Row) -> Self {
         let row_ref = RowRef::Existing(row.id.clone());
         let step = self.step(row_ref, row.label.as_str(), row.type_name.as_str(), Action::Resolve, &[]);

@@ -1,4 +1,4 @@
-//! A provider in memory, in the same process: it remembers client tokens, and does as it is told.
+//! An in-process, in-memory provider that remembers client tokens and follows a script.
 
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, Secret, TypeName};
@@ -12,24 +12,24 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// How a call goes.
+/// The scripted behaviour of a call.
 #[derive(Clone, Debug)]
 pub enum How {
-    /// It takes so long.
+    /// It succeeds after this delay.
     Slow(Duration),
     /// It never answers, and does nothing.
     Hang,
-    /// It has its effect and never answers.
+    /// It takes effect but never answers.
     DoneAndHang,
-    /// It panics with a text.
+    /// It panics with this message.
     Panic(String),
-    /// It refuses.
+    /// It fails with this code and message.
     Refuse(OperationErrorCode, String),
     /// It waits until the gate is opened.
     Gate,
-    /// Its answer shows these properties.
+    /// It returns these properties.
     Answer(Json),
-    /// It goes on; this many polls later it is done.
+    /// It stays in progress for this many polls.
     Polls(u32),
     /// The plugin dies after the effect.
     Lost,
@@ -43,7 +43,7 @@ pub struct Received {
     pub token: Option<String>,
     pub properties: Json,
     pub patch: Json,
-    /// What it was told of the target.
+    /// The target configuration that it carried.
     pub target: Json,
 }
 
@@ -77,7 +77,7 @@ impl Provider {
         self.state().script.entry(key).or_default().push_back(how);
     }
 
-    /// Lists only objects whose property of this name is what a parameter of this name says; none without it.
+    /// Lists only the objects whose `property` equals the list parameter of that name, and none if it is missing.
     pub fn lists_below(&self, property: &str) {
         self.state().lists_below = Some(property.to_owned());
     }
@@ -156,7 +156,7 @@ impl Provider {
         state.script.get_mut(&(format!("{operation:?}"), label))?.pop_front()
     }
 
-    /// Does `effect` once per token, the way the script says.
+    /// Applies `effect` once per token, following the script.
     async fn write(
         &self,
         operation: Operation,
@@ -261,7 +261,7 @@ impl ResourcePlugin for Provider {
             std::future::pending::<()>().await;
         }
         let how_refused = match &how {
-            // A read that lags behind shows what was.
+            // A scripted `NotFound` simulates a stale read, not an error.
             Some(How::Refuse(OperationErrorCode::NotFound, _)) | None => None,
             Some(How::Refuse(code, message)) => Some((*code, message.clone())),
             Some(_) => None,
