@@ -15,14 +15,14 @@ use formwork_store_core::StoredObject;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-/// An action that the caller may not do.
+/// An action that the caller is not permitted to perform.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DeniedAction {
-    /// On which resource.
+    /// The resource's logical id.
     pub logical_id: String,
-    /// Of which type.
+    /// The resource's type.
     pub resource_type: TypeName,
-    /// Which action.
+    /// The denied action.
     pub action: String,
 }
 
@@ -31,8 +31,8 @@ pub struct DeniedAction {
 pub(crate) struct PlanPermissions<'a> {
     pub(crate) denied: Vec<DeniedAction>,
     counts: BTreeMap<String, usize>,
-    /// A replacement may delete in two steps what a person deletes once.
-    told: BTreeSet<(&'a Label, TypeName, String)>,
+    /// Deduplicates `denied`: a replacement may have two delete steps for one resource.
+    reported: BTreeSet<(&'a Label, TypeName, String)>,
 }
 
 /// Checks the steps of one plan. Most steps ask whether a type may be created in the project, so that is
@@ -42,11 +42,11 @@ struct PermissionCheck<'a> {
     principal: &'a Principal,
     project: &'a ProjectId,
     rows: BTreeMap<&'a RowId, &'a Row>,
-    /// The logical ids of what is made.
+    /// The logical ids of the resources that the plan creates.
     made: BTreeSet<&'a str>,
-    /// The objects that new rows are given.
+    /// The objects that new rows adopt, by row number.
     adopting: BTreeMap<u32, &'a NativeId>,
-    /// What is there, whatever the plan or the ledger thinks of it.
+    /// The objects as they are stored, regardless of what the plan or the ledger records.
     stored: HashMap<&'a NativeId, StoredObject>,
     access: HashMap<&'a TypeName, Option<Arc<Access>>>,
     decided: HashMap<String, bool>,
@@ -56,7 +56,7 @@ impl Deployer {
     /// The actions that a plan requires, and those that the principal lacks.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// The store failed.
     pub(crate) async fn plan_permissions<'a>(
         &'a self,
         p: &'a Principal,
@@ -64,7 +64,7 @@ impl Deployer {
         prepared: &'a PreparedPlan,
         decisions: &'a Decisions,
     ) -> Result<PlanPermissions<'a>, ControlError> {
-        // The id of what a handler makes is whatever the handler says.
+        // Types of handlers and plugins are excluded, because they can return any id for a new object.
         let makes = |step: &&Step| {
             matches!(step.action, Action::Create | Action::Replace)
                 && !self.catalog.is_outside(&step.type_name)
@@ -82,23 +82,23 @@ impl Deployer {
             decided: HashMap::new(),
         };
         let adopted = check.adopted(&prepared.plan, decisions);
-        check.look(steps, &adopted).await?;
+        check.load_stored(steps, &adopted).await?;
         let mut required = PlanPermissions::default();
         for step in steps {
-            check.ask(step, &mut required)?;
+            check.check_step(step, &mut required)?;
         }
         for adopted in &adopted {
-            check.ask_to_adopt(adopted, &mut required)?;
+            check.check_adoption(adopted, &mut required)?;
         }
-        check.ask_for_what_goes_along(steps, &mut required).await?;
+        check.check_cascades(steps, &mut required).await?;
         Ok(required)
     }
 
     /// Requires every action of a plan. `subject` is the id or name of the formation, for the audit log.
     ///
     /// # Errors
-    /// `FORBIDDEN` with all of `meta.denied_actions`; nothing was changed, and the refusal is in the
-    /// audit.
+    /// `FORBIDDEN`, listing every denied action in `meta.denied_actions`. Nothing is changed, and the denial is
+    /// audited.
     pub(crate) async fn permit_plan(
         &self,
         p: &Principal,
@@ -114,9 +114,9 @@ impl Deployer {
         if denied.is_empty() {
             return Ok(PermittedPlan { permits, counts });
         }
-        let meta = serde_json::json!({ "denied_actions": wire(&denied) });
+        let meta = serde_json::json!({ "denied_actions": to_json(&denied) });
         access::refuse(&*self.store, permits, subject, meta.clone()).await?;
-        Err(ControlError::new(WireCode::Forbidden, sentence(&denied)).with_meta(meta))
+        Err(ControlError::new(WireCode::Forbidden, denial_message(&denied)).with_meta(meta))
     }
 }
 
@@ -129,7 +129,7 @@ pub(crate) struct PermittedPlan {
 }
 
 impl PermittedPlan {
-    /// The lines of the audit: the request's action, with the actions that its plan takes.
+    /// The audit records: the request's action, with the actions that its plan requires.
     pub(crate) fn records(self, subject: &str, detail: &Json) -> Vec<formwork_store_core::AuditRecord> {
         let actions =
             if self.counts.is_empty() { Json::Null } else { serde_json::json!({ "actions": self.counts }) };
@@ -140,7 +140,7 @@ impl PermittedPlan {
 impl<'a> PlanPermissions<'a> {
     fn note(&mut self, label: &'a Label, type_name: &TypeName, action: &str, allowed: bool) {
         *self.counts.entry(action.to_owned()).or_default() += 1;
-        if !allowed && self.told.insert((label, type_name.clone(), action.to_owned())) {
+        if !allowed && self.reported.insert((label, type_name.clone(), action.to_owned())) {
             self.denied.push(DeniedAction {
                 logical_id: label.to_string(),
                 resource_type: type_name.clone(),
@@ -158,8 +158,7 @@ struct Adoption<'a> {
 }
 
 impl<'a> PermissionCheck<'a> {
-    /// The objects that the plan takes over: those that it adopts, and those that a person says
-    /// earlier creates made.
+    /// The objects that the plan adopts: by an `adopt` step, or by a user's decision about an unknown outcome.
     fn adopted(&self, plan: &'a formwork_model::Plan, decisions: &'a Decisions) -> Vec<Adoption<'a>> {
         let mut adopted = Vec::new();
         for step in &plan.steps {
@@ -180,12 +179,12 @@ impl<'a> PermissionCheck<'a> {
         adopted
     }
 
-    /// Looks at what is there, as far as anything of it is asked for.
-    async fn look(&mut self, steps: &'a [Step], adopted: &[Adoption<'a>]) -> Result<(), ControlError> {
+    /// Loads the stored objects that the permission checks depend on.
+    async fn load_stored(&mut self, steps: &'a [Step], adopted: &[Adoption<'a>]) -> Result<(), ControlError> {
         let mut wanted: Vec<(&TypeName, &NativeId)> = Vec::new();
         for step in steps {
             let Some(_) = verb(step).filter(|verb| *verb != Verb::Create) else { continue };
-            if let (Some(id), true) = (self.native_id(step), self.matters(step)) {
+            if let (Some(id), true) = (self.native_id(step), self.depends_on_object(step)) {
                 wanted.push((&step.type_name, id));
             }
         }
@@ -198,13 +197,12 @@ impl<'a> PermissionCheck<'a> {
         Ok(())
     }
 
-    /// Whether it matters what the object of a step is, beyond its id.
-    fn matters(&self, step: &Step) -> bool {
+    /// Whether a step's permission depends on its object's tags or parent, and not only on its id.
+    fn depends_on_object(&self, step: &Step) -> bool {
         self.principal.subject.asks_for_tags() || Platform::srn_parent(&step.type_name).is_some()
     }
 
-    /// The object that a step is about, if there is one: its row's, or the one that an earlier step
-    /// gives to a new row.
+    /// The object that a step acts on, if any: its row's, or the one that an earlier step adopts into a new row.
     fn native_id(&self, step: &'a Step) -> Option<&'a NativeId> {
         match (&step.action, &step.row) {
             (Action::Cleanup { native_id: Some(id) }, _) => Some(id),
@@ -220,36 +218,37 @@ impl<'a> PermissionCheck<'a> {
         }
     }
 
-    /// Asks for what a step does, if it takes an action at all.
-    fn ask(&mut self, step: &'a Step, required: &mut PlanPermissions<'a>) -> Result<(), ControlError> {
+    /// Checks the action that a step requires, if it requires one.
+    fn check_step(&mut self, step: &'a Step, required: &mut PlanPermissions<'a>) -> Result<(), ControlError> {
         let Some(verb) = verb(step) else { return Ok(()) };
-        // A type without actions of its own is gated on the request's alone.
+        // A type without actions of its own is covered by the request's action alone.
         let Some(access) = self.access_of(&step.type_name) else { return Ok(()) };
         let Ok(action) = access.action(verb) else { return Ok(()) };
         let native_id = self.native_id(step).filter(|_| verb != Verb::Create);
-        if native_id.is_none() && !self.matters(step) {
+        // This decision depends only on the action, so it can be cached.
+        if native_id.is_none() && !self.depends_on_object(step) {
             let allowed = match self.decided.get(&action) {
                 Some(allowed) => *allowed,
-                None => access::may(self.principal, &self.question(&access, step, verb, None)?),
+                None => access::may(self.principal, &self.access_request(&access, step, verb, None)?),
             };
             self.decided.insert(action.clone(), allowed);
             required.note(&step.label, &step.type_name, &action, allowed);
             return Ok(());
         }
-        let question = self.question(&access, step, verb, native_id)?;
-        let mut allowed = access::may(self.principal, &question);
+        let request = self.access_request(&access, step, verb, native_id)?;
+        let mut allowed = access::may(self.principal, &request);
         if let Some(tags) = self.tags_after(step, verb)
-            && let Some(question) = retagging(self.principal, &question, tags)
+            && let Some(request) = retagging(self.principal, &request, tags)
         {
-            allowed &= access::may(self.principal, &question);
+            allowed &= access::may(self.principal, &request);
         }
         required.note(&step.label, &step.type_name, &action, allowed);
         Ok(())
     }
 
-    /// What a step takes, judged by what is stored: what was sent once may have been changed since,
-    /// and what is sent now does not count before it is there.
-    fn question(
+    /// Builds the access request for a step. An existing object is judged as it is stored, because the properties
+    /// last sent may have changed since, and the new ones do not count until they are applied.
+    fn access_request(
         &self,
         access: &Access,
         step: &'a Step,
@@ -264,7 +263,7 @@ impl<'a> PermissionCheck<'a> {
                 Target::Planned(PlannedProperties { properties, made: &self.made })
             }
             (Some(_), Some(object)) => Target::Stored(object),
-            // Of one that is gone, what it was part of is all that can matter.
+            // For a deleted object, only its former parent can matter.
             (Some(_), None) if Platform::srn_parent(&step.type_name).is_some() => {
                 let object = self.row(step).and_then(|row| row.current.as_ref());
                 sent = object.map(|object| object.sent.masked()).unwrap_or_default();
@@ -276,16 +275,16 @@ impl<'a> PermissionCheck<'a> {
         access.writing(self.principal, verb, home, target)
     }
 
-    /// The tags that an update leaves, where it declares some.
+    /// The tags that the object has after an update, if the update declares any.
     fn tags_after(&self, step: &Step, verb: Verb) -> Option<Context> {
         let properties = step.after.as_ref().filter(|_| verb == Verb::Update)?;
         PlannedProperties { properties, made: &self.made }.context()
     }
 
-    /// Whoever takes an object over could change it from then on, so they must be able to see and
-    /// change it now; one of a type that is never changed, to delete it. An object that is not there
-    /// is refused where it is looked for.
-    fn ask_to_adopt(
+    /// Checks an adoption. The adopter can change the object from then on, so they must be allowed to read and
+    /// update it now, or to delete it if its type has no updates. A missing object is rejected later, when it is
+    /// read.
+    fn check_adoption(
         &mut self,
         adopted: &Adoption<'a>,
         required: &mut PlanPermissions<'a>,
@@ -295,15 +294,15 @@ impl<'a> PermissionCheck<'a> {
         let verb = if access.action(Verb::Update).is_ok() { Verb::Update } else { Verb::Delete };
         let changing =
             access.writing(self.principal, verb, object.project.as_ref(), Target::Stored(object))?;
-        for question in [access.getting(self.principal, object), changing] {
-            let allowed = access::may(self.principal, &question);
-            required.note(adopted.label, adopted.type_name, &question.action, allowed);
+        for request in [access.getting(self.principal, object), changing] {
+            let allowed = access::may(self.principal, &request);
+            required.note(adopted.label, adopted.type_name, &request.action, allowed);
         }
         Ok(())
     }
 
-    /// Asks for what goes when the plan's deletes take it along, as the routes do.
-    async fn ask_for_what_goes_along(
+    /// Checks the objects that the plan's deletes cascade to, as the direct routes do.
+    async fn check_cascades(
         &mut self,
         steps: &'a [Step],
         required: &mut PlanPermissions<'a>,
@@ -311,7 +310,7 @@ impl<'a> PermissionCheck<'a> {
         if self.principal.is_unlimited() {
             return Ok(());
         }
-        let doomed: Vec<_> = steps
+        let deleted: Vec<_> = steps
             .iter()
             .filter(|step| verb(step) == Some(Verb::Delete))
             .filter_map(|step| {
@@ -319,15 +318,15 @@ impl<'a> PermissionCheck<'a> {
                 Some((&step.label, (step.type_name.clone(), id.clone())))
             })
             .collect();
-        if doomed.is_empty() {
+        if deleted.is_empty() {
             return Ok(());
         }
-        let objects: Vec<_> = doomed.iter().map(|(_, object)| object.clone()).collect();
+        let objects: Vec<_> = deleted.iter().map(|(_, object)| object.clone()).collect();
         for (place, object) in self.deployer.platform.along(self.project, &objects).await? {
             let type_name = TypeName::from(object.type_name.as_str());
-            let Some(question) = deleting(&self.deployer.catalog, self.principal, &object) else { continue };
-            let allowed = access::may(self.principal, &question);
-            required.note(doomed[place].0, &type_name, &question.action, allowed);
+            let Some(request) = deleting(&self.deployer.catalog, self.principal, &object) else { continue };
+            let allowed = access::may(self.principal, &request);
+            required.note(deleted[place].0, &type_name, &request.action, allowed);
         }
         Ok(())
     }
@@ -342,8 +341,8 @@ impl<'a> PermissionCheck<'a> {
     }
 }
 
-/// What a person would do directly to have a step's effect. A declared resource is asked for even
-/// where nothing changes, and a step with a condition as if it held.
+/// The direct action that has the same effect as a step. A declared resource needs permission even if nothing
+/// changes, and a conditional step is checked as if its condition held.
 fn verb(step: &Step) -> Option<Verb> {
     let retained = step.deletion_policy == DeletionPolicy::Retain;
     match &step.action {
@@ -351,12 +350,12 @@ fn verb(step: &Step) -> Option<Verb> {
         Action::Update | Action::Record | Action::NoOp | Action::Rename { .. } => Some(Verb::Update),
         Action::Cleanup { .. } if retained => None,
         Action::Delete { .. } | Action::Cleanup { .. } => Some(Verb::Delete),
-        // What an adoption takes is asked of the object itself.
+        // An adoption is checked separately, against the object itself.
         Action::Forget | Action::Read | Action::Resolve | Action::Adopt { .. } => None,
     }
 }
 
-/// The object that a step gives to a new row.
+/// The number of a new row and the object that a step adopts into it.
 fn adopting(step: &Step) -> Option<(u32, &NativeId)> {
     match (&step.row, &step.action) {
         (RowRef::New(number), Action::Adopt { native_id }) => Some((*number, native_id)),
@@ -364,7 +363,7 @@ fn adopting(step: &Step) -> Option<(u32, &NativeId)> {
     }
 }
 
-fn wire(denied: &[DeniedAction]) -> Vec<Json> {
+fn to_json(denied: &[DeniedAction]) -> Vec<Json> {
     let each = |denied: &DeniedAction| {
         serde_json::json!({
             "logical_id": denied.logical_id,
@@ -375,7 +374,7 @@ fn wire(denied: &[DeniedAction]) -> Vec<Json> {
     denied.iter().map(each).collect()
 }
 
-fn sentence(denied: &[DeniedAction]) -> String {
+fn denial_message(denied: &[DeniedAction]) -> String {
     let resources: BTreeSet<&str> = denied.iter().map(|denied| denied.logical_id.as_str()).collect();
     let named: Vec<_> =
         denied.iter().map(|denied| format!("{} ({})", denied.logical_id, denied.action)).collect();

@@ -35,9 +35,9 @@ pub struct PlanChange {
 /// The properties that a change compares, secrets masked.
 #[derive(Clone, Debug)]
 pub struct PlanDiff {
-    /// As declared.
+    /// The declared properties.
     pub desired: Json,
-    /// As they are; `None` where there is nothing to compare.
+    /// The current properties; `None` if there is nothing to compare.
     pub current: Option<Json>,
 }
 
@@ -54,13 +54,15 @@ impl Deployer {
             RowRef::Existing(id) => rows.get(id).map_or_else(|| id.to_string(), |row| row.label.to_string()),
             RowRef::New(_) => new_labels.get(row).map(ToString::to_string).unwrap_or_default(),
         };
-        // What is only done where another step can't be is part of that one's change.
+        // A fallback step for a name collision is part of the change of the step that collided.
         for step in prepared.plan.steps.iter().filter(|step| !matches!(step.when, Condition::Collided(_))) {
             let row = match &step.row {
                 RowRef::Existing(id) => rows.get(id).copied(),
                 RowRef::New(_) => None,
             };
-            if let Some(adoption) = changes.last_mut().filter(|last| adopts(&prepared.plan, step, last)) {
+            if let Some(adoption) =
+                changes.last_mut().filter(|last| follows_adoption(&prepared.plan, step, last))
+            {
                 adoption.follow(step);
                 adoption.details.follow(&prepared.plan, step);
             } else if let Some(action) =
@@ -136,17 +138,17 @@ impl Deployer {
     /// write-only properties. Write-only values are left out.
     fn current(&self, type_name: &TypeName, sent: &Stored, seen: Option<&Stored>) -> Option<Json> {
         if type_name.as_str() == TARGET_TYPE {
-            // What a target is told is no provider's to answer.
+            // A target has no live state to read.
             return Some(sent.masked());
         }
         let rules = self.catalog.get(type_name)?;
         let properties = &rules.schema().properties;
         let write_only = properties.iter().filter(|(_, property)| property.hint.write_only);
         let hidden: Vec<_> = write_only.map(|(name, _)| name.clone()).collect();
-        // What is always sent is not compared, so the rest is compared with what is there.
+        // Write-only values that are always sent are not compared, so the rest can be compared with the live state.
         let always_sent = rules.capabilities().write_only == WriteOnlyRule::AlwaysSend;
         let mut shown = match seen {
-            // What the platform keeps to itself is compared with what was applied; a plugin shows the rest as it is.
+            // A platform type with write-only values is compared as last applied; a plugin's type is compared live.
             _ if !hidden.is_empty() && !always_sent && !self.catalog.is_outside(type_name) => sent.masked(),
             Some(properties) => properties.masked(),
             None if !hidden.is_empty() && !always_sent => sent.masked(),
@@ -167,14 +169,14 @@ fn only_moves(plan: &Plan, step: &Step) -> bool {
 }
 
 /// Whether a step follows an import and belongs to the same change.
-fn adopts(plan: &Plan, step: &Step, last: &PlanChange) -> bool {
+fn follows_adoption(plan: &Plan, step: &Step, last: &PlanChange) -> bool {
     let before = step.id.0.checked_sub(1).and_then(|at| plan.step(StepId(at)));
     let follows = |before: &Step| matches!(before.action, Action::Adopt { .. }) && before.row == step.row;
     last.action == "adopt" && before.is_some_and(follows)
 }
 
 impl PlanChange {
-    /// Shows what an adopted object becomes.
+    /// Merges the step that follows an adoption into its change.
     fn follow(&mut self, step: &Step) {
         if let (Some(diff), Some(after)) = (&mut self.diff, &step.after) {
             diff.desired = after.masked();
@@ -187,7 +189,7 @@ impl PlanChange {
     }
 }
 
-/// The declared properties, secrets masked; an unchanged resource's are those it has.
+/// The declared properties, with secrets masked. For an unchanged resource, those last sent.
 fn desired(step: &Step, row: Option<&Row>) -> Json {
     match (&step.after, row.and_then(|row| row.current.as_ref())) {
         (Some(after), _) => after.masked(),

@@ -1,5 +1,6 @@
-//! Plans in rounds where providers have a say: the planner returns its questions, the engine asks them side by side,
-//! and the planner runs again. Each round settles at least one more resource, and a plan without changes takes one.
+//! Plans in rounds when providers must be consulted: the planner returns its questions, the engine asks them in
+//! parallel, and the planner runs again. Each round settles at least one more resource, and a plan without changes
+//! needs only one.
 
 use super::Deployer;
 use crate::{ControlError, Principal};
@@ -8,7 +9,7 @@ use formwork_model::Diagnostics;
 use formwork_planner::{Opinions, PlanOutput, PlanRequest, Round, plan_with};
 use std::sync::Arc;
 
-/// What providers have said during one planning.
+/// The providers' answers during one planning.
 #[derive(Debug, Default)]
 pub(crate) struct Consultation {
     pub(crate) opinions: Opinions,

@@ -1,7 +1,7 @@
 //! Finds the managed resources that would be lost because a plan deletes an object that contains them.
 //!
-//! A type's parent and its mappings say what contains what, by value. So this also finds resources of other stacks, those
-//! that name their parent without a reference, and those whose direct parent is unmanaged.
+//! Containment is determined by value, from a type's parent and its mappings. So this also finds resources of other
+//! stacks, those that name their parent without a reference, and those whose direct parent is unmanaged.
 
 use super::scopes::{Location, ScopeSource, Scopes};
 use super::{Deployer, PreparedPlan};
@@ -13,7 +13,7 @@ use formwork_model::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How many parents are followed. A type may be its own parent.
+/// The maximum number of ancestors followed. A limit is needed because a type may be its own parent.
 const MAX_DEPTH: usize = 8;
 
 /// An object that contains another: its type, and the values of the properties that identify it.
@@ -67,7 +67,7 @@ impl Deployer {
     }
 }
 
-/// A resource that is inside a deleted object, provided that both are in the same place.
+/// A resource that is inside a deleted object, provided that both are in the same scope.
 struct Content<'p> {
     inner: Location<'p>,
     outer: Location<'p>,
@@ -113,8 +113,8 @@ fn contents<'p>(
     contents
 }
 
-/// The current objects that a plan deletes. A delete that only follows a name collision is left out: the
-/// replacement's own cleanup stands for it.
+/// The current objects that a plan deletes. A delete that runs only after a name collision is skipped, because the
+/// replacement's own cleanup covers the same object.
 fn deleted_objects<'p>(plan: &'p Plan, rows: &'p [Row]) -> Deleted<'p> {
     let deletes = plan.steps.iter().filter(|step| {
         matches!(step.action, Action::Delete { .. } | Action::Cleanup { native_id: Some(_) })
@@ -139,7 +139,7 @@ fn deleted_objects<'p>(plan: &'p Plan, rows: &'p [Row]) -> Deleted<'p> {
     deleted
 }
 
-/// The deletion policy of an object after its row's steps, or `None` if they delete it or give it up as gone.
+/// The deletion policy of an object after its row's steps; `None` if they delete it or treat it as already gone.
 fn policy_if_it_stays(object: &Object, steps: &[&Step]) -> Option<DeletionPolicy> {
     let mut policy = object.deletion_policy;
     for step in steps {
@@ -174,7 +174,7 @@ fn moves_out(object: &Object, steps: &[&Step], catalog: &dyn Catalog) -> bool {
     })
 }
 
-/// The objects that contain one of a type, innermost first, as far as its own properties identify them.
+/// The containers of an object of a type, innermost first, as far as its own properties identify them.
 fn containers(
     type_name: &TypeName,
     property: impl Fn(&str) -> Option<Json>,

@@ -1,4 +1,4 @@
-//! What the pipeline needs to know about stacks that differs between front ends.
+//! The rules about stacks that differ between front ends, as the deploy pipeline needs them.
 
 use crate::ControlError;
 use async_trait::async_trait;

@@ -1,4 +1,4 @@
-//! `--adopt` and `--discard`: which step of a plan each of a user's decisions is about.
+//! Matches a user's `--adopt` and `--discard` decisions to the steps of a plan.
 
 use crate::ControlError;
 use formwork_engine_core::decision_names;
@@ -18,10 +18,10 @@ pub fn check_decisions(plan: &Plan, decisions: &Decisions) -> Result<(), Control
     decisions.keys().try_for_each(|name| named_step(plan, name, |_| true).map(drop))
 }
 
-/// The `resolve` steps that decisions are about, each with the object to adopt, or `None` to discard.
+/// The `resolve` steps that the decisions name, each with the object to adopt, or `None` to discard.
 ///
 /// # Errors
-/// `VALIDATION_FAILED` if a name fits no create of unknown outcome, or several.
+/// `VALIDATION_FAILED` if a name does not match exactly one create with an unknown outcome.
 pub(crate) fn decided_steps(
     plan: &Plan,
     rows: &[Row],

@@ -16,11 +16,11 @@ pub struct ResourceDrift {
     pub resource_type: TypeName,
     /// The object.
     pub physical_resource_id: NativeId,
-    /// What was found.
+    /// The kind of drift.
     pub found: DriftFound,
-    /// The last time that it is known to have been as applied.
+    /// The last time that the object was seen unchanged.
     pub changed_after: Option<Timestamp>,
-    /// When a synchronisation first saw it changed.
+    /// When a sync first saw the change.
     pub first_seen: Option<Timestamp>,
     /// Where it was declared when it was last applied.
     pub place: Option<Place>,
@@ -29,22 +29,22 @@ pub struct ResourceDrift {
 /// The kind of drift.
 #[derive(Clone, Debug)]
 pub enum DriftFound {
-    /// It has other properties.
+    /// Its properties changed.
     Changed(Vec<DriftChange>),
-    /// It is gone.
+    /// It no longer exists.
     Gone,
-    /// It could not be looked at, for this reason.
+    /// It could not be read, for this reason.
     Unreadable(String),
 }
 
 /// A declared property that was changed out of band, secrets masked.
 #[derive(Clone, Debug)]
 pub struct DriftChange {
-    /// Which property.
+    /// The property's path.
     pub path: Path,
-    /// What the last deploy left; `None`: nothing.
+    /// The value after the last deploy; `None` if it was not set.
     pub was: Option<Json>,
-    /// What is there; `None`: nothing.
+    /// The live value; `None` if it is not set.
     pub is: Option<Json>,
 }
 
@@ -64,7 +64,8 @@ impl Deployer {
                 if let (Some(_), Action::Update, Patch::Final(patch)) =
                     (&as_declared, &step.action, &step.patch)
                 {
-                    // The provider leaves the rest as it is: it is equivalent, or its changes are ignored.
+                    // The provider leaves the other properties alone: their values are equivalent, or their changes
+                    // are ignored.
                     open.retain(|it| patch.iter().any(|change| Path::of([&it.name]).contains(&change.path)));
                 }
                 (!open.is_empty()).then_some(Unabsorbed::Changed(open))

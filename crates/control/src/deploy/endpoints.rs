@@ -1,4 +1,4 @@
-//! Connecting to a target as it is declared, before that declaration is stored.
+//! Builds endpoints for connecting to a target as it is declared, before that declaration is stored.
 
 use super::StackConventions;
 use super::scopes::is_target_named;
@@ -24,7 +24,7 @@ pub(crate) struct Endpoints<'a> {
 
 /// A target as it will be after the plan.
 pub(crate) enum NewEndpoint {
-    /// It is stored like this already.
+    /// It is already stored with this configuration.
     Stored(Endpoint),
     /// It is only declared. Connecting to it sends secrets to an address that the caller chose.
     Declared(Endpoint),
@@ -33,13 +33,13 @@ pub(crate) enum NewEndpoint {
 }
 
 impl<'a> Endpoints<'a> {
-    /// The stored target that a name means in a stack.
+    /// The stored target that a name resolves to in a stack.
     pub(crate) fn stored(&self, stack: &StackId, name: &str) -> Option<&'a Row> {
         let visible = |row: &&Row| row.stack == *stack || is_target_stack(&row.stack);
         self.rows.iter().filter(visible).find(|row| is_target_named(row, name))
     }
 
-    /// The declaration of the target that a name means in a stack, and the stack that has it.
+    /// The declared target that a name resolves to in a stack, and the stack that declares it.
     pub(crate) fn declaration(
         &self,
         stack: &StackId,
@@ -50,7 +50,7 @@ impl<'a> Endpoints<'a> {
         resources.find(|(_, it)| it.type_name.as_str() == TARGET_TYPE && it.label.as_str() == name)
     }
 
-    /// The target that a name will mean in a stack.
+    /// The target that a name will resolve to in a stack once the plan is applied.
     pub(crate) fn after_plan(&self, stack: &StackId, name: &str) -> NewEndpoint {
         let stored = self.stored(stack, name);
         let sent = stored.and_then(|row| row.current.as_ref()).map(|object| &object.sent);
@@ -63,11 +63,12 @@ impl<'a> Endpoints<'a> {
         else {
             return stored.map_or(NewEndpoint::Unknown, |row| NewEndpoint::Stored(row.clone().into()));
         };
-        let mut builder = Builder { endpoints: *self, stack, previous: sent, secrets: SecretSlots::new() };
+        let mut builder =
+            StoredConfigBuilder { endpoints: *self, stack, previous: sent, secrets: SecretSlots::new() };
         let Some(sent) = builder.value(&declared.properties, &Path::root()) else {
             return NewEndpoint::Unknown;
         };
-        // Under the stored row's id, the secrets that it keeps can be opened.
+        // Reuse the stored row's id, so that its stored secrets can be decrypted.
         let id = stored.map_or_else(|| "".into(), |row| row.id.clone());
         let mut row = Row::new(id, stack.clone(), declared.label.clone(), declared.type_name.clone(), 0);
         row.current = Some(Object {
@@ -84,7 +85,7 @@ impl<'a> Endpoints<'a> {
         NewEndpoint::Declared(Endpoint { row, secrets: builder.secrets })
     }
 
-    /// The row that a reference in a stack will mean, if it has an object now.
+    /// The row that a reference in a stack will resolve to, if that row already has an object.
     fn referred(&self, within: &StackId, reference: &Ref) -> Option<&'a Row> {
         let RefTarget::Resource { stack, type_name, label } = &reference.to else { return None };
         let id = stack
@@ -102,15 +103,15 @@ impl<'a> Endpoints<'a> {
     }
 }
 
-/// Turns a declared configuration into what its row would store.
-struct Builder<'a> {
+/// Converts a declared configuration to its stored form.
+struct StoredConfigBuilder<'a> {
     endpoints: Endpoints<'a>,
     stack: &'a StackId,
     previous: Option<&'a Stored>,
     secrets: SecretSlots,
 }
 
-impl Builder<'_> {
+impl StoredConfigBuilder<'_> {
     fn value(&mut self, value: &Expr, base: &Path) -> Option<Stored> {
         value.try_map(&mut |path, leaf| self.leaf(leaf, &base.join(path)).map(Some).ok_or(())).ok()?
     }
@@ -131,11 +132,11 @@ impl Builder<'_> {
                 let digest = digest_of(key, &Json::Null);
                 Some(Stored::Leaf(StoredLeaf::Held { reference: reference.clone().into(), row, digest }))
             }
-            ExprLeaf::Ref(reference) => self.clear(reference).map(Stored::Plain),
+            ExprLeaf::Ref(reference) => self.plain_value(reference).map(Stored::Plain),
             ExprLeaf::Template(parts) => {
                 let part = |part: &Part| match part {
                     Part::Text(text) => Some(text.to_string()),
-                    Part::Ref(reference) => self.clear(reference).as_ref().map(as_text),
+                    Part::Ref(reference) => self.plain_value(reference).as_ref().map(as_text),
                     Part::Secret(_) => None,
                 };
                 parts.iter().map(part).collect::<Option<String>>().map(|text| Stored::Plain(text.into()))
@@ -145,7 +146,7 @@ impl Builder<'_> {
         }
     }
 
-    fn clear(&self, reference: &Ref) -> Option<Json> {
+    fn plain_value(&self, reference: &Ref) -> Option<Json> {
         referred_value(self.endpoints.referred(self.stack, reference)?, reference)
     }
 }

@@ -10,20 +10,19 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Semaphore;
 
-/// The most calls at once, and the most of one caller.
-const CALLS: usize = 32;
-const CALLS_EACH: usize = 8;
-/// The most formations that are looked at at once, and the most of one caller. Each look makes
-/// several calls.
-const LOOKS: usize = 8;
-const LOOKS_EACH: usize = 2;
-/// The most requests of one caller that take turns, waiting ones included.
-const REQUESTS_EACH: usize = 32;
+/// The maximum number of concurrent calls, in total and per caller.
+const MAX_CALLS: usize = 32;
+const MAX_CALLS_PER_CALLER: usize = 8;
+/// The maximum number of concurrent batches of reads, in total and per caller. Each batch makes several calls.
+const MAX_READ_BATCHES: usize = 8;
+const MAX_READ_BATCHES_PER_CALLER: usize = 2;
+/// The maximum number of requests per caller, including those that are waiting.
+const MAX_REQUESTS_PER_CALLER: usize = 32;
 
 /// The concurrency limits of all callers.
 #[derive(Debug)]
 pub(crate) struct HandlerLimits {
-    of_all: Quota,
+    global: Quota,
     callers: Mutex<HashMap<ActorId, Caller>>,
 }
 
@@ -31,7 +30,7 @@ pub(crate) struct HandlerLimits {
 #[derive(Clone, Debug)]
 struct Quota {
     calls: Arc<Semaphore>,
-    looks: Arc<Semaphore>,
+    read_batches: Arc<Semaphore>,
 }
 
 #[derive(Debug)]
@@ -41,32 +40,33 @@ struct Caller {
 }
 
 impl Quota {
-    fn new(calls: usize, looks: usize) -> Self {
-        Self { calls: Arc::new(Semaphore::new(calls)), looks: Arc::new(Semaphore::new(looks)) }
+    fn new(calls: usize, read_batches: usize) -> Self {
+        Self { calls: Arc::new(Semaphore::new(calls)), read_batches: Arc::new(Semaphore::new(read_batches)) }
     }
 }
 
 impl Default for HandlerLimits {
     fn default() -> Self {
-        Self { of_all: Quota::new(CALLS, LOOKS), callers: Mutex::default() }
+        Self { global: Quota::new(MAX_CALLS, MAX_READ_BATCHES), callers: Mutex::default() }
     }
 }
 
 impl HandlerLimits {
-    /// A request's place among those of its caller: whoever stands behind the credential.
+    /// Takes a request slot for a caller, which is the owner of the credential.
     ///
     /// # Errors
-    /// `RATE_LIMITED` if the caller has too many.
+    /// `RATE_LIMITED` if the caller has too many requests.
     pub(crate) fn enter(self: &Arc<Self>, who: &ActorId) -> Result<RequestSlot, ControlError> {
         let mut callers = self.callers.lock().unwrap_or_else(PoisonError::into_inner);
-        let caller = callers
-            .entry(who.clone())
-            .or_insert_with(|| Caller { share: Quota::new(CALLS_EACH, LOOKS_EACH), requests: 0 });
-        if caller.requests >= REQUESTS_EACH {
+        let caller = callers.entry(who.clone()).or_insert_with(|| Caller {
+            share: Quota::new(MAX_CALLS_PER_CALLER, MAX_READ_BATCHES_PER_CALLER),
+            requests: 0,
+        });
+        if caller.requests >= MAX_REQUESTS_PER_CALLER {
             return Err(ControlError::of(
                 ErrorCode::HandlersBusy,
                 format!(
-                    "{REQUESTS_EACH} of your requests are already waiting for handlers. Try again later."
+                    "{MAX_REQUESTS_PER_CALLER} of your requests are already waiting for handlers. Try again later."
                 ),
             )
             .with_meta(serde_json::json!({ "retry_after_seconds": 1 })));
@@ -85,19 +85,19 @@ pub(crate) struct RequestSlot {
 }
 
 impl RequestSlot {
-    /// Makes a call to a handler when it is its turn.
+    /// Makes a call to a handler once the limits allow it.
     pub(crate) async fn call<T>(&self, call: impl Future<Output = T>) -> T {
-        // One's own turn first: who waits for it holds nothing that others wait for. Neither is ever
-        // closed.
+        // Take the caller's own permit first, so that waiting for it blocks no other caller. The semaphores are
+        // never closed.
         let _own = self.share.calls.acquire().await;
-        let _of_all = self.handler_limits.of_all.calls.acquire().await;
+        let _global = self.handler_limits.global.calls.acquire().await;
         call.await
     }
 
-    /// Looks at a formation's objects when it is its turn.
+    /// Runs a batch of reads once the limits allow it.
     pub(crate) async fn look<T>(&self, look: impl Future<Output = T>) -> T {
-        let _own = self.share.looks.acquire().await;
-        let _of_all = self.handler_limits.of_all.looks.acquire().await;
+        let _own = self.share.read_batches.acquire().await;
+        let _global = self.handler_limits.global.read_batches.acquire().await;
         look.await
     }
 }
@@ -120,7 +120,7 @@ mod tests {
     use futures_util::future::join_all;
     use std::sync::atomic::{AtomicUsize, Ordering};
 
-    /// How many of so many calls for each of these callers run at once, at most.
+    /// The peak concurrency when each of these callers makes `calls` calls.
     async fn at_once(callers: &[&str], calls: usize) -> usize {
         let handler_limits = Arc::new(HandlerLimits::default());
         let (running, most) = (AtomicUsize::new(0), AtomicUsize::new(0));
@@ -137,9 +137,13 @@ mod tests {
 
     #[tokio::test]
     async fn one_caller_and_all_together_are_bounded() {
-        assert_eq!(at_once(&["ada"], 100).await, CALLS_EACH);
-        assert_eq!(at_once(&["ada", "ada"], 100).await, CALLS_EACH, "however many requests it makes");
-        assert_eq!(at_once(&["a", "b", "c", "d", "e", "f", "g"], 100).await, CALLS);
+        assert_eq!(at_once(&["ada"], 100).await, MAX_CALLS_PER_CALLER);
+        assert_eq!(
+            at_once(&["ada", "ada"], 100).await,
+            MAX_CALLS_PER_CALLER,
+            "however many requests it makes"
+        );
+        assert_eq!(at_once(&["a", "b", "c", "d", "e", "f", "g"], 100).await, MAX_CALLS);
     }
 
     #[test]
@@ -147,7 +151,7 @@ mod tests {
         let handler_limits = Arc::new(HandlerLimits::default());
         let who = ActorId::from("ada");
         let slots: Vec<_> =
-            (0..REQUESTS_EACH).map(|_| handler_limits.enter(&who).expect("one of them")).collect();
+            (0..MAX_REQUESTS_PER_CALLER).map(|_| handler_limits.enter(&who).expect("one of them")).collect();
         assert_eq!(handler_limits.enter(&who).expect_err("too many").code, WireCode::RateLimited);
         assert!(handler_limits.enter(&"bob".into()).is_ok(), "somebody else");
         drop(slots);

@@ -1,7 +1,7 @@
 //! Imports: reads the objects that declarations import, and checks that the caller may import them.
 
 use super::Deployer;
-use super::import_calls::{Answer, Instances};
+use super::import_calls::{ImportResult, Instances};
 use super::scopes::{Location, ScopeSource, Scopes};
 use super::target_replacement::{changed_keys, is_target};
 use crate::access::actions::{Access, object_of};
@@ -53,7 +53,7 @@ impl Deployer {
         if desired.stacks.iter().flat_map(|stack| &stack.resources).all(|it| it.import.is_none()) {
             return Ok(known);
         }
-        let mut targets = self.twins_of_targets(p, desired).await?;
+        let mut targets = self.matching_shared_targets(p, desired).await?;
         targets.extend(rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE).cloned());
         let mut answers = self.call_imports(p, desired, (rows, &targets), (instances, &known), fresh).await?;
         let (desired, mut imports) = (&*desired, known);
@@ -65,9 +65,10 @@ impl Deployer {
                 continue;
             }
             let (project, type_name) = (&desired.project, &wanted.resource.type_name);
-            let mut why = self.why_not(p, project, &wanted, rows, &mut scopes).await?;
+            let mut why = self.rejection_reason(p, project, &wanted, rows, &mut scopes).await?;
             let twins = earlier.entry((type_name, wanted.native_id)).or_default();
-            // Several on one target may name one object, which is the planner's to refuse.
+            // The planner rejects two imports of one object on the same target, so only other targets are checked
+            // here.
             for twin in twins.iter().filter(|twin| twin.target != wanted.target) {
                 if !scopes.differ(twin.location(project), wanted.location(project)).await? {
                     why = Some(format!("is declared to be the same object as `{}`", twin.resource.label));
@@ -77,12 +78,12 @@ impl Deployer {
             match (why, answers.remove(&key(&wanted))) {
                 (Some(why), _) => _ = imports.insert(key(&wanted), Import::Refused(why)),
                 (None, Some(answer)) => {
-                    imports.insert(key(&wanted), answered(&wanted, answer, instances));
+                    imports.insert(key(&wanted), from_plugin_import(&wanted, answer, instances));
                 }
                 (None, None) => _ = free.insert(RowId::from(format!("{:?}", key(&wanted))), wanted),
             }
         }
-        // The rest of the answers are for instances whose rows have an object already.
+        // The remaining answers are for instances whose rows already have an object.
         for (key, answer) in answers {
             let import = match answer {
                 Ok(_) => Import::Adopted,
@@ -93,16 +94,16 @@ impl Deployer {
         if free.is_empty() {
             return Ok(imports);
         }
-        let to_be: Vec<Row> = free.iter().map(|(id, wanted)| to_be(id, wanted)).collect();
+        let placeholders: Vec<Row> = free.iter().map(|(id, wanted)| placeholder(id, wanted)).collect();
         for (id, observation) in
-            self.observe_into(p, &desired.project, (to_be, &targets), Share::Whole, fresh).await?
+            self.observe_into(p, &desired.project, (placeholders, &targets), Share::Whole, fresh).await?
         {
             let Some(wanted) = free.get(&id) else { continue };
             let import = match observation {
                 Observation::Present { properties, at, .. } => {
                     Import::free(wanted.resource, wanted.native_id, wanted.row, (properties, at))
                 }
-                Observation::Gone { .. } => Import::Gone(names_nothing(wanted)),
+                Observation::Gone { .. } => Import::Gone(not_found_message(wanted)),
                 Observation::Failed { message, .. } => {
                     Import::Refused(format!("could not be read: {message}"))
                 }
@@ -112,8 +113,8 @@ impl Deployer {
         Ok(imports)
     }
 
-    /// What speaks against an import, as far as that is known without looking at the object.
-    async fn why_not(
+    /// The reason to reject an import, if one is known without reading the object from its provider.
+    async fn rejection_reason(
         &self,
         p: &Principal,
         project: &ProjectId,
@@ -125,13 +126,13 @@ impl Deployer {
         if Platform::srn_type(type_name).is_some() {
             let access = Access::of(&self.catalog, type_name)?;
             let found = object_of(&*self.reader, project, type_name, wanted.native_id).await?;
-            // What the caller may not see is not there, as by its own route.
+            // An object that the caller may not see is reported as missing, as its direct route does.
             if !found.is_some_and(|object| access::may(p, &access.getting(p, &object))) {
-                return Ok(Some(names_nothing(wanted)));
+                return Ok(Some(not_found_message(wanted)));
             }
         }
         let owners = scopes.owners(wanted.location(project), type_name, wanted.native_id).await?;
-        // What the request's own rows have on the same target, the planner sees.
+        // The planner itself detects conflicts with the request's own rows on the same target.
         let is_seen =
             |owner: &Row| owner.target() == Some(&wanted.target) && rows.iter().any(|row| row.id == owner.id);
         let other = owners.iter().find(|owner| !is_seen(owner));
@@ -143,8 +144,12 @@ impl Deployer {
     /// stacks.
     ///
     /// # Errors
-    /// Faults of the store.
-    async fn twins_of_targets(&self, p: &Principal, desired: &Desired) -> Result<Vec<Row>, ControlError> {
+    /// The store failed.
+    async fn matching_shared_targets(
+        &self,
+        p: &Principal,
+        desired: &Desired,
+    ) -> Result<Vec<Row>, ControlError> {
         let stacks = desired.stacks.iter().filter(|stack| !is_target_stack(&stack.id));
         let declared: Vec<_> = stacks.flat_map(|stack| &stack.resources).filter(|it| is_target(it)).collect();
         if declared.is_empty() || !access::may(p, &stack_request("stacks:ListStacks", &desired.project, "*"))
@@ -152,11 +157,11 @@ impl Deployer {
             return Ok(Vec::new());
         }
         let mut rows = self.reader.rows(&target_stack(&desired.project)).await?;
-        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.is_twin(it, row)));
+        rows.retain(|row| declared.iter().any(|it| it.label == row.label && self.has_same_config(it, row)));
         Ok(rows)
     }
 
-    fn is_twin(&self, target: &ResourceDesired, row: &Row) -> bool {
+    fn has_same_config(&self, target: &ResourceDesired, row: &Row) -> bool {
         let Some(object) = &row.current else { return false };
         let mut is_known = true;
         target.properties.for_each_leaf(&mut |_, leaf| is_known &= matches!(leaf, ExprLeaf::Secret(_)));
@@ -165,7 +170,7 @@ impl Deployer {
     }
 }
 
-/// The declarations whose object no row of theirs has yet.
+/// The declarations that import an object and whose rows have none yet.
 fn wanted<'a>(desired: &'a Desired, rows: &'a [Row]) -> impl Iterator<Item = ImportRequest<'a>> {
     let stacks = desired.stacks.iter();
     let resources = stacks.flat_map(|stack| stack.resources.iter().map(move |resource| (stack, resource)));
@@ -187,15 +192,15 @@ fn key(wanted: &ImportRequest<'_>) -> ImportKey {
     ImportKey::new(wanted.resource, wanted.native_id)
 }
 
-fn names_nothing(wanted: &ImportRequest<'_>) -> String {
+fn not_found_message(wanted: &ImportRequest<'_>) -> String {
     format!("matches no `{}` in this project", wanted.resource.type_name)
 }
 
-fn answered(wanted: &ImportRequest<'_>, answer: Answer, instances: &Instances) -> Import {
+fn from_plugin_import(wanted: &ImportRequest<'_>, answer: ImportResult, instances: &Instances) -> Import {
     let ImportRequest { stack, resource, native_id, row, .. } = *wanted;
     let ImportedObject { stored, at, .. } = match answer {
         Ok(Some(found)) => found,
-        Ok(None) => return Import::Gone(names_nothing(wanted)),
+        Ok(None) => return Import::Gone(not_found_message(wanted)),
         Err(message) => return Import::Refused(format!("could not be read: {message}")),
     };
     let instance = instances.get(&(stack.clone(), resource.type_name.clone(), resource.label.clone()));
@@ -206,13 +211,13 @@ fn answered(wanted: &ImportRequest<'_>, answer: Answer, instances: &Instances) -
     }
 }
 
-/// A row that stands for the object, to look at it.
-fn to_be(id: &RowId, wanted: &ImportRequest<'_>) -> Row {
+/// A placeholder row through which the object to import can be read.
+fn placeholder(id: &RowId, wanted: &ImportRequest<'_>) -> Row {
     let ImportRequest { stack, resource, native_id, .. } = *wanted;
     stand_in(id.clone(), stack, (&resource.type_name, &resource.label), &wanted.target, native_id.clone())
 }
 
-/// A row that is not stored, for asking about an object that has none.
+/// A placeholder row, never stored, for querying an object that has no row.
 pub(crate) fn stand_in(
     id: RowId,
     stack: &StackId,
@@ -234,7 +239,7 @@ pub(crate) fn stand_in(
     Row { current: Some(object), ..Row::new(id, stack.clone(), label.clone(), type_name.clone(), 0) }
 }
 
-/// The same for a target that does not exist yet, with the properties that it will have.
+/// A placeholder row for a target that does not exist yet, with the properties that it will have.
 pub(crate) fn target_stand_in(stack: &StackId, label: &Label, sent: Stored) -> Row {
     let (id, native_id) = (format!("new-target/{label}").into(), NativeId::new(label.as_str()));
     let row = stand_in(id, stack, (&TARGET_TYPE.into(), label), &"".into(), native_id);

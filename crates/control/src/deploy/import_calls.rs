@@ -1,5 +1,5 @@
-//! Imports that a plugin makes itself: it turns the provider's id, or an instance of a Terraform state, into an object
-//! with a native id and private bytes.
+//! Imports that a plugin performs itself: it turns the provider's id, or an instance of a Terraform state, into an
+//! object with a native id and private bytes.
 
 use super::Deployer;
 use super::import::stand_in;
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The instances of a Terraform state that resources adopt, by stack, type and label.
 pub(crate) type Instances = BTreeMap<(StackId, TypeName, Label), Instance>;
 
-/// An object that is adopted as it is.
+/// A Terraform instance, which is adopted unchanged.
 pub(crate) struct Instance {
     /// How its plugin finds it.
     pub(crate) source: ImportSource,
@@ -24,11 +24,11 @@ pub(crate) struct Instance {
     pub(crate) certainty: Certainty,
 }
 
-/// What a plugin answered for the object of one resource.
-pub(super) type Answer = Result<Option<ImportedObject>, String>;
+/// The result of a plugin's import for one resource; `Ok(None)` if the object does not exist.
+pub(super) type ImportResult = Result<Option<ImportedObject>, String>;
 
 impl Deployer {
-    /// Asks each question at the type and target of its row. `targets` has the rows of those targets.
+    /// Imports an object for each row, at that row's target. `targets` has the rows of those targets.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -46,9 +46,9 @@ impl Deployer {
         Ok(slot.look(self.engine.import(request, questions)).await)
     }
 
-    /// Lets plugins import the objects of their types that are not in `known` yet, and gives each resource the native id
-    /// of its object as its `import`. An id that a user wrote is dropped once the resource has an object, since it need
-    /// not be the native id.
+    /// Has plugins import the objects that are not in `known` yet, and sets each resource's `import` to its
+    /// object's native id. An id that a user wrote is dropped once the resource has an object, because it need not
+    /// be the native id.
     pub(super) async fn call_imports(
         &self,
         p: &Principal,
@@ -56,7 +56,7 @@ impl Deployer {
         (rows, targets): (&[Row], &[Row]),
         (instances, known): (&Instances, &Imports),
         fresh: &FreshPrivate,
-    ) -> Result<BTreeMap<ImportKey, Answer>, ControlError> {
+    ) -> Result<BTreeMap<ImportKey, ImportResult>, ControlError> {
         let (mut asked, mut resources) = (Vec::new(), Vec::new());
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
@@ -146,7 +146,7 @@ fn is_secret(leaf: &ExprLeaf) -> bool {
     }
 }
 
-/// Gives each value that is to be kept the one that the object has: nothing was sent yet that could be kept.
+/// Replaces each `KeepPrevious` value with the imported object's, because no previous value was ever sent.
 fn fill_kept(properties: &mut Expr, declaration: Option<&Secret<formwork_model::Json>>) {
     let Some(declaration) = declaration else { return };
     let Ok(filled) = properties.try_map::<_, std::convert::Infallible>(&mut |path: &Path, leaf| {

@@ -28,7 +28,7 @@ impl Deployer {
         self.observe_with(p, project, rows.to_vec(), all, Share::Whole).await
     }
 
-    /// The same, with so much of the providers' pace.
+    /// Like [`observe`](Self::observe), but uses the given share of the providers' rate limits.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -43,7 +43,8 @@ impl Deployer {
         self.observe_into(p, project, (live, all), share, &Arc::default()).await
     }
 
-    /// The same for a plan, whose questions use the private bytes that the reads leave in `fresh`.
+    /// Like [`observe_with`](Self::observe_with), but collects the reads' private bytes in `fresh`, for the
+    /// questions of a plan.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -64,7 +65,8 @@ impl Deployer {
         let goes_outside = live.iter().any(is_outside);
         let request = self.observing(p, project, live, all, share);
         if goes_outside {
-            // Slow on purpose, spare looks take turns of their own: the same caller's plans don't queue behind them.
+            // Spare reads are slow by design, so they get their own quota and the caller's plans do not queue
+            // behind them.
             let slot = match share {
                 Share::Whole => self.handler_limits.enter(&p.owner)?,
                 Share::Spare => self.handler_limits.enter(&format!("{}/spare", p.owner).into())?,
@@ -74,8 +76,9 @@ impl Deployer {
         Ok(self.engine.observe(request).await)
     }
 
-    /// [`observe_into`](Self::observe_into) for a plan that may reconfigure targets in place. Types whose providers have a say
-    /// are read with the declared configuration, as they are planned with it: the stored credentials may be revoked.
+    /// [`observe_into`](Self::observe_into) for a plan that may reconfigure targets in place. Types whose providers
+    /// take part in planning are read with the declared configuration, which also plans them, because the stored
+    /// credentials may have been revoked.
     ///
     /// # Errors
     /// `RATE_LIMITED`.
@@ -119,7 +122,7 @@ impl Deployer {
         Ok(seen)
     }
 
-    /// The request to look at rows whose targets are among `all`.
+    /// Builds the request to read rows whose targets are among `all`.
     pub(crate) fn observing(
         &self,
         p: &Principal,
@@ -171,7 +174,7 @@ impl Deployer {
         let object = OwnedObject { native_id: native_id.clone(), type_name: type_name.clone() };
         let mut owners = Vec::new();
         for row in self.reader.owners(&object).await? {
-            // One is found by what it was about to take over, too, which it may never have taken.
+            // The index also has rows that only claimed the object and may never have adopted it.
             owners.extend(self.reader.row(&row).await?.filter(|row| row.has(type_name, native_id)));
         }
         Ok(owners)

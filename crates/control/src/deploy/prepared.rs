@@ -84,7 +84,7 @@ impl Deployer {
         ))
     }
 
-    /// Adds the plaintexts that rows keep sealed and that the plan sends again.
+    /// Adds the plaintexts of the secrets that rows store and that the plan sends again.
     async fn add_row_secrets(
         &self,
         plan: &Plan,

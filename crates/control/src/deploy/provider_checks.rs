@@ -14,17 +14,17 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-/// How many handlers are asked side by side.
+/// The maximum number of concurrent `validate` calls.
 const PARALLEL: usize = 8;
-/// The longest message of a handler that is shown, in characters.
-const LONGEST_MESSAGE: usize = 2048;
+/// The maximum displayed length of a handler's message, in characters.
+const MAX_MESSAGE_CHARS: usize = 2048;
 
 impl Deployer {
     /// Calls `validate` for each resource whose type supports it, within the limits of the caller. Call it only
     /// for valid declarations and an authorised caller. It stops at the first handler that fails.
     ///
     /// # Errors
-    /// `FORMATION_HANDLER_FAILED`: a handler could not say; `RATE_LIMITED`.
+    /// `FORMATION_HANDLER_FAILED` if a handler fails; `RATE_LIMITED`.
     pub(crate) async fn ask_handlers(
         &self,
         p: &Principal,
@@ -34,10 +34,10 @@ impl Deployer {
         self.ask_handlers_of(p, desired, resources).await
     }
 
-    /// The same about some of the resources.
+    /// Like [`ask_handlers`](Self::ask_handlers), but only for the given resources.
     ///
     /// # Errors
-    /// As there.
+    /// The same as for [`ask_handlers`](Self::ask_handlers).
     pub(crate) async fn ask_handlers_of<'r>(
         &self,
         p: &Principal,
@@ -50,16 +50,16 @@ impl Deployer {
             return Ok(all);
         }
         let slot = self.handler_limits.enter(&p.owner)?;
-        let mut answers: Vec<Answer<'_>> = Vec::with_capacity(asked.len());
+        let mut answers: Vec<PendingDiagnostics<'_>> = Vec::with_capacity(asked.len());
         for (resource, (plugin, schema)) in asked {
             let slot = &slot;
-            // A request copies the properties, so it is made only when its turn has come.
+            // A request copies the properties, so it is built only when its future runs.
             answers.push(Box::pin(async move {
                 let (validation, request) = Validation::of(resource, schema);
                 validation.diagnostics(slot.call(plugin.validate(request)).await, &desired.source_map)
             }));
         }
-        // In the order of the declaration, whoever answers first.
+        // Report in declaration order, whichever handler responds first.
         let mut answers = stream::iter(answers).buffered(PARALLEL);
         while let Some(found) = answers.next().await {
             all.extend(found?);
@@ -68,21 +68,22 @@ impl Deployer {
         Ok(all)
     }
 
-    /// The plugin that validates a resource, and its type's schema; `None` if nobody is asked.
+    /// The plugin that validates a resource, and its type's schema; `None` if the type has no validator.
     fn validator(&self, resource: &ResourceDesired) -> Option<(Arc<dyn ResourcePlugin>, Arc<Schema>)> {
         let rules = self.catalog.get(&resource.type_name).filter(|rules| rules.capabilities().validate)?;
         Some((self.registry.plugin(&resource.type_name)?, Arc::clone(rules.schema())))
     }
 }
 
-/// What a handler will find.
-type Answer<'a> = Pin<Box<dyn Future<Output = Result<Vec<Diagnostic>, ControlError>> + Send + 'a>>;
+/// The pending diagnostics of one `validate` call.
+type PendingDiagnostics<'a> =
+    Pin<Box<dyn Future<Output = Result<Vec<Diagnostic>, ControlError>> + Send + 'a>>;
 
-/// What is needed to turn the response to a `validate` call into diagnostics.
+/// The context for converting the response to a `validate` call into diagnostics.
 struct Validation<'r> {
     resource: &'r ResourceDesired,
     schema: Arc<Schema>,
-    /// What it was not told, since it is not known yet.
+    /// The paths omitted from the request because their values are not known yet.
     left_out: Vec<Path>,
     redactor: Redactor,
 }
@@ -107,12 +108,12 @@ impl<'r> Validation<'r> {
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let Self { resource, left_out, redactor, .. } = self;
         let problems = answer.map_err(|error| failed(error, resource, redactor))?;
-        // What a handler says of something it was not told says nothing.
-        let told = |problem: &PropertyProblem| {
+        // Ignore problems with the properties that the handler did not receive.
+        let relevant = |problem: &PropertyProblem| {
             !left_out.iter().any(|path| !path.is_root() && path.contains(&problem.path))
         };
-        let told = problems.into_iter().filter(told);
-        Ok(told.map(|problem| self.diagnostic(&problem, source)).collect())
+        let relevant = problems.into_iter().filter(relevant);
+        Ok(relevant.map(|problem| self.diagnostic(&problem, source)).collect())
     }
 
     fn diagnostic(&self, problem: &PropertyProblem, source: &SourceMap) -> Diagnostic {
@@ -122,7 +123,7 @@ impl<'r> Validation<'r> {
             && !problem.path.is_root()
             && ["must ", "is "].iter().any(|verb| problem.message.starts_with(verb));
         let subject = if lacks_subject { format!("`{}` ", problem.path) } else { String::new() };
-        let message = shown(&format!("{subject}{}", problem.message), &self.redactor);
+        let message = display_message(&format!("{subject}{}", problem.message), &self.redactor);
         let hint = self.quoting_hint(problem, &path, source);
         Diagnostic { hint, ..Diagnostic::error(DiagnosticCode::InvalidValue, path, message) }
     }
@@ -151,7 +152,7 @@ impl<'r> Validation<'r> {
 }
 
 fn failed(error: PluginError, resource: &ResourceDesired, redactor: &Redactor) -> ControlError {
-    let message = shown(&error.to_string(), redactor);
+    let message = display_message(&error.to_string(), redactor);
     let (code, mut meta) = match error {
         PluginError::Failed { code, meta, .. } => (code, meta),
         _ => (WireCode::PluginUnavailable, serde_json::json!({})),
@@ -162,16 +163,16 @@ fn failed(error: PluginError, resource: &ResourceDesired, redactor: &Redactor) -
     ControlError::new(code, message).with_meta(meta)
 }
 
-/// A handler's words, without the secrets that it was sent.
-fn shown(text: &str, redactor: &Redactor) -> String {
+/// Redacts and truncates a handler's message.
+fn display_message(text: &str, redactor: &Redactor) -> String {
     let redacted = redactor.redact(text);
-    match redacted.char_indices().nth(LONGEST_MESSAGE) {
+    match redacted.char_indices().nth(MAX_MESSAGE_CHARS) {
         Some((cut, _)) => format!("{}…", &redacted[..cut]),
         None => redacted.into_owned(),
     }
 }
 
-/// What must not be shown of a declaration: its secrets, and what stands where credentials do.
+/// A redactor for a declaration's secrets and opaque properties, and their paths.
 fn secrets_of(properties: &Expr, schema: &Schema) -> (Redactor, Vec<Path>) {
     let (mut redactor, mut paths) = (Redactor::new(), Vec::new());
     properties.for_each_leaf(&mut |path, leaf| {

@@ -10,7 +10,7 @@ use crate::ControlError;
 use formwork_model::{Action, Catalog as _, Diagnostic, DiagnosticCode, ErrorCode, Path, Row, RowId, RowRef};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What to do about a target that leads somewhere else.
+/// The response to a target that leads somewhere else.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum OnRedirection {
     Reject,
@@ -30,7 +30,7 @@ impl Deployer {
         let mut scopes = Scopes::new(self, ScopeSource::Plugins);
         let mut found = Vec::new();
         for target in self.targets_with_changes(prepared) {
-            // The recorded scope, and a present one that differs from it.
+            // A redirected target has two scopes: the recorded one and a different current one.
             if scopes.scopes(&prepared.plan.project, target).await?.len() < 2 {
                 continue;
             }

@@ -1,5 +1,5 @@
-//! Whether objects stay the same when their address changes: a resource names another target, or a target gets another
-//! configuration. Either is a change of the ledger alone if both addresses have one scope.
+//! Determines whether objects stay the same when their address changes: a resource names another target, or a
+//! target gets another configuration. If both addresses have the same scope, only the ledger changes.
 //!
 //! Where that cannot be determined and the objects may be at the new address, planning fails. A guess could replace
 //! objects that are still declared.
@@ -18,22 +18,23 @@ use formwork_planner::{Imports, KnownStacks, Move, MoveFacts, PlanRequest, possi
 use formwork_plugin::Scope;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many resources an error lists.
-const MOST_LISTED: usize = 10;
+/// The maximum number of resources that an error lists.
+const MAX_LISTED: usize = 10;
 
 type Observations = BTreeMap<RowId, Observation>;
 
-/// What has been found out about the moves of one request. It is kept between the plans that the request takes.
+/// The results of one request's move checks. They are reused when the request plans more than once.
 #[derive(Debug, Default)]
 pub(crate) struct Relocations {
     pub(crate) facts: MoveFacts,
-    /// The moves that the plan has; only complete where rows may come from stacks or targets that it does not declare.
+    /// The plan's moves. The list is complete only if rows may come from stacks or targets that the plan does not
+    /// declare.
     pub(crate) moves: Vec<Move>,
     /// Whether an alias names another stack.
     pub(crate) names_stacks: bool,
-    /// Whether the caller may connect to targets that are only declared: only a caller who may store them.
+    /// Whether the caller may connect to targets that are only declared, which requires permission to store them.
     pub(crate) may_connect: bool,
-    /// The targets whose new address leads to their objects, by the user's word.
+    /// The targets whose objects the user asserts to be at the new address (`--readdress`).
     pub(crate) readdress: BTreeSet<String>,
     /// The targets whose new address was checked.
     pub(crate) checked: BTreeSet<RowId>,
@@ -42,12 +43,12 @@ pub(crate) struct Relocations {
 /// The relation of two addresses that are not known to have different scopes.
 enum ScopeMatch {
     Same,
-    /// Why it is not known.
+    /// The scopes could not be compared, for this reason.
     Unknown(String),
 }
 
 /// One round of checks.
-struct Check<'a> {
+struct RelocationCheck<'a> {
     deployer: &'a Deployer,
     principal: &'a Principal,
     project: &'a ProjectId,
@@ -56,12 +57,12 @@ struct Check<'a> {
 }
 
 impl Deployer {
-    /// Finds out which rows move to another target and which targets only change their address; the latter lose their
-    /// [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are added to
-    /// `observed`, since the old one may no longer answer.
+    /// Determines which rows move to another target and which targets only change their address; the latter lose
+    /// their [`fixed`](formwork_model::PlanOverrides::fixed) paths. Objects that were read at their new address are
+    /// added to `observed`, because the old one may no longer respond.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` where it cannot be determined; `FORBIDDEN`.
+    /// `VALIDATION_FAILED` if that cannot be determined; `FORBIDDEN`.
     pub(crate) async fn relocate(
         &self,
         principal: &Principal,
@@ -72,6 +73,7 @@ impl Deployer {
     ) -> Result<(), ControlError> {
         let mut in_place = Vec::new();
         let mut is_open = state.may_matter(desired, rows);
+        // Each round's results can change the possible moves, so repeat until none is unchecked.
         while is_open {
             state.moves = possible_moves(&PlanRequest {
                 kind: OperationKind::Update,
@@ -94,10 +96,11 @@ impl Deployer {
                 conventions: self.conventions,
             };
             let (project, may_connect) = (&desired.project, state.may_connect);
-            let check = Check { deployer: self, principal, project, endpoints, may_connect };
-            is_open = check.changes_of_target(&mut state.facts, observed).await?;
+            let check = RelocationCheck { deployer: self, principal, project, endpoints, may_connect };
+            is_open = check.check_target_moves(&mut state.facts, observed).await?;
             if !is_open {
-                in_place = check.changes_of_address(&state.readdress, &mut state.checked, observed).await?;
+                in_place =
+                    check.check_address_changes(&state.readdress, &mut state.checked, observed).await?;
                 for row in in_place.iter().filter(|row| !state.readdress.contains(row.label.as_str())) {
                     let name = TargetName::from(row.label.as_str());
                     check.note_addresses(&row.stack, (&name, &name), &mut state.facts);
@@ -116,7 +119,7 @@ impl Deployer {
 }
 
 impl Relocations {
-    /// Whether anything has to be found out. Most requests use one target and leave it alone.
+    /// Whether any check is needed. Most requests use one target and do not change it.
     fn may_matter(&self, desired: &Desired, rows: &[Row]) -> bool {
         let resources = || desired.stacks.iter().flat_map(|stack| &stack.resources);
         let stored = rows.iter().filter_map(Row::target).filter(|name| !name.as_str().is_empty());
@@ -129,9 +132,9 @@ impl Relocations {
     }
 }
 
-impl Check<'_> {
+impl RelocationCheck<'_> {
     /// Checks the moves to another target that are not checked yet, and returns whether there were any.
-    async fn changes_of_target(
+    async fn check_target_moves(
         &self,
         facts: &mut MoveFacts,
         observed: &mut Observations,
@@ -163,8 +166,8 @@ impl Check<'_> {
         Ok(!groups.is_empty())
     }
 
-    /// Notes the create-only keys in which a stored target differs from a new one with the same scope, for the plan to
-    /// warn of.
+    /// Records the create-only keys in which a stored target differs from a new one with the same scope, so that
+    /// the plan can warn about them.
     fn note_addresses(&self, stack: &StackId, (old, new): (&TargetName, &TargetName), facts: &mut MoveFacts) {
         let (NewEndpoint::Stored(after) | NewEndpoint::Declared(after)) =
             self.endpoints.after_plan(stack, new.as_str())
@@ -190,7 +193,7 @@ impl Check<'_> {
         }
     }
 
-    /// The objects of rows as the new target shows them, if it is the same place as the old one.
+    /// Reads the rows' objects through the new target; `None` unless it has the same scope as the old one.
     async fn reachable(
         &self,
         stack: &StackId,
@@ -222,7 +225,7 @@ impl Check<'_> {
     }
 
     /// Checks the targets that would be replaced, and returns the rows of those that only change their address.
-    async fn changes_of_address(
+    async fn check_address_changes(
         &self,
         readdress: &BTreeSet<String>,
         checked: &mut BTreeSet<RowId>,
@@ -248,7 +251,7 @@ impl Check<'_> {
         Ok(in_place)
     }
 
-    /// The objects of a target as its new address shows them, if that leads to them.
+    /// Reads a target's objects at its new address; `None` if that address does not lead to them.
     async fn at_new_address(
         &self,
         old: &Row,
@@ -267,7 +270,7 @@ impl Check<'_> {
         let rows: Vec<&Row> = all.iter().filter(|row| !leaving.contains(&row.id)).collect();
         let target = self.endpoints.after_plan(&old.stack, name);
         if is_asserted {
-            return self.found_by_word(declared, &target, &rows).await.map(Some);
+            return self.verify_readdress(declared, &target, &rows).await.map(Some);
         }
         if rows.is_empty() {
             return Ok(None);
@@ -287,8 +290,8 @@ impl Check<'_> {
         Err(self.error(Some(declared), message, doubtful, hint))
     }
 
-    /// The objects at a new address, where the user says that they are there.
-    async fn found_by_word(
+    /// Reads the objects at a new address that the user asserted, and fails unless all of them are there.
+    async fn verify_readdress(
         &self,
         declared: &ResourceDesired,
         target: &NewEndpoint,
@@ -313,8 +316,8 @@ impl Check<'_> {
         Err(self.error(Some(declared), message, missing, hint))
     }
 
-    /// Compares the scope of a stored target with that of a new one. `None`: they are different places, or the plugin has
-    /// no scopes, or there is nothing to connect to.
+    /// Compares the scope of a stored target with that of a new one. Returns `None` if the scopes differ, the
+    /// plugin has no scopes, or there is nothing to connect to.
     async fn compare<'e>(
         &self,
         old: &Row,
@@ -394,7 +397,7 @@ fn is_failed(seen: &Observation) -> bool {
     matches!(seen, Observation::Failed { .. })
 }
 
-/// One line for each of the first rows with such an observation.
+/// One line for each row whose observation is `wanted`, up to [`MAX_LISTED`].
 fn listed(rows: &[&Row], seen: &Observations, wanted: impl Fn(&Observation) -> bool) -> Vec<String> {
     let line = |row: &&Row| {
         let outcome = match seen.get(&row.id).filter(|seen| wanted(seen))? {
@@ -404,5 +407,5 @@ fn listed(rows: &[&Row], seen: &Observations, wanted: impl Fn(&Observation) -> b
         };
         Some(format!("`{}` ({}) {outcome}", row.label, row.type_name))
     };
-    rows.iter().filter_map(line).take(MOST_LISTED).collect()
+    rows.iter().filter_map(line).take(MAX_LISTED).collect()
 }

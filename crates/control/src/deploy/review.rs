@@ -66,7 +66,7 @@ impl Deployer {
     }
 }
 
-/// A rejection, at the line of the property that it is about.
+/// The diagnostic for a rejection, located at the property that it names.
 fn rejection(change: &PlanChange, problem: &PropertyProblem) -> Diagnostic {
     let named = problem.path.segments().first();
     let mut properties = change.details.properties.iter().flatten();

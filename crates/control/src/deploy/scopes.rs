@@ -15,13 +15,13 @@ use formwork_plugin::Scope;
 use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, StoreError};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The object type of the records.
+/// The store's object type for scope records.
 const SCOPE: &str = "target_scope";
 
 /// The actor that plugins see in a `scope` call.
 const ACTOR: &str = "agent:scope";
 
-/// Where an object is: a target, as a stack of a project names it.
+/// The location of an object: a target name, resolved in a stack of a project.
 #[derive(Clone, Copy)]
 pub(crate) struct Location<'a> {
     pub(crate) project: &'a ProjectId,
@@ -34,7 +34,7 @@ pub(crate) struct Location<'a> {
 pub(crate) enum ScopeSource {
     /// Only the recorded ones: no plugin is called.
     Records,
-    /// Also what plugins report now.
+    /// Also the ones that plugins report now.
     Plugins,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct Scopes<'a> {
     projects: BTreeMap<StackId, Option<ProjectId>>,
     targets: BTreeMap<(StackId, TargetName), Option<Row>>,
     by_target: BTreeMap<RowId, BTreeSet<Scope>>,
-    /// What plugins reported and the records do not have.
+    /// The scopes that plugins reported and that are not recorded yet.
     unrecorded: Vec<NewObject>,
 }
 
@@ -71,7 +71,7 @@ impl<'a> Scopes<'a> {
         Ok(owners)
     }
 
-    /// Whether two locations are known to be different places.
+    /// Whether two locations are known to have different scopes.
     pub(crate) async fn differ(
         &mut self,
         one: Location<'_>,
@@ -88,7 +88,7 @@ impl<'a> Scopes<'a> {
         Ok(!first.is_empty() && !second.is_empty() && first.is_disjoint(&second))
     }
 
-    /// Whether two locations are known to be the same place.
+    /// Whether two locations are known to have the same scope.
     pub(crate) async fn coincide(
         &mut self,
         one: Location<'_>,
@@ -104,8 +104,8 @@ impl<'a> Scopes<'a> {
         Ok(!scopes.is_disjoint(&self.scopes(other.project, &second).await?))
     }
 
-    /// The recorded scope of a target and, if plugins are asked, its present one. They differ once the server behind an
-    /// address has been rebuilt.
+    /// The recorded scope of a target and, if plugins are asked, its current one. They differ once the server
+    /// behind an address has been rebuilt.
     pub(crate) async fn scopes(
         &mut self,
         project: &ProjectId,
@@ -125,7 +125,7 @@ impl<'a> Scopes<'a> {
         Ok(scopes)
     }
 
-    /// Records what plugins reported. Planning must not call this.
+    /// Records the scopes that plugins reported. Planning must not call this.
     pub(crate) async fn record(self) -> Result<(), ControlError> {
         let records = self.unrecorded;
         if records.is_empty() {
@@ -142,7 +142,7 @@ impl<'a> Scopes<'a> {
         Ok(())
     }
 
-    /// Whether every object of a row that has this id is in another scope than a location.
+    /// Whether each of a row's objects with this id is in a different scope from `location`.
     async fn is_elsewhere(
         &mut self,
         location: Location<'_>,
@@ -189,7 +189,7 @@ impl Deployer {
         self.engine.scope(project, &ACTOR.into(), target).await
     }
 
-    /// Records the scope of a target that has none recorded, as all have after an upgrade.
+    /// Records a target's scope if none is recorded, as is the case for every target after an upgrade.
     pub(crate) async fn record_missing_scope(
         &self,
         project: &ProjectId,
@@ -260,8 +260,9 @@ pub(crate) async fn recorded(reader: &dyn Reader, target: &RowId) -> Result<Opti
     Ok(record.and_then(|record| record.doc["scope"].as_str().map(Scope::new)))
 }
 
-/// What an operation's end makes of the records: a target that was deleted or replaced loses its scope, and those that
-/// were used have their present one. A cancel waits for no plugin.
+/// The writes that update the scope records when an operation ends. A deleted or replaced target loses its record.
+/// A target gets its current scope if it was updated, had an object created on it, or was used and has no record. A
+/// cancelled operation does not wait for plugins.
 pub(crate) async fn scope_records(
     reader: &dyn Reader,
     engine: &Engine,

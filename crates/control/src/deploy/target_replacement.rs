@@ -26,7 +26,7 @@ impl Deployer {
     }
 }
 
-/// The rows whose objects a plan takes away for good, or moves to another target.
+/// The rows whose objects a plan deletes or forgets without replacing them, or moves to another target.
 pub(crate) fn leaving(plan: &Plan) -> BTreeSet<&RowId> {
     let leaves = |step: &'_ Step| {
         matches!(step.action, Action::Delete { replacing: false } | Action::Forget)
@@ -47,7 +47,8 @@ pub(crate) fn last_key(path: &Path) -> Option<&Arc<str>> {
     }
 }
 
-/// Says why a key of a target's configuration, declared `at` a path and place, can't change.
+/// The error for a key of a target's configuration that cannot change. `at` is where the key is declared, and
+/// `standing` lists the resources that prevent the replacement.
 pub(crate) fn cannot_move(
     label: &str,
     key: &str,
@@ -82,18 +83,18 @@ pub(crate) fn changed_keys(config: &Expr, before: &Stored, key: &InstanceKey) ->
     changed
 }
 
-/// Whether a value is certainly another one than before.
+/// Whether a declared value certainly differs from the stored one.
 fn differs(now: &Expr, before: &Stored, key: &InstanceKey) -> bool {
     match (now, before) {
         (Expr::Plain(now), Stored::Plain(before)) => !same(now, before),
-        // What is in the clear may have been sealed for its name.
+        // A plain value may have been stored as a secret because of its key's name.
         (Expr::Plain(now), Stored::Leaf(leaf)) => {
             leaf.digest().is_none_or(|before| before != digest_of(key, now))
         }
         (Expr::Leaf(ExprLeaf::Secret(now)), Stored::Leaf(leaf)) => {
             leaf.digest().is_none_or(|before| before != digest_of(key, now.expose()))
         }
-        // What a reference resolves to is nothing that the declaration changes; what it refers to is.
+        // Compare the references themselves: the declaration does not control the values that they resolve to.
         (
             Expr::Leaf(ExprLeaf::Ref(now)),
             Stored::Leaf(StoredLeaf::Resolved { reference, .. } | StoredLeaf::Held { reference, .. }),

@@ -1,9 +1,9 @@
-//! What can be asked about, kind by kind.
+//! The fields that each kind of query can use.
 
-/// What queries of one kind can name.
+/// The fields available in one kind of query.
 #[derive(Debug)]
 pub(crate) struct Vocabulary {
-    /// What it is about, as messages say it.
+    /// The kind of record, as error messages name it.
     pub(super) about: &'static str,
     pub(super) fields: &'static [Field],
 }
@@ -18,11 +18,11 @@ pub(crate) struct Field {
 /// The values that a field can have.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Values {
-    /// Any text.
+    /// Any string.
     Text,
     /// One of these.
     OneOf(&'static [&'static str]),
-    /// None: the field is known, and this is why it can't be asked for.
+    /// None: the field is recognised but cannot be queried, for this reason.
     Fixed(&'static str),
 }
 

@@ -1,15 +1,16 @@
 //! The query language of inventories and commands, such as `stack:site -type:AWS::* label:"my bucket"`.
 //!
-//! Pure: a text becomes a [`Query`] or one error with its place, and a query says which records pass.
+//! This module is pure. It parses a string into a [`Query`] or one located error, and tests records against a
+//! query.
 //!
 //! ```text
-//! query  = { term }                              in any order, between white space
+//! query  = { term }                              in any order, separated by white space
 //! term   = [ "+" | "-" ] field ":" value
-//! value  = '"' { any | "\" any } '"'             taken as it is
-//!        | { any but white space | "\" any }     in which an unescaped `*` stands for anything
+//! value  = '"' { any | "\" any } '"'             a literal value
+//!        | { any but white space | "\" any }     an unescaped `*` matches any string
 //! ```
 //!
-//! Terms of one field are alternatives, fields must all pass, and what a `-` names must not be there.
+//! Terms for the same field are alternatives, every field must match, and a `-` term must not match.
 
 mod fields;
 mod parse;
@@ -27,7 +28,7 @@ use fields::Vocabulary;
 use pattern::Pattern;
 use std::borrow::Cow;
 
-/// A query that was understood. The empty one lets everything pass.
+/// A parsed query. The empty query matches every record.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Query {
     terms: Vec<Term>,
@@ -47,35 +48,35 @@ enum Sign {
     Excluded,
 }
 
-/// What queries can ask about.
+/// A record that a query can be tested against.
 pub(crate) trait Searchable {
-    /// The values of a field; none where the record has nothing there.
+    /// The values of a field; empty if the record has none.
     fn values(&self, field: &str) -> Vec<Cow<'_, str>>;
 }
 
 impl Query {
-    /// Reads a query.
+    /// Parses a query.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` with the one place at which it can't be understood.
+    /// `VALIDATION_FAILED` with the position of the first error.
     pub(crate) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Self, ControlError> {
         parse::parse(text, vocabulary).map_err(|error| error.of(text))
     }
 
-    /// Reads a query that may be missing.
+    /// Parses an optional query. A missing one matches every record.
     ///
     /// # Errors
-    /// As of [`parse`](Self::parse).
+    /// The same as for [`parse`](Self::parse).
     pub(crate) fn maybe(text: Option<&str>, vocabulary: &'static Vocabulary) -> Result<Self, ControlError> {
         text.map_or_else(|| Ok(Self::default()), |text| Self::parse(text, vocabulary))
     }
 
-    /// Whether it asks for nothing.
+    /// Whether the query has no terms.
     pub(crate) fn is_empty(&self) -> bool {
         self.terms.is_empty()
     }
 
-    /// Whether a record passes.
+    /// Whether a record matches.
     pub(crate) fn passes(&self, record: &impl Searchable) -> bool {
         let mut seen: Vec<&'static str> = Vec::new();
         self.terms.iter().all(|term| {
@@ -88,7 +89,7 @@ impl Query {
         })
     }
 
-    /// Whether a record of which only one field is known might pass.
+    /// Whether a record with this value in this field could match, whatever its other fields are.
     pub(crate) fn allows(&self, field: &str, value: &str) -> bool {
         self.passes_by(field, &[value])
     }
@@ -100,7 +101,8 @@ impl Query {
         (wanted.peek().is_none() || wanted.any(matches)) && !of(Sign::Excluded).any(matches)
     }
 
-    /// The only values that a field can have in what passes; `None` if there may be others.
+    /// The exact values that a field can have in a matching record; `None` if the query does not limit it to a
+    /// list.
     pub(crate) fn only(&self, field: &str) -> Option<Vec<&str>> {
         let wanted: Vec<&Term> =
             self.terms.iter().filter(|term| term.field == field && term.sign == Sign::Wanted).collect();
@@ -110,7 +112,7 @@ impl Query {
         wanted.into_iter().map(|term| term.pattern.exactly()).collect()
     }
 
-    /// The query, a word of a field standing for something else.
+    /// Replaces the exact value `word` with `meaning` in a field's terms, as for `client:me`.
     pub(crate) fn meaning(mut self, field: &str, word: &str, meaning: &str) -> Self {
         for term in self.terms.iter_mut().filter(|term| term.field == field) {
             if term.pattern.exactly() == Some(word) {
@@ -121,7 +123,7 @@ impl Query {
     }
 }
 
-/// A truth value as queries spell it.
+/// A Boolean as it is written in queries.
 pub(crate) fn truth(value: bool) -> Cow<'static, str> {
     Cow::Borrowed(if value { "true" } else { "false" })
 }

@@ -1,4 +1,4 @@
-//! From a text to a query.
+//! The query parser.
 
 use super::fields::{Field, Values, Vocabulary};
 use super::pattern::Pattern;
@@ -7,13 +7,13 @@ use crate::ControlError;
 use formwork_model::{Diagnostic, DiagnosticCode, Path, Place, Suggest};
 use std::ops::Range;
 
-/// The longest query, in bytes.
-const LONGEST: usize = 4096;
-/// The most terms of a query.
-const MOST_TERMS: usize = 64;
-/// The most `*` in a value.
-const MOST_OPEN: usize = 16;
-/// The name under which places name a query.
+/// The maximum length of a query, in bytes.
+const MAX_QUERY_BYTES: usize = 4096;
+/// The maximum number of terms in a query.
+const MAX_TERMS: usize = 64;
+/// The maximum number of `*` wildcards in a value.
+const MAX_WILDCARDS: usize = 16;
+/// The file name that diagnostics use for a query.
 const FILE: &str = "query";
 
 /// An error in the text of a query.
@@ -34,7 +34,7 @@ impl SyntaxError {
         Self { hint: Some(hint.into()), ..self }
     }
 
-    /// The error, its place being in this text.
+    /// Converts the error to a diagnostic that is located in the query `text`.
     pub(super) fn of(self, text: &str) -> ControlError {
         let message = "The query is invalid.";
         let (line, column) = position(text, self.at.start);
@@ -47,7 +47,7 @@ impl SyntaxError {
     }
 }
 
-/// A place in a text: line and column, from 1, in characters.
+/// Converts a byte offset to a line and column, counted in characters from 1.
 fn position(text: &str, at: usize) -> (u32, u32) {
     let before = text.get(..at).unwrap_or(text);
     let line = before.rsplit('\n').next().unwrap_or_default();
@@ -56,8 +56,9 @@ fn position(text: &str, at: usize) -> (u32, u32) {
 }
 
 pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query, SyntaxError> {
-    if text.len() > LONGEST {
-        let message = format!("A query can have at most {LONGEST} bytes; this one has {}", text.len());
+    if text.len() > MAX_QUERY_BYTES {
+        let message =
+            format!("A query can have at most {MAX_QUERY_BYTES} bytes; this one has {}", text.len());
         return Err(SyntaxError::new(0..0, message));
     }
     let mut parser = Parser { text, at: 0, vocabulary };
@@ -68,10 +69,10 @@ pub(super) fn parse(text: &str, vocabulary: &'static Vocabulary) -> Result<Query
         if parser.peek().is_none() {
             return Ok(Query { terms });
         }
-        if terms.len() == MOST_TERMS {
+        if terms.len() == MAX_TERMS {
             return Err(SyntaxError::new(
                 start..text.len(),
-                format!("A query can have at most {MOST_TERMS} terms"),
+                format!("A query can have at most {MAX_TERMS} terms"),
             ));
         }
         terms.push(parser.term()?);
@@ -125,16 +126,16 @@ impl Parser<'_> {
         Ok(Term { field: field.name, sign, pattern })
     }
 
-    /// A word without a field.
+    /// The error for a word that is not of the form `field:value`.
     fn no_field(&self, word: &str, at: Range<usize>) -> SyntaxError {
-        let mistake = SyntaxError::new(at, format!("`{word}` names no field: a term is `field:value`"));
-        let mistake = match word {
-            "AND" | "and" => mistake.hint("all fields must match anyway: leave it out"),
-            "OR" | "or" => mistake.hint("terms of the same field are alternatives: `stack:a stack:b`"),
-            "NOT" | "not" => mistake.hint("a `-` before a term excludes: `-stack:a`"),
-            _ => mistake,
+        let error = SyntaxError::new(at, format!("`{word}` names no field: a term is `field:value`"));
+        let error = match word {
+            "AND" | "and" => error.hint("all fields must match anyway: leave it out"),
+            "OR" | "or" => error.hint("terms of the same field are alternatives: `stack:a stack:b`"),
+            "NOT" | "not" => error.hint("a `-` before a term excludes: `-stack:a`"),
+            _ => error,
         };
-        SyntaxError { note: Some(self.known()), ..mistake }
+        SyntaxError { note: Some(self.fields_note()), ..error }
     }
 
     fn field(&self, name: &str, at: Range<usize>) -> Result<&'static Field, SyntaxError> {
@@ -149,15 +150,15 @@ impl Parser<'_> {
         let message = format!("there is no field `{name}` of {}", self.vocabulary.about);
         let names = self.vocabulary.fields.iter().map(|field| field.name);
         let hint = Suggest::default().hint(name, names);
-        Err(SyntaxError { hint, note: Some(self.known()), ..SyntaxError::new(at, message) })
+        Err(SyntaxError { hint, note: Some(self.fields_note()), ..SyntaxError::new(at, message) })
     }
 
-    fn known(&self) -> String {
+    fn fields_note(&self) -> String {
         let known = self.vocabulary.fields.iter().filter(|field| !matches!(field.values, Values::Fixed(_)));
         format!("fields: {}", known.map(|field| field.name).collect::<Vec<_>>().join(", "))
     }
 
-    /// A value between quotes: nothing in it stands for anything else.
+    /// Parses a quoted value, which has no wildcards.
     fn quoted(&mut self) -> Result<Pattern, SyntaxError> {
         let start = self.at;
         self.next();
@@ -187,7 +188,7 @@ impl Parser<'_> {
         SyntaxError::new(start..self.text.len(), "this quote is not closed")
     }
 
-    /// A value that ends with the next white space.
+    /// Parses an unquoted value, which ends at the next white space.
     fn bare(&mut self, field: &str) -> Result<Pattern, SyntaxError> {
         let start = self.at;
         let mut parts = vec![String::new()];
@@ -226,24 +227,24 @@ impl Parser<'_> {
         if pattern.is_anything() {
             return Err(SyntaxError::new(at, "a `*` alone matches everything").hint("leave the term out"));
         }
-        if pattern.open() > MOST_OPEN {
-            return Err(SyntaxError::new(at, format!("a value can have at most {MOST_OPEN} `*`")));
+        if pattern.open() > MAX_WILDCARDS {
+            return Err(SyntaxError::new(at, format!("a value can have at most {MAX_WILDCARDS} `*`")));
         }
         Ok(pattern)
     }
 }
 
-/// Whether a field can have a value.
+/// Checks that a pattern matches at least one of the values that a field allows.
 fn check(field: &Field, pattern: &Pattern, at: Range<usize>) -> Result<(), SyntaxError> {
     let Values::OneOf(values) = field.values else { return Ok(()) };
     if values.iter().any(|value| pattern.matches(value)) {
         return Ok(());
     }
     let name = field.name;
-    let mistake = match pattern.exactly() {
+    let error = match pattern.exactly() {
         Some(value) => SyntaxError::new(at, format!("`{name}` cannot be `{value}`")),
         None => SyntaxError::new(at, format!("no value of `{name}` matches this pattern")),
     };
     let hint = pattern.exactly().and_then(|value| Suggest::default().hint(value, values.iter().copied()));
-    Err(SyntaxError { hint, note: Some(format!("values: {}", values.join(", "))), ..mistake })
+    Err(SyntaxError { hint, note: Some(format!("values: {}", values.join(", "))), ..error })
 }

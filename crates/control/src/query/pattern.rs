@@ -1,9 +1,9 @@
-//! Values with places for anything.
+//! Values with `*` wildcards.
 
-/// A value in which some places stand for any text.
+/// A value in which each wildcard matches any string.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Pattern {
-    /// The texts between those places, in order; a single one is all there is.
+    /// The literal parts between the wildcards, in order. A pattern without wildcards has exactly one.
     pub(super) parts: Vec<String>,
 }
 
@@ -12,7 +12,7 @@ impl Pattern {
         Self { parts: vec![value.to_owned()] }
     }
 
-    /// The value, if no place is open.
+    /// The literal value, if the pattern has no wildcard.
     pub(super) fn exactly(&self) -> Option<&str> {
         match &*self.parts {
             [only] => Some(only),
@@ -20,18 +20,18 @@ impl Pattern {
         }
     }
 
-    /// Whether it stands for any text at all.
+    /// Whether the pattern consists only of wildcards.
     pub(super) fn is_anything(&self) -> bool {
         self.parts.len() > 1 && self.parts.iter().all(String::is_empty)
     }
 
-    /// How many places are open.
+    /// The number of wildcards.
     pub(super) fn open(&self) -> usize {
         self.parts.len().saturating_sub(1)
     }
 
-    /// Whether a text is one that it stands for. Taking each part where it first occurs leaves the most for the
-    /// parts that follow, so nothing is ever tried twice.
+    /// Whether a string matches. Matching each part at its first occurrence leaves the most room for the parts that
+    /// follow, so no backtracking is needed.
     pub(super) fn matches(&self, text: &str) -> bool {
         let Some((first, rest)) = self.parts.split_first() else { return false };
         let Some((last, middle)) = rest.split_last() else { return text == first };

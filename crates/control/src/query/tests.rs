@@ -35,7 +35,7 @@ fn query(text: &str) -> Query {
     Query::parse(text, &RESOURCES).unwrap_or_else(|error| panic!("{text}: {error} {:?}", error.diagnostics))
 }
 
-/// The message, the hint and the note of a mistake, with the text that its place is.
+/// The message of a query's error, the text that it points to, its hint and its note.
 #[track_caller]
 fn mistake(text: &str, vocabulary: &'static Vocabulary) -> (String, String, String, String) {
     let error = Query::parse(text, vocabulary).expect_err(text);
@@ -178,7 +178,7 @@ fn a_field_with_several_values_passes_by_one_of_them_and_is_excluded_by_one() {
     assert!(!query("stack:a").passes(&record(&[])), "what has nothing there does not pass");
 }
 
-/// What a pattern means, tried in the most obvious way.
+/// A naive reference implementation of pattern matching.
 fn obviously(parts: &[String], text: &str) -> bool {
     match parts {
         [] => false,

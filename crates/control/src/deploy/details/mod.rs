@@ -22,20 +22,20 @@ pub struct ChangeDetails {
     /// The properties that differ. `None` for a create whose properties are all known and public, for a delete and
     /// for a no-op.
     pub properties: Option<Vec<PropertyChange>>,
-    /// Changes to what only the state records of a resource, such as its deletion policy.
+    /// Changes to settings that exist only in the state, such as the deletion policy.
     pub settings: Vec<PropertyChange>,
-    /// Of a create: the names of the values that the provider will set.
+    /// For a create, the names of the values that the provider will set.
     pub outputs: Vec<Arc<str>>,
     /// Whether a delete only removes the resource from the state.
     pub keeps_object: bool,
-    /// What a move or a rename changes, each with its old name: `stack`, `label`, `target`.
+    /// The old values of the fields that a move or rename changes: `stack`, `label` or `target`.
     pub moved_from: BTreeMap<&'static str, String>,
     /// The plugin's warnings.
     pub warnings: Vec<String>,
 }
 
 impl ChangeDetails {
-    /// The details of a step. `rows` finds the label of a row that it refers to.
+    /// Builds the details of a step. `label_of` returns the label of a row that the step refers to.
     pub(crate) fn of(
         conventions: &dyn StackConventions,
         plan: &Plan,
@@ -113,7 +113,7 @@ fn settings(
     let [before, after] =
         [&row.declared_metadata(), &step.metadata].map(|it| conventions.shown_metadata(step, it.as_ref()?));
     changes.extend(PropertyChange::between("metadata", before, after));
-    // Where properties change too, they show the references.
+    // If properties change too, their diff already shows the references.
     if step.action == Action::Record {
         let before: BTreeSet<RowRef> = row.references.iter().cloned().map(RowRef::Existing).collect();
         let after: BTreeSet<RowRef> = step.references.iter().cloned().collect();

@@ -37,7 +37,7 @@ impl PropertyChange {
     }
 }
 
-/// The properties that a step changes of its object.
+/// The changes that a step makes to its object's properties.
 pub(super) fn changes(
     plan: &Plan,
     step: &Step,
@@ -68,7 +68,7 @@ pub(super) fn changes(
     }
 }
 
-/// The step's patch. A step that waits for a reference, or that moves its object, has none, so the change rule is asked.
+/// The step's patch. A step that waits for a reference, or that moves its object, has none, so one is computed.
 fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&Stored>) -> Vec<PatchOp> {
     if let Patch::Final(patch) = &step.patch
         && !patch.is_empty()
@@ -94,7 +94,7 @@ fn patch(plan: &Plan, step: &Step, object: Option<&Object>, observed: Option<&St
         }
     };
     if object.is_none() {
-        // An object that is being imported has no row yet, so all of it counted as new.
+        // An object that is being imported has no row yet, so the diff treated every property as new.
         for operation in &mut patch {
             operation.before = step.before.as_ref().and_then(|before| before.at(&operation.path));
         }
@@ -137,8 +137,8 @@ fn by_property(plan: &Plan, step: &Step, object: Option<&Object>, patch: &[Patch
     changes.into_values().collect()
 }
 
-/// The value to show as the old one. Where a collection is as the provider last answered, that is what was sent: the
-/// provider's defaults and spelling inside it are not changes of this plan.
+/// Chooses the old value to show. If a collection still equals the provider's last response, this is the value that
+/// was sent, because the provider's defaults and formatting inside it are not changes made by this plan.
 fn old_value(
     sent: Option<Stored>,
     echo: Option<Stored>,
@@ -155,6 +155,7 @@ fn old_value(
             _ => current,
         };
     }
+    // The value drifted. Apply the same rule to each member, so that only the drift is shown.
     let (Some(sent), Some(echo), Some(now)) = (sent, echo, &current) else { return current };
     let (Some(declared), Some(seen)) = (sent.members(), now.members()) else { return current };
     let mut members = IndexMap::new();

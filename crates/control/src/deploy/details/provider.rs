@@ -1,4 +1,4 @@
-//! The properties that a step changes, where its patch is the provider's own.
+//! The properties that a step changes, for a patch that the provider computed.
 
 use super::PropertyChange;
 use formwork_model::{Action, PatchOp, PlannedLeaf, Segment, Step, Stored, StoredLeaf, Tree};
@@ -6,13 +6,13 @@ use indexmap::IndexMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// One change for each top-level property that the provider's changes touch: the value as it is, and with them made.
+/// One change for each top-level property that the provider's patch touches, with its value before and after.
 pub(super) fn by_property(step: &Step, patch: &[PatchOp]) -> Vec<PropertyChange> {
     let mut changes: IndexMap<&Arc<str>, PropertyChange> = IndexMap::new();
     let mut ordered: Vec<&PatchOp> = patch.iter().collect();
-    // That a new object gets new outputs goes without saying.
+    // A replacement always gets new computed values, so they are not worth showing.
     ordered.retain(|it| step.action != Action::Replace || it.immutable || !is_computed(it));
-    // Elements are removed last and from the end, so that the indices of the others hold.
+    // Remove elements last and from the end, so that the other indices stay valid.
     ordered.sort_by_key(|it| it.after.is_none().then_some(std::cmp::Reverse(&it.path)));
     for operation in ordered {
         let Some((key @ Segment::Key(name), within)) = operation.path.segments().split_first() else {
@@ -33,7 +33,7 @@ pub(super) fn by_property(step: &Step, patch: &[PatchOp]) -> Vec<PropertyChange>
             change.forces_replacement.push(operation.path.clone());
         }
     }
-    // What is declared comes first, in its order; then what the provider derives from it.
+    // Declared properties come first, in declaration order, then those that the provider derives.
     let declared = step.after.as_ref().and_then(Tree::members).unwrap_or_default();
     let mut changes: Vec<PropertyChange> = changes.into_values().collect();
     changes.sort_by_cached_key(|change| {
