@@ -49,6 +49,8 @@ const ALLOWED: &[(&str, &str)] = &[
     ("plugin", ""),
     ("model", ""),
     ("secret", ""),
+    ("files", ""),
+    ("rules", ""),
     ("pkl-gen", "pkl-corpus pkl-core"),
     ("pkl-corpus", ""),
     ("pkl-test", "pkl-core pkl-data"),
@@ -61,7 +63,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("pkl-regex", ""),
 ];
 
-const VOCABULARY: [&str; 2] = ["model", "secret"];
+const VOCABULARY: [&str; 3] = ["model", "secret", "rules"];
 
 /// Crates, and what must not be among their dependencies at any depth. A name that ends in `-` is a prefix.
 const NEVER_REACHES: [(&str, &[&str]); 2] = [("control", &["pkl-", "store"]), ("server", &["pkl-", "store"])];

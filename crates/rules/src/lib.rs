@@ -1,0 +1,14 @@
+//! Small rules that many crates share.
+//!
+//! **Architecture invariant:** this crate has no dependencies, does no I/O and reads no clock. Nearly every crate is
+//! rebuilt when it changes, so a rule that only one crate needs stays in that crate.
+
+mod backoff;
+mod duration;
+mod invisible;
+mod wildcard;
+
+pub use backoff::Backoff;
+pub use duration::parse_duration;
+pub use invisible::{is_invisible, is_joiner};
+pub use wildcard::{Wildcards, matches_parts};
