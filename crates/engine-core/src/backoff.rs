@@ -2,12 +2,13 @@
 
 use crate::Limits;
 use crate::durable_state::Key;
+use formwork_rules::Backoff;
 
 /// The pause before the next attempt, in milliseconds: between half of the doubled pause and all
 /// of it. The same seed, step and attempt give the same pause.
 pub(crate) fn pause(limits: &Limits, seed: u64, key: Key, failures: u32) -> u64 {
-    let doublings = failures.min(32);
-    let whole = limits.backoff_millis.saturating_mul(1 << doublings).min(limits.backoff_most_millis);
+    let backoff = Backoff::from_millis(limits.backoff_millis, limits.backoff_most_millis);
+    let whole = backoff.delay_millis(failures.min(32));
     let half = whole / 2;
     let place = (u64::from(key.step.0) << 33) | (u64::from(key.undo) << 32) | u64::from(failures);
     half + scramble(seed ^ scramble(place)) % (whole - half + 1)

@@ -10,6 +10,7 @@ use formwork_model::{Json, NativeId, OperationErrorCode, Timestamp, sha256_hex};
 use formwork_plugin::{
     CallContext, ListRequest, ListResult, PluginError, Private, ReadRequest, ResourcePlugin,
 };
+use formwork_rules::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -20,8 +21,8 @@ pub(crate) const PAGE_SIZE: u32 = 100;
 pub(crate) const PARALLEL: usize = 32;
 /// The maximum number of retries after throttling or another temporary failure.
 const MAX_RETRIES: u32 = 3;
-/// The pause before the first retry.
-const PAUSE: Duration = Duration::from_millis(500);
+/// The pauses before those retries.
+const BACKOFF: Backoff = Backoff::from_millis(500, 2_000);
 /// The maximum number of pages in one list, however few ids they have.
 const MAX_PAGES: usize = 10_000;
 /// The maximum total size of one list's ids, in bytes.
@@ -139,7 +140,7 @@ impl QueryClient<'_> {
             if !code.may_pass() || attempt == MAX_RETRIES {
                 return Err(error);
             }
-            let pause = PAUSE * 2_u32.pow(attempt);
+            let pause = BACKOFF.delay(attempt);
             // Return the provider's error rather than sleep past the deadline.
             if let TimeLimit::Overall(deadline) = self.time_limit
                 && Duration::from_millis(deadline.since(self.clock.now())) <= pause

@@ -6,6 +6,7 @@ use crate::handle::{Finished, TaskChannels};
 use crate::recovery::{LoadError, load};
 use crate::shared::Shared;
 use formwork_model::{Failure, OperationId, WireCode};
+use formwork_rules::Backoff;
 use formwork_store_core::{Referrer, StoreError, TakenOver};
 use serde_json::json;
 use std::sync::Arc;
@@ -15,10 +16,8 @@ use std::time::Duration;
 const MAX_CONSECUTIVE_FAULTS: u32 = 8;
 /// The maximum total number of faults.
 const MAX_FAULTS: u32 = 64;
-/// The pause after the first fault; it doubles with each.
-const PAUSE: Duration = Duration::from_millis(100);
-/// The longest pause.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+/// The pauses after consecutive faults.
+const BACKOFF: Backoff = Backoff::from_millis(100, 10_000);
 
 /// Executes an operation until it leaves this process.
 pub(crate) async fn supervise(
@@ -152,7 +151,7 @@ impl FaultBudget {
         if self.consecutive > MAX_CONSECUTIVE_FAULTS || self.total > MAX_FAULTS {
             return None;
         }
-        Some((PAUSE * 2u32.pow(self.consecutive - 1)).min(LONGEST_PAUSE))
+        Some(BACKOFF.delay(self.consecutive - 1))
     }
 }
 
@@ -165,7 +164,7 @@ mod tests {
         let mut budget = FaultBudget::default();
         let pauses: Vec<_> = std::iter::from_fn(|| budget.next()).collect();
         assert_eq!(pauses.len(), MAX_CONSECUTIVE_FAULTS as usize);
-        assert!(pauses.is_sorted() && pauses.iter().all(|pause| *pause <= LONGEST_PAUSE));
+        assert!(pauses.is_sorted() && pauses.iter().all(|pause| *pause <= BACKOFF.max));
     }
 
     #[test]

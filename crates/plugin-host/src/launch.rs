@@ -11,6 +11,7 @@ use formwork_model::TypeName;
 use formwork_plugin::PluginType;
 use formwork_plugin::wire::pb::plugin_client::PluginClient;
 use formwork_plugin::wire::{Announcement, Description, LARGEST_MESSAGE, PROTOCOL, pb, variable};
+use formwork_rules::Backoff;
 use formwork_secret::{Secret, hex, random_bytes};
 use hyper_util::rt::TokioIo;
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,9 +28,8 @@ use tonic::transport::{Channel, Endpoint};
 
 /// The longest path of a Unix socket, in bytes.
 const MAX_SOCKET_PATH: usize = 107;
-/// The initial and maximum intervals for polling whether a process is listening on its socket.
-const FIRST_POLL_INTERVAL: Duration = Duration::from_millis(1);
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(25);
+/// The pauses between attempts to connect to a new process.
+const CONNECT_BACKOFF: Backoff = Backoff::from_millis(1, 25);
 /// The HTTP/2 keep-alive interval, and the time that a process has to acknowledge a ping.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(10);
 const KEEP_ALIVE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -107,12 +107,12 @@ impl Launch {
         match failure {
             HandshakeFailure::Ended(how) => {
                 // Its last output may not have been read yet.
-                tokio::time::sleep(MAX_POLL_INTERVAL).await;
+                tokio::time::sleep(CONNECT_BACKOFF.max).await;
                 ended(how)
             }
             // If the process has just exited, report that as the cause.
             HandshakeFailure::Broken(reason) => {
-                if let Some(how) = handle.ended_within(MAX_POLL_INTERVAL * 8).await {
+                if let Some(how) = handle.ended_within(CONNECT_BACKOFF.max * 8).await {
                     return ended(how);
                 }
                 handle.kill();
@@ -293,14 +293,14 @@ enum HandshakeFailure {
 
 /// Connects to the socket, retrying until the process is listening.
 async fn connect(socket: &Path) -> io::Result<UnixStream> {
-    let mut pause = FIRST_POLL_INTERVAL;
+    let mut retries = 0;
     loop {
         match UnixStream::connect(socket).await {
             Err(error)
                 if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused) =>
             {
-                tokio::time::sleep(pause).await;
-                pause = (pause * 2).min(MAX_POLL_INTERVAL);
+                tokio::time::sleep(CONNECT_BACKOFF.delay(retries)).await;
+                retries += 1;
             }
             connected => return connected,
         }

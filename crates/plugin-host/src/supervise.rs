@@ -6,6 +6,7 @@ use crate::launch::Launch;
 use crate::options::HostLimits;
 use crate::process::{Ended, Running};
 use crate::redact::LogRedactor;
+use formwork_rules::Backoff;
 use formwork_secret::random_bytes;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -204,7 +205,7 @@ async fn wait_for_start(mut outcome: Outcome) -> Option<Result<Arc<Running>, Lau
 /// jitter, so that plugins that fail for the same reason do not all restart at once.
 fn pause(limits: &HostLimits, failures: u32, chance: u8) -> Duration {
     let doublings = failures.saturating_sub(1).min(20);
-    let whole = limits.first_pause.saturating_mul(1 << doublings).min(limits.longest_pause);
+    let whole = Backoff { first: limits.first_pause, max: limits.longest_pause }.delay(doublings);
     whole / 2 + (whole / 2).mul_f64(f64::from(chance) / 255.0)
 }
 

@@ -11,17 +11,15 @@ use crate::session::{Doubt, Limits, Session};
 use crate::system::is_system;
 use formwork_model::{Json, NativeId};
 use formwork_plugin::OperationErrorCode;
+use formwork_rules::Backoff;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The properties that a read shows and nobody declares.
 const ADDED: [&str; 2] = ["id", "system"];
 
-/// The first pause of a blocked write. It doubles up to [`LONGEST_PAUSE`].
-const FIRST_PAUSE: Duration = Duration::from_millis(500);
-
-/// The longest pause of a blocked write, during which other sessions get the locks they queued for.
-const LONGEST_PAUSE: Duration = Duration::from_secs(8);
+/// The pauses of a blocked write, during which other sessions get the locks they queued for.
+const BACKOFF: Backoff = Backoff::from_millis(500, 8_000);
 
 /// The target's connections, and the time that a call has.
 pub(crate) struct Call {
@@ -76,7 +74,7 @@ impl Call {
         F: Future<Output = Result<T, Failure>>,
     {
         let is_exclusive = leaves_transaction && !self.is_superuser().await?;
-        let mut pause = FIRST_PAUSE;
+        let mut retries = 0;
         loop {
             let outcome = if is_exclusive {
                 let _alone = self.pool.writes.write().await;
@@ -85,8 +83,9 @@ impl Call {
                 let _shared = self.pool.writes.read().await;
                 attempt().await
             };
+            let pause = BACKOFF.delay(retries);
             let has_time =
-                Instant::now() + pause + self.pool.target.lock_timeout + FIRST_PAUSE < self.deadline;
+                Instant::now() + pause + self.pool.target.lock_timeout + BACKOFF.first < self.deadline;
             match outcome {
                 Err(Failure::Blocked { message }) if has_time && !self.doubt.has_created() => {
                     tracing::info!(%message, "blocked by another session; trying again");
@@ -94,7 +93,7 @@ impl Call {
                 outcome => return outcome,
             }
             tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(LONGEST_PAUSE);
+            retries += 1;
         }
     }
 

@@ -5,6 +5,7 @@ use super::{Binding, Completion, OnText, Prompt, items};
 use crate::usage::ModelUse;
 use crate::{Error, Result, Runtime};
 use formwork_model::{Json, ProjectId, WireCode};
+use formwork_rules::Backoff;
 use serde_json::json;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,8 +17,7 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 /// How often a provider is asked again without a route.
 const RETRIES: u64 = 2;
 const MOST_ATTEMPTS: usize = 10;
-const FIRST_PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(20);
+const BACKOFF: Backoff = Backoff::from_millis(250, 20_000);
 
 /// For each provider and model of a route: its failures in a row, and the time of the last.
 #[derive(Debug, Default)]
@@ -196,5 +196,6 @@ impl Models {
 /// The pause before a retry, counted from 1: what the provider asked for, else twice the one before.
 fn pause(retry: u64, last: &Error) -> Duration {
     let asked = last.meta["retry_after_seconds"].as_u64().map(Duration::from_secs);
-    asked.unwrap_or(FIRST_PAUSE * (1_u32 << (retry - 1).min(8))).min(LONGEST_PAUSE)
+    let doublings = u32::try_from(retry - 1).unwrap_or(u32::MAX);
+    asked.unwrap_or(BACKOFF.delay(doublings)).min(BACKOFF.max)
 }

@@ -5,20 +5,19 @@ use super::{AnswerBody, BoxError, Client, Transport, TransportError};
 use crate::ErrorBody;
 use bytes::Bytes;
 use formwork_model::WireCode;
+use formwork_rules::Backoff;
 use http_body_util::{BodyExt, Full};
 use hyper::{Request, Response, StatusCode};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
 use tower::util::BoxCloneSyncService;
 use tower::{ServiceExt, service_fn};
 
 /// How many times, for one request, a server is looked for.
-const TRIES: usize = 20;
-/// The pause after the first that stops, and the longest: one that stops is there until what it began is done, and
-/// on a busy machine that takes seconds.
-const FIRST_PAUSE: Duration = Duration::from_millis(5);
-const LONGEST_PAUSE: Duration = Duration::from_millis(250);
+const TRIES: u32 = 20;
+/// The pauses between those tries. A server that is stopping stays until its work is done, which takes seconds on a busy
+/// machine.
+const BACKOFF: Backoff = Backoff::from_millis(5, 250);
 /// The most bytes of a refusal that may say that the server stops.
 const MAX_REFUSAL: usize = 64 << 10;
 
@@ -60,8 +59,7 @@ async fn send(
     locate: &dyn Locate,
     request: Request<Full<Bytes>>,
 ) -> Result<Response<AnswerBody>, TransportError> {
-    let mut pause = FIRST_PAUSE;
-    for _ in 1..TRIES {
+    for retries in 0..TRIES - 1 {
         let client = locate.locate().await?;
         if locate.is_final() {
             return client.transport.oneshot(request).await;
@@ -76,8 +74,7 @@ async fn send(
             }
             answered => return answered,
         }
-        tokio::time::sleep(pause).await;
-        pause = LONGEST_PAUSE.min(pause * 2);
+        tokio::time::sleep(BACKOFF.delay(retries)).await;
     }
     locate.locate().await?.transport.oneshot(request).await
 }
@@ -178,6 +175,6 @@ mod tests {
         let gone = Client::new(&Endpoint::unix("/nonexistent/agent.sock"));
         let (refused, asked) = answered(gone, usize::MAX).await;
         assert!(matches!(refused, Err(ClientError::Transport(TransportError::Connect { .. }))));
-        assert_eq!(asked, TRIES);
+        assert_eq!(asked, TRIES as usize);
     }
 }

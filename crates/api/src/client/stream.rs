@@ -3,6 +3,7 @@
 use super::call::{collect, understand, within};
 use super::{AnswerBody, Client, ClientError, HttpMethod, TransportError, encode};
 use crate::{OperationEnd, OperationEvent, WaitingFor};
+use formwork_rules::Backoff;
 use http_body_util::BodyExt;
 use hyper::header::{ACCEPT, HeaderName};
 use serde::de::DeserializeOwned;
@@ -13,10 +14,8 @@ use std::time::Duration;
 const SILENCE: Duration = Duration::from_secs(35);
 /// How often a broken connection is opened again without an event in between.
 const ATTEMPTS: u32 = 8;
-/// The first pause before that; it doubles each time.
-const PAUSE: Duration = Duration::from_millis(100);
-/// The longest pause.
-const LONGEST_PAUSE: Duration = Duration::from_secs(5);
+/// The pauses between those attempts.
+const BACKOFF: Backoff = Backoff::from_millis(100, 5_000);
 /// How often a server that is unavailable is asked again, a second apart: longer than an operation waits for its database.
 const UNAVAILABLE_ATTEMPTS: u32 = 360;
 /// The most bytes of one event.
@@ -140,8 +139,7 @@ impl OperationStream {
                     if self.failures >= ATTEMPTS {
                         return Err(error.into());
                     }
-                    let pause = PAUSE.saturating_mul(1 << self.failures.min(10)).min(LONGEST_PAUSE);
-                    tokio::time::sleep(pause).await;
+                    tokio::time::sleep(BACKOFF.delay(self.failures)).await;
                 }
                 Err(refused) => return Err(refused),
             }

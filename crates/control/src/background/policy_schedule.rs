@@ -1,11 +1,11 @@
 //! Computes when the policies of stacks are due, from their records and the time. No I/O.
 
 use formwork_model::{Json, StackId, Timestamp};
+use formwork_rules::Backoff;
 use std::collections::BTreeMap;
 
-/// How long a policy that could not act waits at first, and at most, in milliseconds.
-const FIRST_PAUSE: u64 = 5_000;
-const LONGEST_PAUSE: u64 = 300_000;
+/// The pauses after a policy could not act.
+const BACKOFF: Backoff = Backoff::from_millis(5_000, 300_000);
 
 /// How often a stack is to be made as it was declared again, in milliseconds: the shortest that a policy says, and not
 /// below a second.
@@ -33,8 +33,7 @@ impl PolicyTimers {
     /// Notes that a policy could not act: it waits, each time twice as long.
     pub(super) fn failed(&mut self, stack: &StackId, now: Timestamp) {
         let (until, times) = self.resting.entry(stack.clone()).or_insert((now, 0));
-        let pause = FIRST_PAUSE.saturating_mul(1 << (*times).min(16)).min(LONGEST_PAUSE);
-        *until = now.plus(pause);
+        *until = now.plus(BACKOFF.delay_millis(*times));
         *times += 1;
     }
 

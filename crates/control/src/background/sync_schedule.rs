@@ -1,12 +1,11 @@
 //! Computes when objects are due for a sync, from when they were last read and the time. No I/O.
 
 use formwork_model::{RowId, Timestamp, TypeName};
+use formwork_rules::Backoff;
 use std::collections::BTreeMap;
 
-/// How long an object that could not be seen rests at first, in milliseconds; at most as long as its type's interval
-/// or an hour, whichever is longer.
-const FIRST_PAUSE: u64 = 10_000;
-const LONGEST_PAUSE: u64 = 3_600_000;
+/// The pauses after an object could not be read.
+const BACKOFF: Backoff = Backoff::from_millis(10_000, 3_600_000);
 /// Between two looks at what there is, in milliseconds.
 const SHORTEST_WAIT: u64 = 5_000;
 const LONGEST_WAIT: u64 = 60_000;
@@ -127,7 +126,7 @@ impl SyncTimers {
     /// Notes that an object could not be seen: it rests, each time twice as long.
     pub(super) fn failed(&mut self, row: &RowId, now: Timestamp) {
         let (until, times) = self.resting.entry(row.clone()).or_insert((now, 0));
-        *until = now.plus(FIRST_PAUSE.saturating_mul(1 << (*times).min(16)).min(LONGEST_PAUSE));
+        *until = now.plus(BACKOFF.delay_millis(*times));
         *times = times.saturating_add(1);
     }
 
@@ -243,7 +242,7 @@ mod tests {
         for _ in 0..40 {
             timers.failed(&"r".into(), now);
         }
-        assert_eq!(rows(&timers.due(&all, &every(5), now.plus(LONGEST_PAUSE), 10)), ["r"]);
+        assert_eq!(rows(&timers.due(&all, &every(5), now.plus(BACKOFF.delay_millis(u32::MAX)), 10)), ["r"]);
         timers.answered(&"r".into(), now);
         assert_eq!(timers.due(&all, &every(5), now, 10).rows, []);
     }

@@ -9,6 +9,7 @@ use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
     RestParent, RestRoute, shown_properties,
 };
+use formwork_rules::Backoff;
 use formwork_store_core::{AuditRecord, Page, StoredObject};
 use rand::RngExt as _;
 use std::collections::BTreeMap;
@@ -18,8 +19,8 @@ use tokio::time::Instant;
 
 /// For how long a change is decided again because somebody else was quicker.
 const PATIENCE: Duration = Duration::from_secs(8);
-/// The longest pause before it is, in milliseconds.
-const LONGEST_PAUSE: u64 = 100;
+/// The upper limits of the random pauses between those attempts.
+const BACKOFF: Backoff = Backoff::from_millis(1, 100);
 
 impl Control {
     /// Makes a resource. Its project is the body's `project_id`, else its owner's, else the credential's.
@@ -449,7 +450,7 @@ impl Attempts {
         if error.code != WireCode::VersionConflict || self.began.elapsed() >= PATIENCE {
             return false;
         }
-        let longest = LONGEST_PAUSE.min(1 << self.count.min(16));
+        let longest = BACKOFF.delay_millis(self.count);
         self.count += 1;
         let pause = Duration::from_millis(rand::rng().random_range(0..=longest));
         tokio::time::sleep(pause).await;

@@ -1,6 +1,7 @@
 //! An orchestration's graph, as a run reads it. The platform checked it when it was written.
 
 use formwork_model::Json;
+use formwork_rules::Backoff;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -99,9 +100,10 @@ impl Node {
             return None;
         }
         let backoff = &retry["backoff"];
-        let factor = if backoff["strategy"] == "exponential" { 2_u64.saturating_pow(attempt - 1) } else { 1 };
-        let delay = backoff["delay_ms"].as_u64().unwrap_or(1000).saturating_mul(factor);
-        Some(Duration::from_millis(delay.min(backoff["max_delay_ms"].as_u64().unwrap_or(300_000))))
+        let doublings = if backoff["strategy"] == "exponential" { attempt - 1 } else { 0 };
+        let first = backoff["delay_ms"].as_u64().unwrap_or(1000);
+        let max = backoff["max_delay_ms"].as_u64().unwrap_or(300_000);
+        Some(Backoff::from_millis(first, max).delay(doublings))
     }
 }
 
