@@ -2,7 +2,8 @@
 
 use crate::context::{Found, asks_for_tag};
 use crate::fit::{Fit, all, any};
-use crate::{Context, Srn, SrnPattern, glob};
+use crate::{Context, Srn, SrnPattern};
+use formwork_rules::Wildcards;
 
 /// A policy: statements, each of which allows or denies.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +94,9 @@ impl Test {
         let holds = match self.operator {
             Operator::Equals => found == Some(self.value.as_str()),
             Operator::NotEquals => found != Some(self.value.as_str()),
-            Operator::Like => found.is_some_and(|found| glob::matches(&self.value, found)),
+            Operator::Like => {
+                found.is_some_and(|found| Wildcards::StarAndQuestionMark.matches(&self.value, found))
+            }
         };
         holds.into()
     }

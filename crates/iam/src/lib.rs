@@ -11,7 +11,6 @@ mod context;
 mod decide;
 mod document;
 mod fit;
-mod glob;
 mod look;
 mod parse;
 mod permissions;

@@ -1,8 +1,8 @@
 //! Resource names, of the form `srn:<project>:<type>:<id>`.
 
 use crate::fit::{Fit, all};
-use crate::glob;
 use formwork_model::ProjectId;
+use formwork_rules::Wildcards::StarAndQuestionMark;
 use std::fmt;
 
 const PREFIX: &str = "srn";
@@ -100,13 +100,13 @@ impl SrnPattern {
     pub(crate) fn fits(&self, srn: &Srn) -> Fit {
         let Self::Segments { project, type_name, id } = self else { return Fit::Yes };
         let is_meant = match &srn.id {
-            Some(found) => glob::matches(id, found).into(),
+            Some(found) => StarAndQuestionMark.matches(id, found).into(),
             None if id == ANY => Fit::Yes,
             None => Fit::Maybe,
         };
         all([
-            glob::matches(type_name, &srn.type_name).into(),
-            glob::matches(project, &srn.project).into(),
+            StarAndQuestionMark.matches(type_name, &srn.type_name).into(),
+            StarAndQuestionMark.matches(project, &srn.project).into(),
             is_meant,
         ])
     }

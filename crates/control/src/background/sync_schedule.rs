@@ -1,7 +1,7 @@
 //! Computes when objects are due for a sync, from when they were last read and the time. No I/O.
 
 use formwork_model::{RowId, Timestamp, TypeName};
-use formwork_rules::Backoff;
+use formwork_rules::{Backoff, Wildcards};
 use std::collections::BTreeMap;
 
 /// The pauses after an object could not be read.
@@ -26,10 +26,7 @@ impl Cadence {
     }
 
     fn of(&self, type_name: &TypeName) -> Option<u64> {
-        let fits = |pattern: &str| match pattern.strip_suffix('*') {
-            Some(beginning) => type_name.as_str().starts_with(beginning),
-            None => type_name.as_str() == pattern,
-        };
+        let fits = |pattern: &str| Wildcards::TrailingStar.matches(pattern, type_name.as_str());
         let own = self.by_type.iter().find(|(pattern, _)| fits(pattern));
         own.map_or(self.others, |(_, interval)| *interval)
     }

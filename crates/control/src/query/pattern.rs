@@ -30,18 +30,8 @@ impl Pattern {
         self.parts.len().saturating_sub(1)
     }
 
-    /// Whether a string matches. Matching each part at its first occurrence leaves the most room for the parts that
-    /// follow, so no backtracking is needed.
+    /// Whether it matches the whole text.
     pub(super) fn matches(&self, text: &str) -> bool {
-        let Some((first, rest)) = self.parts.split_first() else { return false };
-        let Some((last, middle)) = rest.split_last() else { return text == first };
-        let Some(mut left) = text.strip_prefix(first.as_str()) else { return false };
-        for part in middle {
-            match left.split_once(part.as_str()) {
-                Some((_, after)) => left = after,
-                None => return false,
-            }
-        }
-        left.ends_with(last.as_str())
+        formwork_rules::matches_parts(&self.parts, text)
     }
 }

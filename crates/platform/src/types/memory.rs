@@ -6,6 +6,7 @@ use crate::{
     rest::Filter,
 };
 use formwork_model::{ImmutableRule, Json, Kind, Path, PropertySchema};
+use formwork_rules::Wildcards;
 
 pub(super) struct Memory;
 
@@ -63,52 +64,7 @@ impl PlatformType for Memory {
     }
 }
 
-/// Whether a text matches a pattern in which `*` stands for any text and `?` for one character.
-/// Linear space and no recursion: on a mismatch it goes back to the last `*` only.
-pub fn glob_matches(pattern: &str, text: &str) -> bool {
-    let (pattern, text): (Vec<char>, Vec<char>) = (pattern.chars().collect(), text.chars().collect());
-    let (mut at, mut here) = (0, 0);
-    let mut last_star: Option<(usize, usize)> = None;
-    while here < text.len() {
-        match pattern.get(at) {
-            Some('*') => {
-                last_star = Some((at, here));
-                at += 1;
-            }
-            Some(wanted) if *wanted == '?' || *wanted == text[here] => {
-                at += 1;
-                here += 1;
-            }
-            _ => {
-                let Some((star, from)) = last_star else { return false };
-                last_star = Some((star, from + 1));
-                at = star + 1;
-                here = from + 1;
-            }
-        }
-    }
-    pattern[at..].iter().all(|rest| *rest == '*')
-}
-
-#[cfg(test)]
-mod tests {
-    use super::glob_matches;
-
-    #[test]
-    fn stars_and_question_marks_match_what_they_stand_for() {
-        for (pattern, text) in [
-            ("a", "a"),
-            ("*", ""),
-            ("a*", "a"),
-            ("a*c", "abbc"),
-            ("?b*", "abc"),
-            ("*a*b", "xaxab"),
-            ("é?", "éx"),
-        ] {
-            assert!(glob_matches(pattern, text), "{pattern} {text}");
-        }
-        for (pattern, text) in [("a", "b"), ("", "a"), ("a?", "a"), ("a*c", "abcd"), ("*a", "ab")] {
-            assert!(!glob_matches(pattern, text), "{pattern} {text}");
-        }
-    }
+/// Returns whether a memory's tag matches a pattern, in which `*` stands for any text and `?` for one character.
+pub fn glob_matches(pattern: &str, tag: &str) -> bool {
+    Wildcards::StarAndQuestionMark.matches(pattern, tag)
 }

@@ -7,6 +7,7 @@ use super::{
 use crate::{credentials::policy_document, document::Document, ids::new_id, view::iso};
 use formwork_iam::{Context, Layer, Policy, PolicyDocument, Srn, Subject, decide};
 use formwork_model::{InstanceKey, Json, ProjectId};
+use formwork_rules::Wildcards;
 use formwork_store_core::{DomainError, DomainTx, Link, ListQuery, NewObject, StoredObject};
 use serde_json::{Map, json};
 use std::sync::Arc;
@@ -86,7 +87,7 @@ fn subscribes(
 
 /// Whether a pattern (`*`, `prefix.*` or a name) covers an event's name.
 fn matches(pattern: &str, name: &str) -> bool {
-    pattern.strip_suffix('*').map_or(pattern == name, |prefix| name.starts_with(prefix))
+    Wildcards::TrailingStar.matches(pattern, name)
 }
 
 /// Writes and queues one delivery.

@@ -13,6 +13,7 @@ use crate::types::PluginTypeRules;
 use formwork_forma::extract::ConfigDescriptor;
 use formwork_model::TypeName;
 use formwork_plugin::ResourcePlugin;
+use formwork_rules::Wildcards;
 use formwork_secret::Secret;
 use std::sync::Arc;
 
@@ -36,11 +37,8 @@ pub(super) fn load(
         server: Some(server.name),
         ..launch(installed, &index.manifest, &[], plugin_options, options)
     };
-    let is_passed = |name: &str| {
-        let matches =
-            |pattern: &String| pattern.strip_suffix('*').map_or(name == pattern, |it| name.starts_with(it));
-        index.environment.iter().any(matches)
-    };
+    let is_passed =
+        |name: &str| index.environment.iter().any(|pattern| Wildcards::TrailingStar.matches(pattern, name));
     let passed = options.offered.iter().filter(|(name, _)| is_passed(name));
     launch.environment.extend(passed.map(|(name, value)| (name.clone(), value.clone())));
     if let Some(directory) = options.working_directory.as_ref().and_then(|path| path.to_str()) {

@@ -10,6 +10,7 @@ use crate::ui::{json, text};
 use formwork_forma::Schemas as _;
 use formwork_forma::versions::{SchemaDiff, TypeDiff};
 use formwork_plugin_host::{Plugin, Plugins, SchemaDiffError, schema_diff};
+use formwork_rules::Wildcards;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
@@ -62,23 +63,13 @@ fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginErr
 
 /// What is about types that a pattern fits; all of it if there is none.
 fn narrowed(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
-    let is_wanted = |name: &str| patterns.is_empty() || patterns.iter().any(|pattern| fits(pattern, name));
+    let is_wanted = |name: &str| {
+        patterns.is_empty() || patterns.iter().any(|pattern| Wildcards::Star.matches(pattern, name))
+    };
     diff.added.retain(|name| is_wanted(name));
     diff.removed.retain(|name| is_wanted(name));
     diff.changed.retain(|it| is_wanted(&it.type_name));
     diff
-}
-
-/// Whether a name fits a pattern in which `*` stands for any letters.
-fn fits(pattern: &str, name: &str) -> bool {
-    let mut parts = pattern.split('*');
-    let Some(mut rest) = parts.next().and_then(|first| name.strip_prefix(first)) else { return false };
-    let Some(last) = parts.next_back() else { return rest.is_empty() };
-    for part in parts {
-        let Some(at) = rest.find(part) else { return false };
-        rest = &rest[at + part.len()..];
-    }
-    rest.ends_with(last)
 }
 
 fn page(diff: &SchemaDiff, arguments: &Arguments) -> String {
@@ -114,28 +105,6 @@ fn of_type(diff: &TypeDiff, page: &mut String) {
     for field in &diff.changed {
         for hint in &field.hints {
             let _ = writeln!(page, "    ~ {}: {} {} → {}", field.field, hint.hint, hint.before, hint.after);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::fits;
-
-    #[test]
-    fn patterns_fit_with_stars_anywhere() {
-        for (pattern, name, expected) in [
-            ("A::B::C", "A::B::C", true),
-            ("A::B", "A::B::C", false),
-            ("A::*", "A::B::C", true),
-            ("*::C", "A::B::C", true),
-            ("*", "", true),
-            ("A::*::C", "A::B::C", true),
-            ("A::*::C", "A::B::D", false),
-            ("*B*", "A::B::C", true),
-            ("A*A", "A", false),
-        ] {
-            assert_eq!(fits(pattern, name), expected, "{pattern} {name}");
         }
     }
 }
