@@ -33,7 +33,7 @@ impl EvalLimits {
         Ok(Self { time: self.time.or(time), memory: self.memory.or(memory) })
     }
 
-    /// Parses `30s`, `10m`, `2h`, `1d`, or a number of seconds.
+    /// Parses `30s`, `10m`, `2h`, `1d`, `1w`, or a number of seconds.
     ///
     /// # Errors
     /// A description of the valid values.

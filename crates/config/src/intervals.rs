@@ -1,6 +1,7 @@
 //! How often an agent does what it does by itself.
 
 use crate::{ConfigError, name};
+use formwork_rules::parse_duration;
 use std::time::Duration;
 
 /// How often objects are looked at.
@@ -54,23 +55,13 @@ pub(crate) fn discovery(text: &str) -> Result<Option<Duration>, ConfigError> {
     })
 }
 
-/// `off`, or a whole number of seconds, minutes, hours or days, at most a year.
+/// `off`, or a duration from a second to a year.
 #[expect(clippy::option_option, reason = "outside: whether it could be read; inside: whether it is on")]
 pub(crate) fn interval(text: &str) -> Option<Option<Duration>> {
     if text.eq_ignore_ascii_case("off") {
         return Some(None);
     }
-    let unit = text.chars().last()?;
-    let seconds = match unit {
-        's' => 1,
-        'm' => 60,
-        'h' => 3_600,
-        'd' => 86_400,
-        _ => return None,
-    };
-    let count: u64 = text[..text.len() - unit.len_utf8()].parse().ok()?;
-    let all = count.checked_mul(seconds)?;
-    (1..=366 * 86_400).contains(&all).then(|| Some(Duration::from_secs(all)))
+    parse_duration(text).filter(|interval| (1..=366 * 86_400).contains(&interval.as_secs())).map(Some)
 }
 
 #[cfg(test)]
@@ -93,6 +84,7 @@ mod tests {
         let types_only = SyncIntervals::parse("ACME::Lock=1m").expect("valid");
         assert_eq!(types_only.others, SyncIntervals::default().others);
         assert_eq!(discovery("10m").expect("valid"), seconds(600));
+        assert_eq!(discovery("1w").expect("valid"), seconds(604_800));
     }
 
     #[test]
@@ -111,6 +103,7 @@ mod tests {
             "5ü",
             "999999999999999999d",
             "400d",
+            "53w",
         ] {
             assert!(SyncIntervals::parse(wrong).is_err(), "{wrong}");
         }

@@ -59,13 +59,8 @@ pub(crate) struct PruneHistory {
 }
 
 fn age_in_millis(text: &str) -> Result<u64, &'static str> {
-    let units = [('s', 1), ('m', 60), ('h', 3_600), ('d', 86_400), ('w', 7 * 86_400)];
-    let millis = |(unit, seconds): (char, u64)| {
-        text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(seconds * 1_000)
-    };
-    units
-        .into_iter()
-        .find_map(millis)
+    formwork_rules::parse_duration(text)
+        .and_then(|age| u64::try_from(age.as_millis()).ok())
         .ok_or("expected a whole number with `s`, `m`, `h`, `d` or `w`, such as `90d`")
 }
 

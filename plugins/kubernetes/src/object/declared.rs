@@ -158,9 +158,5 @@ pub(crate) fn timeout(object: &Json) -> Duration {
 }
 
 fn duration(text: &str) -> Option<Duration> {
-    let units = [('s', 1), ('m', 60), ('h', 3600)];
-    let (number, unit) =
-        units.into_iter().find_map(|(suffix, unit)| Some((text.strip_suffix(suffix)?, unit)))?;
-    let seconds = number.parse::<u64>().ok()?.checked_mul(unit)?;
-    Some(Duration::from_secs(seconds)).filter(|it| *it <= LONGEST_TIMEOUT)
+    formwork_rules::parse_duration(text).filter(|timeout| *timeout <= LONGEST_TIMEOUT)
 }
