@@ -52,7 +52,7 @@ const KEYWORDS: [&str; 46] = [
     "_",
 ];
 
-/// The name as source needs it: in backquotes unless it is a plain identifier.
+/// Returns the name as renderers write it: in backquotes unless it is a plain identifier.
 pub fn quoted(name: &str) -> Cow<'_, str> {
     if is_identifier(name) { Cow::Borrowed(name) } else { Cow::Owned(format!("`{name}`")) }
 }
@@ -61,6 +61,16 @@ pub fn quoted(name: &str) -> Cow<'_, str> {
 pub fn is_identifier(name: &str) -> bool {
     let mut characters = name.chars();
     characters.next().is_some_and(is_start) && characters.all(is_part) && !KEYWORDS.contains(&name)
+}
+
+/// Returns the name as generated source needs it: in backquotes unless it [is plain there](is_plain_in_source).
+pub fn in_source(name: &str) -> Cow<'_, str> {
+    if is_plain_in_source(name) { Cow::Borrowed(name) } else { Cow::Owned(format!("`{name}`")) }
+}
+
+/// Whether the parser reads a name without quotes. Renderers leave letters beyond U+FFFF unquoted, but it rejects them.
+pub fn is_plain_in_source(name: &str) -> bool {
+    is_identifier(name) && name.chars().all(|character| character <= '\u{ffff}')
 }
 
 fn is_start(character: char) -> bool {
@@ -123,6 +133,13 @@ mod tests {
             ("😀", "`😀`"),
         ] {
             assert_eq!(quoted(name), text);
+            assert_eq!(in_source(name), text);
         }
+    }
+
+    #[test]
+    fn letters_beyond_the_basic_plane_are_quoted_only_in_source() {
+        assert_eq!(quoted("a𝒳"), "a𝒳");
+        assert_eq!(in_source("a𝒳"), "`a𝒳`");
     }
 }

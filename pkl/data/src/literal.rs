@@ -1,4 +1,6 @@
-//! String literals of Pkl, as renderers and messages write them.
+//! String literals of Pkl, as renderers, messages and code generators write them.
+
+use std::fmt::Write as _;
 
 /// A literal on one line, with the escapes of the ordinary delimiters.
 pub fn plain(text: &str) -> String {
@@ -7,6 +9,26 @@ pub fn plain(text: &str) -> String {
     push_escaped(&mut literal, text, "\\", true);
     literal.push('"');
     literal
+}
+
+/// Returns a [`plain`] literal in which the characters that `as_code_point` selects are written as `\u{…}`.
+pub fn with_code_points(text: &str, as_code_point: impl Fn(char) -> bool) -> String {
+    let mut literal = String::with_capacity(text.len() + 2);
+    literal.push('"');
+    push_with_code_points(&mut literal, text, as_code_point);
+    literal.push('"');
+    literal
+}
+
+/// Appends the text between the quotes of [`with_code_points`].
+pub fn push_with_code_points(literal: &mut String, text: &str, as_code_point: impl Fn(char) -> bool) {
+    let mut start = 0;
+    for (at, character) in text.char_indices().filter(|(_, character)| as_code_point(*character)) {
+        push_escaped(literal, &text[start..at], "\\", true);
+        _ = write!(literal, "\\u{{{:x}}}", u32::from(character));
+        start = at + character.len_utf8();
+    }
+    push_escaped(literal, &text[start..], "\\", true);
 }
 
 /// A literal on one line, with custom delimiters if that saves escapes.
@@ -129,6 +151,16 @@ mod tests {
         ] {
             assert_eq!(custom(text), literal);
         }
+    }
+
+    #[test]
+    fn the_caller_selects_the_characters_that_are_written_as_code_points() {
+        assert_eq!(with_code_points("a\"\\(b)\n", char::is_control), r#""a\"\\(b)\u{a}""#);
+        assert_eq!(
+            with_code_points("\n\r\té\u{e0041}\"", |it| !it.is_ascii()),
+            r#""\n\r\t\u{e9}\u{e0041}\"""#
+        );
+        assert_eq!(with_code_points("", |_| true), r#""""#);
     }
 
     #[test]

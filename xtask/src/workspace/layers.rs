@@ -10,7 +10,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("cli", "agent-runtime server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
         platform engine store provider-install diagnostics pkl-http http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
-        pkl-project pkl-format pkl-core pkl-parser telemetry allocator"),
+        pkl-project pkl-format pkl-core pkl-data pkl-parser telemetry allocator"),
     ("allocator", ""),
     ("telemetry", "server config control engine http plugin"),
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
@@ -22,7 +22,7 @@ const ALLOWED: &[(&str, &str)] = &[
     ("control", "identity forma-model formation platform handler engine engine-core planner store-core \
         iam plugin"),
     ("identity", "store-core iam"),
-    ("plugin-host", "forma plugin pkl-project pkl-core pkl-parser"),
+    ("plugin-host", "forma plugin pkl-project pkl-core pkl-data pkl-parser"),
     ("forma", "forma-model absorb diagnostics pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("plugin-kubernetes", "forma-model plugin pkl-data"),
     ("forma-model", ""),

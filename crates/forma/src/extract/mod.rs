@@ -149,7 +149,7 @@ fn with_objects(package: &SchemaPackage, classes: &[DeclaredClass]) -> ModuleSou
     for DeclaredClass { module, class, resource } in classes {
         let next = modules.len();
         let number = *modules.entry(module).or_insert(next);
-        let name = pkl_data::identifier::quoted(class);
+        let name = pkl_data::identifier::in_source(class);
         let body = if *resource { "label = \"x\"" } else { "" };
         _ = writeln!(objects, "  [\"{module}#{class}\"] = new module{number}.{name} {{ {body} }}");
     }

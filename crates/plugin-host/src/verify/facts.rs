@@ -7,10 +7,10 @@ use crate::packages::PackageSource;
 use crate::pkl;
 use formwork_forma::extract::FieldHint;
 use pkl_core::{Evaluator, Handle, ModuleSource, Session, from_tree};
+use pkl_data::literal;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 
 /// The Pkl program that inspects one module.
 const PROGRAM: &str = include_str!("facts.pkl");
@@ -116,7 +116,7 @@ pub(super) fn gather(
         let file = format!("{SCHEMA}/{module}");
         let program = ModuleSource::Text {
             uri: format!("{}{FACTS_MODULE}", pkl::directory_uri(&schema)),
-            text: PROGRAM.replace("\"formwork:subject\"", &quoted(module)),
+            text: PROGRAM.replace("\"formwork:subject\"", &literal::plain(module)),
         };
         let looked = evaluator.session(&program, |session| {
             Gathering { root, file: &file, session, mistakes: &mut *mistakes }.gather(module, &mut facts);
@@ -127,23 +127,6 @@ pub(super) fn gather(
         }
     }
     facts
-}
-
-/// Quotes a module's path as a Pkl string literal.
-fn quoted(module: &str) -> String {
-    let mut quoted = String::from("\"");
-    for letter in module.chars() {
-        match letter {
-            '\\' | '"' => quoted.extend(['\\', letter]),
-            _ if letter.is_control() => {
-                // Writing to a string cannot fail.
-                let _ = write!(quoted, "\\u{{{:x}}}", u32::from(letter));
-            }
-            _ => quoted.push(letter),
-        }
-    }
-    quoted.push('"');
-    quoted
 }
 
 struct Gathering<'a, 's, 'v, 'e> {

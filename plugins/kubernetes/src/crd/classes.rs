@@ -2,7 +2,7 @@
 
 use crate::schema::doc_comment;
 use formwork_model::Json;
-use pkl_data::identifier::quoted;
+use pkl_data::identifier::in_source as quoted;
 use pkl_data::literal;
 use std::collections::{HashMap, HashSet};
 use std::fmt::Write as _;

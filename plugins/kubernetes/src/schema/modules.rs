@@ -4,7 +4,7 @@ use super::layout::{self, Layout};
 use super::properties::{self, METADATA, Property, Resource};
 use super::{descriptor, immutable, version};
 use crate::table::{Shape, TABLE};
-use pkl_data::identifier::quoted;
+use pkl_data::identifier::in_source as quoted;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 

@@ -2,22 +2,14 @@
 
 use std::fmt::Write as _;
 
-pub(super) use pkl_data::identifier::quoted as identifier;
+pub(super) use pkl_data::identifier::in_source as identifier;
 
 /// The longest description that is kept, in characters.
 const LONGEST_DESCRIPTION: usize = 8_000;
 
 /// A string literal.
 pub(super) fn string(text: &str) -> String {
-    let mut literal = String::from('"');
-    for character in text.chars() {
-        match character {
-            '"' | '\\' => literal.extend(['\\', character]),
-            _ if is_invisible(character) => _ = write!(literal, "\\u{{{:x}}}", u32::from(character)),
-            _ => literal.push(character),
-        }
-    }
-    literal + "\""
+    pkl_data::literal::with_code_points(text, is_invisible)
 }
 
 /// A provider's description as plain lines, without the characters that could end a comment or hide text.

@@ -7,6 +7,7 @@ use super::output::{write_file, write_stdout};
 use super::timings::{Spent, Timings};
 use crate::args::PklImports;
 use pkl_core::ModuleSource;
+use pkl_data::literal;
 use std::fmt::Write as _;
 use std::time::Instant;
 
@@ -38,36 +39,19 @@ fn program(uris: &[String]) -> String {
     let mut program = String::from("import \"pkl:analyze\"\n\noutput {\n  value = analyze.importGraph(Set(");
     for (index, uri) in uris.iter().enumerate() {
         let comma = if index == 0 { "" } else { ", " };
-        let _ = write!(program, "{comma}{}", literal(uri));
+        let _ = write!(program, "{comma}{}", literal::with_code_points(uri, char::is_control));
     }
     program.push_str("))\n  renderer {\n    converters {\n      [Map] = (it) -> it.toMapping()\n");
     program.push_str("      [Set] = (it) -> it.toListing()\n    }\n  }\n}\n");
     program
 }
 
-/// A text as a string literal of Pkl.
-fn literal(text: &str) -> String {
-    let mut literal = String::with_capacity(text.len() + 2);
-    literal.push('"');
-    for letter in text.chars() {
-        match letter {
-            '"' | '\\' => literal.extend(['\\', letter]),
-            letter if letter.is_control() => {
-                let _ = write!(literal, "\\u{{{:x}}}", u32::from(letter));
-            }
-            letter => literal.push(letter),
-        }
-    }
-    literal.push('"');
-    literal
-}
-
 #[cfg(test)]
 mod tests {
-    use super::literal;
+    use super::program;
 
     #[test]
     fn a_uri_stays_a_text() {
-        assert_eq!(literal("a\"\\(b)\n"), r#""a\"\\(b)\u{a}""#);
+        assert!(program(&["a\"\\(b)\n".to_owned()]).contains(r#"Set("a\"\\(b)\u{a}")"#));
     }
 }

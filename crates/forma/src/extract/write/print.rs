@@ -2,9 +2,10 @@
 
 use super::fragment::multiline;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
-use pkl_data::identifier;
-use std::borrow::Cow;
+use pkl_data::{identifier, literal};
 use std::fmt::Write as _;
+
+pub(super) use pkl_data::identifier::in_source as quoted;
 
 /// Prints expressions, using `name` to resolve symbols.
 pub(super) struct Printer<'a> {
@@ -209,21 +210,12 @@ fn is_line_end(letter: char) -> bool {
     matches!(letter, '\u{85}' | '\u{2028}' | '\u{2029}')
 }
 
-/// Escapes a string for use between quotes. Invisible characters are written as code points.
+/// Appends a string as it is written between quotes, with invisible characters as code points.
 pub(super) fn escape(text: &str, out: &mut String) {
-    for letter in text.chars() {
-        match letter {
-            '"' => out.push_str("\\\""),
-            '\\' => out.push_str("\\\\"),
-            '\n' => out.push_str("\\n"),
-            '\r' => out.push_str("\\r"),
-            '\t' => out.push_str("\\t"),
-            letter if letter.is_control() || is_line_end(letter) || is_invisible(letter) => {
-                _ = write!(out, "\\u{{{:x}}}", u32::from(letter));
-            }
-            letter => out.push(letter),
-        }
-    }
+    let has_short_escape = |letter| matches!(letter, '\n' | '\r' | '\t');
+    literal::push_with_code_points(out, text, |letter| {
+        (letter.is_control() || is_line_end(letter) || is_invisible(letter)) && !has_short_escape(letter)
+    });
 }
 
 /// Whether this is a zero-width or bidirectional control character, which could make the source misleading.
@@ -231,20 +223,10 @@ fn is_invisible(letter: char) -> bool {
     matches!(letter, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
-/// Whether all characters are in the Basic Multilingual Plane, as those of an unquoted Pkl name must be.
-fn is_in_basic_plane(name: &str) -> bool {
-    name.chars().all(|letter| letter <= '\u{ffff}')
-}
-
-/// Encloses a name in backticks if needed.
-pub(super) fn quoted(name: &str) -> Cow<'_, str> {
-    if is_in_basic_plane(name) { identifier::quoted(name) } else { Cow::Owned(format!("`{name}`")) }
-}
-
 /// Whether a key can be a property name, with backticks if needed. It cannot contain a backtick or a line
 /// break.
 pub(super) fn is_name(key: &str) -> bool {
-    (identifier::is_identifier(key) && is_in_basic_plane(key))
+    identifier::is_plain_in_source(key)
         || (!key.is_empty()
             && key.chars().all(|letter| {
                 letter.is_ascii_alphanumeric()
