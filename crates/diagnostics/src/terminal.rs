@@ -1,8 +1,9 @@
 //! Makes text safe to print on a terminal, and measures it.
 
+use formwork_rules::is_invisible;
 use unicode_width::UnicodeWidthChar as _;
 
-/// Returns the text as one line that is safe to print. Control characters and bidirectional overrides are
+/// Returns the text as one line that is safe to print. Control characters and other invisible ones are
 /// replaced with visible symbols, and a tab with four spaces.
 pub fn clean(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
@@ -21,14 +22,7 @@ pub(crate) fn push_visible(out: &mut String, character: char) -> usize {
         }
         '\u{0}'..='\u{1f}' => out.extend(char::from_u32(0x2400 + u32::from(character))),
         '\u{7f}' => out.push('\u{2421}'),
-        '\u{80}'..='\u{9f}'
-        | '\u{200e}'
-        | '\u{200f}'
-        | '\u{202a}'..='\u{202e}'
-        | '\u{2066}'..='\u{2069}'
-        | '\u{2028}'
-        | '\u{2029}'
-        | '\u{feff}' => out.push('\u{fffd}'),
+        _ if is_invisible(character) => out.push('\u{fffd}'),
         other => {
             out.push(other);
             return width(other);
@@ -51,6 +45,12 @@ mod tests {
         for character in characters.chars() {
             assert_eq!(width(character), columns, "{character:?}");
         }
+    }
+
+    #[test]
+    fn invisible_characters_are_replaced_and_joiners_stay() {
+        assert_eq!(clean("a\u{1b}\u{61c}\u{200b}\u{e0041}"), "a␛\u{fffd}\u{fffd}\u{fffd}");
+        assert_eq!(clean("👩\u{200d}🚀"), "👩\u{200d}🚀");
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! Names that people read: one rule for what may stand in them, wherever they are given.
 
+use formwork_rules::{is_invisible, is_joiner};
 use std::fmt;
 
 /// What is wrong with a name, as the end of a sentence that begins with what the name is of. It quotes
@@ -42,7 +43,7 @@ pub fn name_problem(name: &str) -> Option<NameProblem> {
     while let Some((index, letter)) = letters.next() {
         let after = letters.peek().map(|(_, letter)| *letter);
         let at = index + 1;
-        if is_unseen(letter) || (is_joiner(letter) && !(is_joined(before) && is_joined(after))) {
+        if is_invisible(letter) || (is_joiner(letter) && !(is_joined(before) && is_joined(after))) {
             return Some(NameProblem::Unseen { character: letter, at });
         }
         if letter.is_whitespace() && (before.is_none() || after.is_none()) {
@@ -51,22 +52,6 @@ pub fn name_problem(name: &str) -> Option<NameProblem> {
         before = Some(letter);
     }
     None
-}
-
-/// Controls, marks of direction, and what takes no room: by Unicode's names, not by its classes, some of
-/// which hold letters' own marks.
-fn is_unseen(letter: char) -> bool {
-    letter.is_control()
-        || matches!(letter,
-            '\u{ad}' | '\u{34f}' | '\u{61c}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}'
-            | '\u{180e}' | '\u{200b}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}'
-            | '\u{2060}'..='\u{206f}' | '\u{3164}' | '\u{feff}' | '\u{ffa0}' | '\u{fff9}'..='\u{fffb}'
-            | '\u{1d173}'..='\u{1d17a}' | '\u{e0000}'..='\u{e007f}')
-}
-
-/// Joins or parts the letters of some scripts, and makes one emoji of several; elsewhere it is not seen.
-fn is_joiner(letter: char) -> bool {
-    matches!(letter, '\u{200c}' | '\u{200d}')
 }
 
 fn is_joined(letter: Option<char>) -> bool {

@@ -1,5 +1,6 @@
 //! Makes text from a plugin process safe to display.
 
+use formwork_rules::is_invisible;
 use std::fmt::Write as _;
 
 /// Formats `text` as one line, truncated after `most` characters. Characters that a terminal would interpret
@@ -13,20 +14,13 @@ pub(crate) fn shown(text: &str, most: usize) -> String {
         }
         match letter {
             '\t' => shown.push(' '),
-            _ if needs_escaping(letter) => {
+            _ if is_invisible(letter) => {
                 let _ = write!(shown, "\\u{{{:x}}}", u32::from(letter));
             }
             _ => shown.push(letter),
         }
     }
     shown
-}
-
-/// Whether this is a control character, a Unicode line separator or a character that changes the text
-/// direction.
-fn needs_escaping(letter: char) -> bool {
-    let turns = |letter| matches!(letter, '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-    letter.is_control() || turns(letter)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 
 use super::text::columns;
 use formwork_api::PropertyChange;
+use formwork_rules::is_invisible;
 use serde_json::Value;
 use std::fmt::Write as _;
 
@@ -126,10 +127,11 @@ fn is_hidden(letter: char) -> bool {
     if letter.is_ascii() {
         return letter.is_ascii_control();
     }
-    // Rust escapes controls, format characters, separators, combining marks and unassigned code points. Hangul jamo
-    // and fillers, the blank Braille pattern and the object replacement character count as printable there.
-    letter.escape_debug().len() > 1
-        || matches!(letter, '\u{1100}'..='\u{11ff}' | '\u{2800}' | '\u{3164}' | '\u{ffa0}' | '\u{fffc}')
+    // Rust escapes controls, format characters, separators, combining marks and unassigned code points. Hangul jamo,
+    // the blank Braille pattern and the object replacement character count as printable there.
+    is_invisible(letter)
+        || letter.escape_debug().len() > 1
+        || matches!(letter, '\u{1100}'..='\u{11ff}' | '\u{2800}' | '\u{fffc}')
 }
 
 /// Names the code points in which two texts differ, if they might look the same: `a` and Cyrillic `а`.

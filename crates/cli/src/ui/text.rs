@@ -2,6 +2,7 @@
 //! a terminal would act on is shown instead, and lines are cut where they must not wrap.
 
 use formwork_diagnostics::{clean, width};
+use formwork_rules::is_invisible;
 use std::fmt::Write as _;
 
 /// A text of several lines; each is cleaned, the line ends stay.
@@ -49,7 +50,9 @@ pub(crate) fn json(text: String) -> String {
     let mut safe = String::with_capacity(text.len() + 16);
     for letter in text.chars() {
         if is_active(letter) {
-            let _ = write!(safe, "\\u{:04x}", u32::from(letter));
+            for unit in letter.encode_utf16(&mut [0; 2]) {
+                let _ = write!(safe, "\\u{unit:04x}");
+            }
         } else {
             safe.push(letter);
         }
@@ -57,9 +60,9 @@ pub(crate) fn json(text: String) -> String {
     safe
 }
 
-/// Beyond the controls of ASCII: those of Latin-1, and what turns the direction of text.
+/// Whether a character is invisible, and JSON does not escape it by itself.
 fn is_active(letter: char) -> bool {
-    matches!(letter, '\u{7f}'..='\u{9f}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
+    letter >= ' ' && is_invisible(letter)
 }
 
 #[cfg(test)]
@@ -82,7 +85,7 @@ mod tests {
 
     #[test]
     fn json_stays_the_same_value() {
-        let value = serde_json::json!({"a\u{9b}": "\u{1b}[1m \u{202e} é 日"});
+        let value = serde_json::json!({"a\u{9b}": "\u{1b}[1m \u{202e} \u{e0041} é 日"});
         let text = json(value.to_string());
         assert!(!text.chars().any(|letter| letter.is_control() || is_active(letter)), "{text:?}");
         assert_eq!(serde_json::from_str::<serde_json::Value>(&text).expect("JSON"), value);

@@ -40,6 +40,15 @@ fn template(properties: &str) -> String {
 }
 
 #[test]
+fn invisible_characters_are_escaped_as_each_format_reads_them() {
+    let amendments = [op("replace", "", "a\u{200b}\u{e0041}\u{ffff}")];
+    let yaml = absorbed(&template("p: old"), &amendments).unwrap();
+    assert_eq!(yaml, template(r#"p: "a\u200b\U000e0041\uffff""#));
+    let json = r#"{"resources": {"R": {"type": "t", "properties": {"p": "old"}}}}"#;
+    assert_eq!(absorbed(json, &amendments).unwrap(), json.replace("old", r"a\u200b\udb40\udc41\uffff"));
+}
+
+#[test]
 fn a_value_is_edited_in_the_style_that_it_has() {
     for (before, amendment, after) in [
         ("p: old  # why", op("replace", "", "by hand"), "p: by hand  # why"),

@@ -5,6 +5,7 @@ use crate::document::looks_like_json;
 use crate::{Limits, parse};
 use formwork_absorb::{Edit, List, Obstacle, Separator, indentation, line_end};
 use formwork_model::{Json, Segment};
+use formwork_rules::is_invisible;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -40,7 +41,7 @@ impl<'t> Writer<'t> {
             }
             (_, Some('|' | '>'), _) => return Ok(self.block_scalar(range, new)),
             (_, None, _) => format!(" {}", self.flow(new)),
-            (_, Some('"'), Json::String(text)) => quoted(text),
+            (_, Some('"'), Json::String(text)) => self.quoted(text),
             (_, Some('\''), Json::String(text)) if !text.contains(is_unprintable) => {
                 format!("'{}'", text.replace('\'', "''"))
             }
@@ -111,8 +112,20 @@ impl<'t> Writer<'t> {
         let is_plain = !self.is_json
             && text.starts_with(char::is_alphanumeric)
             && text.chars().all(|letter| letter.is_alphanumeric() || " _-./".contains(letter))
+            && !text.contains(is_unprintable)
             && parse("", text.as_bytes(), &Limits::default()).is_ok_and(|read| read.value == text);
-        if is_plain { text.to_owned() } else { quoted(text) }
+        if is_plain { text.to_owned() } else { self.quoted(text) }
+    }
+
+    /// Returns the string in double quotes. JSON and YAML differ only in how they escape a character beyond U+FFFF.
+    fn quoted(&self, text: &str) -> String {
+        let escaped = |letter: char| match letter.encode_utf16(&mut [0; 2]) {
+            _ if !is_unprintable(letter) => letter.to_string(),
+            [unit] => format!("\\u{unit:04x}"),
+            [high, low] if self.is_json => format!("\\u{high:04x}\\u{low:04x}"),
+            _ => format!("\\U{:08x}", u32::from(letter)),
+        };
+        Json::from(text).to_string().chars().map(escaped).collect()
     }
 }
 
@@ -120,16 +133,7 @@ fn put(range: Range<usize>, text: String) -> Edit {
     Edit::Replace { file: 0, range, text }
 }
 
-/// What YAML does not take as it is, or a reader would not see.
+/// Whether a reader would not see a character, or YAML forbids it.
 fn is_unprintable(letter: char) -> bool {
-    letter.is_control()
-        || matches!(letter, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}' | '\u{fffe}' | '\u{ffff}')
-}
-
-/// In double quotes, as both JSON and YAML read them.
-fn quoted(text: &str) -> String {
-    let escaped = |letter: char| {
-        if is_unprintable(letter) { format!("\\u{:04x}", u32::from(letter)) } else { letter.to_string() }
-    };
-    Json::from(text).to_string().chars().map(escaped).collect()
+    is_invisible(letter) || matches!(letter, '\u{fffe}' | '\u{ffff}')
 }

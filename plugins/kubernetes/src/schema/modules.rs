@@ -4,6 +4,7 @@ use super::layout::{self, Layout};
 use super::properties::{self, METADATA, Property, Resource};
 use super::{descriptor, immutable, version};
 use crate::table::{Shape, TABLE};
+use formwork_rules::is_invisible;
 use pkl_data::identifier::in_source as quoted;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -58,7 +59,7 @@ pub(crate) fn doc_comment(description: &str, indent: &str) -> String {
     const WIDTH: usize = 120;
     let (mut text, mut column) = (String::new(), WIDTH);
     for word in
-        description.split(|it: char| it.is_whitespace() || it.is_control()).filter(|it| !it.is_empty())
+        description.split(|it: char| it.is_whitespace() || is_invisible(it)).filter(|it| !it.is_empty())
     {
         if column + 1 + word.len() > WIDTH {
             text.extend([if text.is_empty() { "" } else { "\n" }, indent, "///"]);

@@ -1,5 +1,6 @@
 //! Names, strings and comments in Pkl source.
 
+use formwork_rules::is_invisible;
 use std::fmt::Write as _;
 
 pub(super) use pkl_data::identifier::in_source as identifier;
@@ -24,11 +25,6 @@ pub(super) fn doc_comment(source: &mut String, indent: &str, text: &str) {
     for line in description(text).lines() {
         let _ = writeln!(source, "{indent}///{}{line}", if line.is_empty() { "" } else { " " });
     }
-}
-
-fn is_invisible(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}' | '\u{feff}')
 }
 
 /// `cidr_block` as `CidrBlock`.

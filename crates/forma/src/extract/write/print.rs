@@ -2,6 +2,7 @@
 
 use super::fragment::multiline;
 use super::tree::{ClassName, Code, Member, MemberKind, Piece, Symbol};
+use formwork_rules::{is_invisible, is_joiner};
 use pkl_data::{identifier, literal};
 use std::fmt::Write as _;
 
@@ -191,9 +192,7 @@ impl Printer<'_> {
     /// Prints a comment. Line breaks and control characters become spaces, so that it stays on one line.
     pub(super) fn note(&mut self, note: &str) {
         self.out.push_str("// ");
-        self.out.extend(
-            note.chars().map(|letter| if letter.is_control() || is_line_end(letter) { ' ' } else { letter }),
-        );
+        self.out.extend(note.chars().map(|letter| if is_invisible(letter) { ' ' } else { letter }));
         self.out.push('\n');
     }
 }
@@ -206,21 +205,12 @@ fn is_raw_json(pieces: &[Piece]) -> bool {
         && pieces.iter().all(|piece| if let Piece::Text(text) = piece { is_raw(text) } else { true })
 }
 
-fn is_line_end(letter: char) -> bool {
-    matches!(letter, '\u{85}' | '\u{2028}' | '\u{2029}')
-}
-
 /// Appends a string as it is written between quotes, with invisible characters as code points.
 pub(super) fn escape(text: &str, out: &mut String) {
     let has_short_escape = |letter| matches!(letter, '\n' | '\r' | '\t');
     literal::push_with_code_points(out, text, |letter| {
-        (letter.is_control() || is_line_end(letter) || is_invisible(letter)) && !has_short_escape(letter)
+        (is_invisible(letter) || is_joiner(letter)) && !has_short_escape(letter)
     });
-}
-
-/// Whether this is a zero-width or bidirectional control character, which could make the source misleading.
-fn is_invisible(letter: char) -> bool {
-    matches!(letter, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{feff}')
 }
 
 /// Whether a key can be a property name, with backticks if needed. It cannot contain a backtick or a line
