@@ -1,11 +1,12 @@
 //! The bearer token that is generated for a new data directory, so that even local requests are authenticated.
 
 use crate::{ConfigError, DataDir};
+use formwork_files::{Draft, Flush, Mode};
 use formwork_secret::{Secret, random_bytes};
 use std::fmt::Write as _;
-use std::fs::{self, File, OpenOptions};
+use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 /// The prefix of every token.
@@ -28,7 +29,7 @@ impl DataDir {
         if let Some(token) = load(&path)? {
             return Ok(token);
         }
-        create(self.path(), &path)?;
+        create(&path).map_err(|source| ConfigError::Io { action: "create", path: path.clone(), source })?;
         load(&path)?.ok_or_else(|| ConfigError::Io {
             action: "read",
             path: path.clone(),
@@ -71,24 +72,14 @@ fn is_token(text: &str) -> bool {
         .is_some_and(|digits| digits.len() == DIGITS && digits.bytes().all(|byte| byte.is_ascii_hexdigit()))
 }
 
-fn create(directory: &Path, path: &Path) -> Result<(), ConfigError> {
-    let failed = |source| ConfigError::Io { action: "create", path: path.to_owned(), source };
-    let staging = directory.join(format!(".admin.token.{}", hexadecimal(&random_bytes::<8>()).expose()));
-    let written = write_new(&staging).and_then(|()| match fs::hard_link(&staging, path) {
-        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => Ok(()),
-        linked => linked,
-    });
-    let removed = fs::remove_file(&staging);
-    written.and(removed).and_then(|()| File::open(directory)?.sync_all()).map_err(failed)
-}
-
-fn write_new(path: &Path) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+/// Writes a new token, unless another process is first.
+fn create(path: &Path) -> io::Result<()> {
+    let mut draft = Draft::beside(path, Mode::Private)?;
     let digits = hexadecimal(&random_bytes::<{ DIGITS / 2 }>());
-    file.write_all(PREFIX.as_bytes())?;
-    file.write_all(digits.expose().as_bytes())?;
-    file.write_all(b"\n")?;
-    file.sync_all()
+    draft.write_all(PREFIX.as_bytes())?;
+    draft.write_all(digits.expose().as_bytes())?;
+    draft.write_all(b"\n")?;
+    draft.publish_if_absent(path, Flush::ContentsAndName)
 }
 
 fn hexadecimal(bytes: &[u8]) -> Secret<String> {
@@ -103,6 +94,7 @@ fn hexadecimal(bytes: &[u8]) -> Secret<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     fn fresh() -> (tempfile::TempDir, DataDir) {
         let parent = tempfile::tempdir().expect("a directory");

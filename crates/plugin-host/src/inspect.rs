@@ -7,6 +7,7 @@ use crate::manifest::{Manifest, PluginKind};
 use crate::packages::PackageSource;
 use crate::pkl;
 use crate::tree::{self, WalkError};
+use formwork_files::{Draft, Flush, Mode};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_forma::package;
 use formwork_plugin::wire::Announcement;
@@ -207,10 +208,9 @@ pub(crate) fn read_file(path: &Path, most: u64) -> io::Result<Vec<u8>> {
 /// Writes a cache entry atomically.
 fn write(cache: &Path, path: &Path, kept: &CacheEntry) -> io::Result<()> {
     fs::create_dir_all(cache)?;
-    let mut file = tempfile::NamedTempFile::new_in(cache)?;
-    serde_json::to_writer(io::BufWriter::new(&mut file), kept)?;
-    file.persist(path)?;
-    Ok(())
+    let mut writer = io::BufWriter::new(Draft::in_directory(cache, Mode::Private)?);
+    serde_json::to_writer(&mut writer, kept)?;
+    writer.into_inner()?.publish(path, Flush::Nothing).map(drop)
 }
 
 /// The contents of a directory's files, by their paths in it.

@@ -1,14 +1,15 @@
 //! The directory in which a plugin keeps its receipts, with its key and its token scope.
 
+use formwork_files::{Draft, Flush, Mode};
 use formwork_model::InstanceKey;
 use formwork_plugin::Receipts;
 use formwork_secret::{hex, random_bytes};
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
-use tempfile::{NamedTempFile, TempDir};
+use tempfile::TempDir;
 
 /// The file that holds the directory's random id.
 const SCOPE_FILE: &str = ".scope";
@@ -57,13 +58,9 @@ impl ReceiptsDirectory {
 fn scope_of(directory: &Path) -> io::Result<String> {
     let path = directory.join(SCOPE_FILE);
     if !path.exists() {
-        let mut file = NamedTempFile::with_prefix_in(SCOPE_FILE, directory)?;
-        file.write_all(hex(&random_bytes::<16>()).as_bytes())?;
-        file.as_file().sync_all()?;
-        match file.persist_noclobber(&path) {
-            Err(error) if error.error.kind() != io::ErrorKind::AlreadyExists => return Err(error.error),
-            _ => File::open(directory)?.sync_all()?,
-        }
+        let mut draft = Draft::beside(&path, Mode::Private)?;
+        draft.write_all(hex(&random_bytes::<16>()).as_bytes())?;
+        draft.publish_if_absent(&path, Flush::ContentsAndName)?;
     }
     fs::read_to_string(path)
 }

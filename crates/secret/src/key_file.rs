@@ -1,15 +1,16 @@
 //! The file an instance key lives in. Unix only: what protects it is the file's mode.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::File,
     io::{self, Read, Write},
-    os::unix::fs::{OpenOptionsExt, PermissionsExt},
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 
+use formwork_files::{Draft, Flush, Mode};
 use zeroize::Zeroizing;
 
-use crate::{HexError, InstanceKey, hex, random_bytes};
+use crate::{HexError, InstanceKey, hex};
 
 /// The most a key file is read for: the key, its newline and enough to see that it is too long.
 const READ_LIMIT: u64 = 128;
@@ -129,29 +130,8 @@ fn load(path: &Path) -> Result<Option<InstanceKey>, KeyError> {
 
 /// Writes the key under the path's name unless a file of that name exists, which then stays.
 fn create(path: &Path, key: &InstanceKey) -> io::Result<()> {
-    let directory = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
-    let draft = directory.join(format!(".instance-key.{}", hex(&random_bytes::<8>())));
-    let published = write_draft(&draft, key).and_then(|()| publish(&draft, path));
-    let removed = fs::remove_file(&draft);
-    published?;
-    removed?;
-    File::open(directory)?.sync_all()
-}
-
-fn write_draft(draft: &Path, key: &InstanceKey) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(draft)?;
-    file.write_all(key.to_hex().expose().as_bytes())?;
-    file.write_all(b"\n")?;
-    file.sync_all()
-}
-
-/// A hard link, unlike a rename, fails when the name is taken.
-fn publish(draft: &Path, path: &Path) -> io::Result<()> {
-    match fs::hard_link(draft, path) {
-        Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
-        _ => Ok(()),
-    }
+    let mut draft = Draft::beside(path, Mode::Private)?;
+    draft.write_all(key.to_hex().expose().as_bytes())?;
+    draft.write_all(b"\n")?;
+    draft.publish_if_absent(path, Flush::ContentsAndName)
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 #[rustfmt::skip]
 const ALLOWED: &[(&str, &str)] = &[
     ("cli", "agent-runtime server api config plugin-test plugin-scaffold control plugin-host forma formation absorb \
-        platform engine store provider-install diagnostics pkl-http http plugin-kubernetes \
+        platform engine store provider-install diagnostics files pkl-http http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
         pkl-project pkl-format pkl-core pkl-data pkl-parser telemetry allocator"),
     ("allocator", ""),
@@ -16,13 +16,13 @@ const ALLOWED: &[(&str, &str)] = &[
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),
     ("api", "http"),
-    ("config", "diagnostics libpq plugin"),
+    ("config", "diagnostics files libpq plugin"),
     ("plugin-test", "control formation engine store-core iam diagnostics plugin-conformance plugin"),
     ("plugin-scaffold", ""),
     ("control", "identity forma-model formation platform handler engine engine-core planner store-core \
         iam plugin"),
     ("identity", "store-core iam"),
-    ("plugin-host", "forma plugin pkl-project pkl-core pkl-data pkl-parser"),
+    ("plugin-host", "forma files plugin pkl-project pkl-core pkl-data pkl-parser"),
     ("forma", "forma-model absorb diagnostics pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("plugin-kubernetes", "forma-model plugin pkl-data"),
     ("forma-model", ""),
@@ -43,12 +43,12 @@ const ALLOWED: &[(&str, &str)] = &[
     ("http", ""),
     ("plugin-local", "plugin"),
     ("plugin-postgres", "libpq plugin"),
-    ("plugin-terraform", "plugin pkl-data"),
+    ("plugin-terraform", "files plugin pkl-data"),
     ("plugin-conformance", "plugin"),
     ("libpq", ""),
     ("plugin", ""),
     ("model", ""),
-    ("secret", ""),
+    ("secret", "files"),
     ("files", ""),
     ("rules", ""),
     ("pkl-gen", "pkl-corpus pkl-core"),

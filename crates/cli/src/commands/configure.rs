@@ -8,10 +8,10 @@ use crate::ui::json;
 use formwork_api::ServerUrl;
 use formwork_config::{ConfigError, Environment, Profiles, name};
 use formwork_diagnostics::text;
+use formwork_files::{Flush, Mode};
 use serde_json::{Map, Value, json};
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt as _;
+use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 
 /// The most bytes of a token on standard input.
@@ -111,19 +111,10 @@ fn write(path: &Path, profiles: &Value) -> Result<(), CommandError> {
     };
     let directory = path.parent().unwrap_or(path);
     fs::create_dir_all(directory).map_err(failed("create", directory))?;
-    let new = path.with_extension("json.new");
-    // A left-over of a process that died may have other permissions.
-    let _ = fs::remove_file(&new);
-    let mut file = OpenOptions::new()
-        .write(true)
-        .create_new(true)
-        .mode(0o600)
-        .open(&new)
-        .map_err(failed("create", &new))?;
     let text = format!("{profiles:#}\n");
-    file.write_all(text.as_bytes()).and_then(|()| file.sync_all()).map_err(failed("write", &new))?;
-    fs::rename(&new, path).map_err(failed("write", path))?;
+    formwork_files::write(path, text.as_bytes(), Mode::Private, Flush::Contents)
+        .map_err(failed("write", path))?;
     // The name is durable when its directory is; where that can't be asked for, it comes by itself.
-    let _ = File::open(directory).and_then(|directory| directory.sync_all());
+    let _ = formwork_files::flush_name(path);
     Ok(())
 }

@@ -2,12 +2,11 @@
 
 use super::SessionError;
 use formwork_config::{Settings, name};
+use formwork_files::{Draft, Flush, Mode};
 use formwork_model::InstanceKey;
 use formwork_secret::{KeyError, KeyId};
-use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use tempfile::NamedTempFile;
 
 /// The variable or the file that the key comes from, for a message.
 pub(crate) fn place(settings: &Settings) -> String {
@@ -47,7 +46,8 @@ pub(crate) fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<Inst
     if settings.instance_key.is_none()
         && let Some(new) = InstanceKey::load(&pending(settings))?.filter(|new| new.id() == id)
     {
-        let renamed = std::fs::rename(pending(settings), &path).and_then(|()| sync_directory(&path));
+        let renamed =
+            std::fs::rename(pending(settings), &path).and_then(|()| formwork_files::flush_name(&path));
         renamed.map_err(|source| KeyError::Create { path, source })?;
         return Ok(new);
     }
@@ -59,30 +59,8 @@ pub(crate) fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<Inst
 
 /// Writes a key file durably, in place of any other.
 pub(crate) fn write(path: &Path, key: &InstanceKey) -> io::Result<()> {
-    let mut draft = draft_for(path)?;
+    let mut draft = Draft::beside(path, Mode::Private)?;
     draft.write_all(key.to_hex().expose().as_bytes())?;
     draft.write_all(b"\n")?;
-    publish(draft, path)
-}
-
-/// A temporary file beside a path, which only its owner can read.
-pub(crate) fn draft_for(path: &Path) -> io::Result<NamedTempFile> {
-    // The error for a missing directory would name the temporary file.
-    directory_of(path).metadata()?;
-    NamedTempFile::with_prefix_in(".formwork-", directory_of(path))
-}
-
-/// Gives a draft its name once it is on disk, so that the name never stands for a part of it.
-pub(crate) fn publish(draft: NamedTempFile, path: &Path) -> io::Result<()> {
-    draft.as_file().sync_all()?;
-    draft.persist(path).map_err(|error| error.error)?;
-    sync_directory(path)
-}
-
-fn directory_of(path: &Path) -> &Path {
-    path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
-fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(directory_of(path))?.sync_all()
+    draft.publish(path, Flush::ContentsAndName).map(drop)
 }

@@ -6,11 +6,12 @@
 
 use super::BuiltInPlugin;
 use crate::inspect::read_file;
+use formwork_files::{Draft, Flush, Mode};
 use formwork_secret::hex;
 use sha2::{Digest as _, Sha256};
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, DirBuilder};
 use std::io::{self, Write as _};
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 /// Returns a directory in `root` that holds exactly the plugin's files.
@@ -61,11 +62,9 @@ fn write(root: &Path, path: &Path, text: &str) -> io::Result<()> {
     DirBuilder::new().recursive(true).mode(0o700).create(root)?;
     fs::create_dir_all(path.parent().unwrap_or(root))?;
     // Outside the plugin's directory, where another process would remove it.
-    let mut file = tempfile::NamedTempFile::new_in(root)?;
-    file.write_all(text.as_bytes())?;
-    file.as_file().set_permissions(Permissions::from_mode(0o644))?;
-    file.persist(path)?;
-    Ok(())
+    let mut draft = Draft::in_directory(root, Mode::Exact(0o644))?;
+    draft.write_all(text.as_bytes())?;
+    draft.publish(path, Flush::Nothing).map(drop)
 }
 
 #[cfg(test)]

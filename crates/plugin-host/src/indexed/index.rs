@@ -9,15 +9,16 @@
 use crate::error::InstallError;
 use crate::inspect::read_file;
 use crate::manifest::Manifest;
+use formwork_files::{Flush, Mode};
 use formwork_forma::extract::{ConfigDescriptor, ResourceDescriptor};
 use formwork_secret::hex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 use sha2::{Digest as _, Sha256};
-use std::fs::{self, File, Permissions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::{FileExt as _, MetadataExt as _, PermissionsExt as _};
+use std::fs::{self, File};
+use std::io::{self, Read as _};
+use std::os::unix::fs::{FileExt as _, MetadataExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -167,11 +168,8 @@ impl PluginIndex {
     /// # Errors
     /// It cannot be written.
     pub fn save(&self, directory: &Path) -> io::Result<()> {
-        let mut file =
-            tempfile::Builder::new().permissions(Permissions::from_mode(0o644)).tempfile_in(directory)?;
-        file.write_all(format!("{:#}\n", json!(self)).as_bytes())?;
-        file.persist(directory.join(INDEX))?;
-        Ok(())
+        let text = format!("{:#}\n", json!(self));
+        formwork_files::write(&directory.join(INDEX), text.as_bytes(), Mode::Masked(0o644), Flush::Nothing)
     }
 
     /// Checks that the plugin's types can be listed and that its program is the one that was installed.

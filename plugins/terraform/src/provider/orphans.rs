@@ -3,6 +3,7 @@
 
 use super::connection::Connection;
 use super::process::SHUTDOWN_GRACE;
+use formwork_files::{Draft, Flush, Mode};
 use rustix::process::{Pid, Signal, kill_process};
 use std::ffi::OsString;
 use std::fs::File;
@@ -25,11 +26,11 @@ impl Record {
     pub(super) fn create(records: &Path, sockets: &Path) -> io::Result<Self> {
         std::fs::create_dir_all(records)?;
         // It gets its name only once it is locked.
-        let mut draft = tempfile::Builder::new().prefix("draft-").tempfile_in(records)?;
+        let mut draft = Draft::in_directory(records, Mode::Private)?;
         draft.as_file().lock()?;
         draft.write_all(sockets.as_os_str().as_encoded_bytes())?;
         let path = records.join(sockets.file_name().unwrap_or_default());
-        Ok(Self { _lock: draft.persist(&path)?, path })
+        Ok(Self { _lock: draft.publish(&path, Flush::Nothing)?, path })
     }
 }
 

@@ -4,6 +4,7 @@ use super::{OperatorError, counted, lock, open, place, print};
 use crate::session::{SessionError, keys, stores};
 use formwork_api::Time;
 use formwork_config::Settings;
+use formwork_files::{Draft, Flush, Mode};
 use formwork_model::InstanceKey;
 use formwork_store::admin::{self, Access, AdminError, BackupSummary};
 use std::fs::File;
@@ -41,9 +42,9 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
         return Err(OperatorError::Occupied { path: path.to_owned() });
     }
     let unwritable = OperatorError::file("write", path);
-    let draft = keys::draft_for(path).map_err(&unwritable)?;
+    let draft = Draft::beside(path, Mode::Private).map_err(&unwritable)?;
     let summary = ledger.backup(draft.as_file()).map_err(failed)?;
-    keys::publish(draft, path).map_err(unwritable)?;
+    draft.publish(path, Flush::ContentsAndName).map_err(unwritable)?;
     print(&report(&summary, &format!("`{}`", path.display())));
     Ok(())
 }

@@ -4,7 +4,6 @@ use super::source::Source;
 use crate::args::Drift;
 use crate::commands::CommandError;
 use crate::commands::forma::{answers_yes, is_attended};
-use crate::commands::pkl::replace;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{absorb as shown, error, plan, say};
@@ -102,7 +101,8 @@ fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
             .push(encode(path, file).map_err(|source| CommandError::Write { path: path.clone(), source })?);
     }
     for ((path, _), bytes) in files.iter().zip(encoded) {
-        replace(path, &bytes).map_err(|source| CommandError::Write { path: path.clone(), source })?;
+        formwork_files::rewrite(path, &bytes)
+            .map_err(|source| CommandError::Write { path: path.clone(), source })?;
     }
     Ok(())
 }

@@ -103,7 +103,7 @@ fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
         return Ok(false);
     }
     if !check {
-        pkl::replace(path, formatted.as_bytes())
+        formwork_files::rewrite(path, formatted.as_bytes())
             .map_err(|source| CommandError::Write { path: path.to_owned(), source })?;
     }
     json::print_text(&format!("{}\n", clean(&name)))?;

@@ -2,8 +2,8 @@
 
 use crate::commands::CommandError;
 use crate::commands::request;
+use formwork_files::{Flush, Mode};
 use std::fs;
-use std::io::Write as _;
 use std::path::Path;
 
 /// The largest file; the server takes no larger request.
@@ -21,18 +21,8 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
              Apply the forma without `--plan-out`, or save a part of it with `--only`"
         )));
     }
-    let failed = |source| CommandError::Write { path: path.to_owned(), source };
-    let parent = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
-    let written = tempfile::Builder::new().prefix(".formwork-plan-").tempfile_in(parent);
-    let mut file = written.map_err(failed)?;
-    let own = std::os::unix::fs::PermissionsExt::from_mode(0o600);
-    fs::set_permissions(file.path(), own).map_err(failed)?;
-    file.write_all(text.as_bytes()).and_then(|()| file.as_file().sync_all()).map_err(failed)?;
-    file.persist(path).map_err(|error| failed(error.error))?;
-    Ok(())
+    formwork_files::write(path, text.as_bytes(), Mode::Exact(0o600), Flush::Contents)
+        .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 
 /// Reads a plan. What it is worth is the server's to say.

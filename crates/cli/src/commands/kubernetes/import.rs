@@ -9,6 +9,7 @@ use crate::session::plugins;
 use crate::ui::{json, say, text};
 use formwork_api::{ExtractedFile, ExtractedForma};
 use formwork_config::{DataDir, Environment};
+use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
 use formwork_forma::extract::write::{
     ExtractRequest, Extracted, FoundResource, FoundStack, FoundTarget, Loss, Observed, PackageShapes,
@@ -22,7 +23,6 @@ use formwork_plugin_kubernetes::manifests::{self, Converted, Options};
 use formwork_plugin_kubernetes::{NAMESPACE, schema};
 use serde_json::json;
 use std::fmt::Write as _;
-use std::io::Write as _;
 use std::path::Path;
 
 pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit, CommandError> {
@@ -96,13 +96,8 @@ fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
 
 /// Writes a file that only its owner can read, whatever was at its path before.
 fn write_private(path: &Path, values: &Json) -> Result<(), CommandError> {
-    let written =
-        tempfile::NamedTempFile::new_in(path.parent().unwrap_or(Path::new("."))).and_then(|mut file| {
-            writeln!(file, "{values:#}")?;
-            file.persist(path)?;
-            Ok(())
-        });
-    written.map_err(|source| CommandError::Write { path: path.to_owned(), source })
+    formwork_files::write(path, format!("{values:#}\n").as_bytes(), Mode::Private, Flush::Nothing)
+        .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 
 /// Projects share targets by label, so the label has the stack's name in it.

@@ -2,7 +2,7 @@
 
 use super::PklError;
 use super::module::stdin_text;
-use super::output::{replace, write_stdout};
+use super::output::write_stdout;
 use crate::args::PklFormat;
 use crate::exit::Exit;
 use crate::ui;
@@ -94,7 +94,7 @@ fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatErro
     };
     let differs = formatted != source || !is_plain;
     if differs && write {
-        replace(path, formatted.as_bytes())
+        formwork_files::rewrite(path, formatted.as_bytes())
             .map_err(|source| PklError::Write { path: path.to_owned(), source })?;
     }
     let printed = match print {

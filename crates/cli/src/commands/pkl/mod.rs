@@ -31,7 +31,6 @@ mod user_settings;
 
 pub(crate) use environment::cache as cache_directory;
 pub(crate) use error::PklError;
-pub(crate) use output::replace;
 pub(crate) use packages::for_schemas as schema_packages;
 pub(crate) use project::{dependencies, lock};
 

@@ -161,33 +161,10 @@ pub(super) fn write_file(path: &Path, bytes: &[u8]) -> Result<(), PklError> {
         return append(path, bytes, "", &mut BTreeMap::new());
     }
     let made = path.parent().map_or(Ok(()), fs::create_dir_all);
-    let written = made.and_then(|()| match replace(path, bytes) {
+    let written = made.and_then(|()| match formwork_files::rewrite(path, bytes) {
         // In a directory that isn't ours, a file may be.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => fs::write(path, bytes),
         written => written,
     });
     written.map_err(|source| PklError::Write { path: path.to_owned(), source })
-}
-
-/// Puts new contents in a file's place at once; a file that was there keeps its permissions, a link to it stays one.
-pub(crate) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let place = match path.canonicalize() {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => path.to_owned(),
-        place => place?,
-    };
-    let name = place.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let fresh = place.with_file_name(format!(".{name}.{}.tmp", std::process::id()));
-    let permissions = place.metadata().map(|found| found.permissions()).ok();
-    // The permissions come first: the contents may not be for everybody.
-    let written = File::create(&fresh)
-        .and_then(|mut file| {
-            permissions.map_or(Ok(()), |permissions| file.set_permissions(permissions))?;
-            file.write_all(bytes)
-        })
-        .and_then(|()| fs::rename(&fresh, &place));
-    if written.is_err() {
-        // The first error says more than that of cleaning up.
-        let _ = fs::remove_file(&fresh);
-    }
-    written
 }

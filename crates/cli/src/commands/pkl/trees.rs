@@ -4,10 +4,10 @@
 //! that can't be read or written is as good as none: nothing is said of it.
 
 use super::environment;
+use formwork_files::{Flush, Mode};
 use pkl_core::Evaluator;
 use pkl_project::Sha256;
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
@@ -43,10 +43,7 @@ impl Kept {
         if let (Some(text), Some(directory)) = (evaluator.kept(), self.path.parent()) {
             let written = || {
                 fs::create_dir_all(directory)?;
-                let mut file = tempfile::NamedTempFile::new_in(directory)?;
-                file.write_all(&text)?;
-                file.persist(&self.path)?;
-                std::io::Result::Ok(())
+                formwork_files::write(&self.path, &text, Mode::Private, Flush::Nothing)
             };
             if written().is_ok() {
                 remove_forgotten(directory);

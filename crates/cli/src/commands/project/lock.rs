@@ -1,7 +1,6 @@
 //! `formwork.lock`: the plugins of a project, their versions, and the checksums of its providers.
 
 use super::SchemaError;
-use crate::commands::pkl;
 use formwork_plugin_host::{InstalledSchema, PluginIndex};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -131,7 +130,7 @@ impl Lock {
     pub(super) fn write(&self, root: &Path) -> Result<(), SchemaError> {
         let path = root.join(FILE);
         let text = format!("{:#}\n", serde_json::json!(self));
-        pkl::replace(&path, text.as_bytes()).map_err(SchemaError::writing(&path))
+        formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))
     }
 
     /// The locked version of a plugin.

@@ -206,7 +206,7 @@ fn update(
     schemas::distrust(directory, &selected);
     schemas::copy(directory, &selected)?;
     if text != before {
-        pkl::replace(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
+        formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
     }
     let new = Lock::of(selected.iter().copied(), &wanted);
     let has_changed = old.as_ref() != Some(&new);

@@ -1,6 +1,6 @@
 //! Adds providers' plugins to a project, and removes them.
 
-use super::{CommandError, LockedPlugin, SchemaError, definition, included, pkl, update, with_plugins};
+use super::{CommandError, LockedPlugin, SchemaError, definition, included, update, with_plugins};
 use pkl_project::PROJECT_FILE;
 use std::path::Path;
 
@@ -32,7 +32,7 @@ pub(crate) fn unpin(root: &Path, name: &str) -> Result<String, CommandError> {
             "Remove `{name}` from the dependencies in {PROJECT_FILE}, and run `formwork init`.\n"
         ));
     }
-    pkl::replace(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
+    formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))?;
     update(root, &[], false, &[])?;
     Ok(format!(
         "Removed `{name}` from {PROJECT_FILE}. Remove its imports and its targets from your formae.\n"

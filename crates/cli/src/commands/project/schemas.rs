@@ -6,13 +6,13 @@ use super::lock::{self, Lock, Provenance};
 use super::{SchemaError, addresses, definition, served};
 use crate::session::{SessionError, plugins};
 use formwork_config::{DataDir, Environment};
+use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
 use formwork_plugin_host::InstalledSchema;
 use pkl_project::{LOCKFILE, PROJECT_FILE};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, Permissions};
+use std::fs;
 use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 /// The name of the directory, beside `PklProject`.
@@ -30,8 +30,6 @@ const COPY_PROJECT: &str = "amends \"PklProject.original\"\n\ndependencies {\n  
 const VERSION_FILE: &str = "VERSION";
 /// The file in which the copy of an indexed schema has that schema's digest.
 const DIGEST_FILE: &str = ".digest";
-/// The prefix of files that are being written, perhaps by another command.
-const TEMPORARY: &str = ".tmp";
 
 /// File contents by their paths in the directory.
 type Files = BTreeMap<PathBuf, Vec<u8>>;
@@ -230,7 +228,8 @@ fn prune(directory: &Path, within: &Path, files: &Files, kept: &[&Path]) -> Resu
     for entry in fs::read_dir(&listed).map_err(SchemaError::reading(&listed))? {
         let entry = entry.map_err(SchemaError::reading(&listed))?;
         let (name, path) = (entry.file_name(), entry.path());
-        if name.as_encoded_bytes().starts_with(TEMPORARY.as_bytes()) && within.as_os_str().is_empty() {
+        // Another command may be writing it.
+        if name.as_encoded_bytes().starts_with(DRAFT_PREFIX.as_bytes()) && within.as_os_str().is_empty() {
             continue;
         }
         let inner = within.join(&name);
@@ -262,13 +261,9 @@ fn prune(directory: &Path, within: &Path, files: &Files, kept: &[&Path]) -> Resu
 /// Writes a file atomically, since another command may be reading it.
 fn write(directory: &Path, path: &Path, contents: &[u8]) -> io::Result<()> {
     fs::create_dir_all(path.parent().unwrap_or(directory))?;
-    let mut file = tempfile::Builder::new()
-        .prefix(TEMPORARY)
-        .permissions(Permissions::from_mode(0o666))
-        .tempfile_in(directory)?;
-    file.write_all(contents)?;
-    file.persist(path)?;
-    Ok(())
+    let mut draft = Draft::in_directory(directory, Mode::Masked(0o666))?;
+    draft.write_all(contents)?;
+    draft.publish(path, Flush::Nothing).map(drop)
 }
 
 #[cfg(test)]

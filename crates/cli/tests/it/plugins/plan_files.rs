@@ -96,7 +96,10 @@ fn what_is_drawn_by_chance_is_the_plan_s_and_stands_nowhere_in_clear() {
     assert_eq!(password.len(), 24);
     assert!(!first.contains(password.as_str()) && !file(&home).contains(password.as_str()));
     let left: Vec<_> = fs::read_dir(home.path()).expect("there").flatten().map(|it| it.file_name()).collect();
-    assert!(!left.iter().any(|name| name.to_string_lossy().starts_with(".formwork-plan-")), "{left:?}");
+    assert!(
+        !left.iter().any(|name| name.to_string_lossy().starts_with(formwork_files::DRAFT_PREFIX)),
+        "{left:?}"
+    );
 }
 
 #[test]

@@ -15,7 +15,7 @@ use super::work::{Route, Work, is_attended};
 use super::{Evaluated, asked, evaluated, extract, in_project, request, unfinished_import, word};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
 use crate::commands::project_id::Source;
-use crate::commands::{CommandError, pkl, project};
+use crate::commands::{CommandError, project};
 use crate::exit::Exit;
 use crate::session::{Need, Session};
 use crate::ui::{plan, say, text};
@@ -141,7 +141,7 @@ impl Import<'_> {
         project::provide(&arguments.out, &written.packages).await?;
         unfinished_import::begin(&self.main)?;
         let text = written.files.first().map(|file| file.text.as_bytes()).unwrap_or_default();
-        pkl::replace(&self.main, text)
+        formwork_files::rewrite(&self.main, text)
             .map_err(|source| CommandError::Write { path: self.main.clone(), source })?;
         note(&format!("Wrote {}.", self.main.display()));
         Ok(())
