@@ -75,7 +75,7 @@ fn catalog() -> OneCatalog {
     OneCatalog(Arc::new(OneType { schema: Arc::new(schema), capabilities }))
 }
 
-/// What every node has beside its references.
+/// The properties of a node other than its references.
 fn literals(at: usize) -> Vec<(Arc<str>, Json)> {
     vec![
         ("name".into(), Json::from(format!("node-{at}"))),
@@ -178,8 +178,7 @@ fn row(at: usize) -> Row {
     row
 }
 
-/// The processor time of this thread so far, which other load does not distort; wall time where the
-/// system does not tell.
+/// This thread's CPU time, which other load does not distort; wall time if the system does not report it.
 fn now(started: Instant) -> Duration {
     let spent = std::fs::read_to_string("/proc/thread-self/schedstat").ok();
     let nanos = spent.as_deref().and_then(|text| text.split(' ').next()?.parse().ok());

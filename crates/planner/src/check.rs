@@ -1,4 +1,4 @@
-//! A plan's own promises, checked without anything but the plan: what a linter is to source.
+//! Checks a plan's invariants, using only the plan itself.
 
 use formwork_model::{
     Action, BaseRow, BoundRef, Condition, DeletionPolicy, Guard, InputLeaf, InputPart, Inputs, OnFailure,
@@ -6,23 +6,23 @@ use formwork_model::{
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// A promise that a plan breaks.
+/// A violation of one of a plan's invariants.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanFault {
     /// A step's id is not its index.
     #[error("step {found} is at index {index}")]
     Id {
-        /// Where it stands.
+        /// The step's index in the plan.
         index: usize,
-        /// What it says.
+        /// The id that it has instead.
         found: StepId,
     },
-    /// A step waits for a later one, for itself, or for none that exists.
+    /// A step waits for a later step, for itself, or for one that does not exist.
     #[error("step {step} waits for {on}, which does not come before it")]
     Order {
         /// The step.
         step: StepId,
-        /// What it waits for.
+        /// The step that it waits for.
         on: StepId,
     },
     /// A step waits for one of a later wave of its stack.
@@ -30,7 +30,7 @@ pub enum PlanFault {
     Wave {
         /// The step.
         step: StepId,
-        /// What it waits for.
+        /// The step that it waits for.
         on: StepId,
     },
     /// A condition that can never hold, or names a step that cannot meet it.
@@ -47,7 +47,8 @@ pub enum PlanFault {
         /// Its stack.
         stack: StackId,
     },
-    /// A step of a type that the plan does not pin, and that must be called to create or change.
+    /// A step that calls a provider to create, change or read an object, but whose type the plan does not
+    /// pin.
     #[error("step {step} is of type `{type_name}`, which the plan does not pin")]
     Type {
         /// The step.
@@ -61,7 +62,7 @@ pub enum PlanFault {
         /// The step.
         step: StepId,
     },
-    /// A base of a step that does not exist, or is of another label.
+    /// A base whose step does not exist, or has another row or label.
     #[error("base {index} names step {step}, which is not about it")]
     StrayBase {
         /// Index into the bases.
@@ -77,7 +78,7 @@ pub enum PlanFault {
         /// Its action.
         action: &'static str,
     },
-    /// A step that sends something without inputs, or the other way round.
+    /// A step that needs inputs and has none, or has inputs that it cannot use.
     #[error("step {step} ({action}) has inputs where it should not, or none where it should")]
     Inputs {
         /// The step.
@@ -85,7 +86,7 @@ pub enum PlanFault {
         /// Its action.
         action: &'static str,
     },
-    /// An input bound to a row whose step does not come before.
+    /// An input that refers to a row whose step does not come earlier.
     #[error("step {step} refers to a row that nothing before it provides")]
     Unbound {
         /// The step.
@@ -111,7 +112,7 @@ pub enum PlanFault {
         /// The step.
         step: StepId,
     },
-    /// A replacement that leaves its old object without a cleanup, or cleans up what was deleted.
+    /// A replacement whose old object is neither deleted first nor cleaned up afterwards, or is both.
     #[error("step {step} replaces an object that is not disposed of exactly once")]
     NoCleanup {
         /// The step.
@@ -128,7 +129,7 @@ pub enum PlanFault {
 /// Checks a plan on its own. Linear in the size of the plan.
 ///
 /// # Errors
-/// Every promise it breaks, in the order of the steps.
+/// Every violated invariant, in the order of the steps.
 pub fn check(plan: &Plan) -> Result<(), Vec<PlanFault>> {
     let mut checker = Checker::new(plan);
     for (index, step) in plan.steps.iter().enumerate() {
@@ -136,13 +137,13 @@ pub fn check(plan: &Plan) -> Result<(), Vec<PlanFault>> {
             checker.faults.push(PlanFault::Id { index, found: step.id });
             continue;
         }
-        checker.place(step);
-        checker.content(step);
-        checker.replacement(step);
-        checker.seen(step);
+        checker.check_placement(step);
+        checker.check_content(step);
+        checker.check_replacement(step);
+        checker.mark_visited(step);
     }
     for (index, base) in plan.bases.iter().enumerate() {
-        checker.base(index, base);
+        checker.check_base(index, base);
     }
     if checker.faults.is_empty() { Ok(()) } else { Err(checker.faults) }
 }
@@ -151,18 +152,18 @@ struct Checker<'p> {
     plan: &'p Plan,
     stacks: FxHashMap<&'p StackId, &'p PlannedStack>,
     existing: FxHashSet<&'p formwork_model::RowId>,
-    /// Labels whose base says that there is no row.
+    /// Labels whose base requires that there is no row.
     absent: FxHashSet<(&'p StackId, &'p formwork_model::Label)>,
     /// Rows that move to another stack or target.
     moved: FxHashSet<&'p RowRef>,
-    /// Rows that a `Resolve` came for.
+    /// Rows whose `Resolve` step has been visited.
     resolved: FxHashSet<&'p RowRef>,
-    /// The deletion that came for a replacement of a row.
+    /// For each row, the visited step that deletes its object ahead of a replacement.
     deleted: FxHashMap<&'p RowRef, StepId>,
     /// Rows that some step replaces, with the step.
     replaced: FxHashMap<&'p RowRef, StepId>,
-    /// Rows that a step was about so far.
-    about: FxHashSet<&'p RowRef>,
+    /// Rows of the steps visited so far.
+    visited_rows: FxHashSet<&'p RowRef>,
     /// Steps that a cleanup waits for.
     cleaned: FxHashSet<StepId>,
     faults: Vec<PlanFault>,
@@ -170,7 +171,8 @@ struct Checker<'p> {
 
 impl<'p> Checker<'p> {
     fn new(plan: &'p Plan) -> Self {
-        // What an earlier create may have made is deleted and made anew by another create.
+        // A create counts as a replacement too: it follows the delete of an object that an earlier,
+        // unresolved create may have left.
         let replaces =
             plan.steps.iter().filter(|step| matches!(step.action, Action::Replace | Action::Create));
         let cleanups = plan.steps.iter().filter(|step| matches!(step.action, Action::Cleanup { .. }));
@@ -190,7 +192,7 @@ impl<'p> Checker<'p> {
             resolved: FxHashSet::default(),
             deleted: FxHashMap::default(),
             replaced: replaces.map(|step| (&step.row, step.id)).collect(),
-            about: FxHashSet::default(),
+            visited_rows: FxHashSet::default(),
             cleaned: cleanups
                 .filter_map(|step| match step.when {
                     Condition::Replaced(on) => Some(on),
@@ -201,8 +203,8 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// Where a step stands: its order, wave, condition, stack, type and base.
-    fn place(&mut self, step: &'p Step) {
+    /// Checks a step's order, wave, condition, stack, type and base.
+    fn check_placement(&mut self, step: &'p Step) {
         for on in &step.after_steps {
             match self.before(step, *on) {
                 None => self.faults.push(PlanFault::Order { step: step.id, on: *on }),
@@ -254,18 +256,18 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// What a step says: guard, inputs, undo, protection, cause.
-    fn content(&mut self, step: &'p Step) {
+    /// Checks a step's guard, inputs, undo, deletion policy and cause.
+    fn check_content(&mut self, step: &'p Step) {
         let action = step.action.name();
         if !self.is_guarded(step) {
             self.faults.push(PlanFault::Guard { step: step.id, action });
         }
-        let sends = match step.action {
+        let inputs_fit = match step.action {
             Action::Create | Action::Update | Action::Replace => step.has_inputs(),
             Action::Record | Action::Read => true,
             _ => step.inputs.is_none(),
         };
-        if !sends {
+        if !inputs_fit {
             self.faults.push(PlanFault::Inputs { step: step.id, action });
         }
         if let Some(inputs) = &step.inputs
@@ -285,8 +287,8 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// After a `Resolve`, or after the deletion that a replacement brings, a row's generation is only
-    /// known to the run; no guard is possible there.
+    /// Whether a step has the guard that its action requires. It needs none after a `Resolve`, or after the
+    /// delete of a delete-first replacement, because the row's generation is then known only at run time.
     fn is_guarded(&self, step: &Step) -> bool {
         let excused = self.resolved.contains(&step.row);
         match step.action {
@@ -303,19 +305,19 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// Whether every row that the inputs refer to is there by then: a step was about it, or it is a
-    /// row of the ledger that the plan leaves alone.
+    /// Whether every row that the inputs refer to is available: it has an earlier step, or it is an existing
+    /// row that the plan does not touch.
     fn is_bound(&self, inputs: &Inputs) -> bool {
         let mut bound = true;
-        let mut look = |reference: &BoundRef| {
-            bound &= self.about.contains(&reference.row)
+        let mut check_ref = |reference: &BoundRef| {
+            bound &= self.visited_rows.contains(&reference.row)
                 || matches!(&reference.row, RowRef::Existing(id) if !self.existing.contains(id));
         };
         inputs.for_each_leaf(&mut |_, leaf| match leaf {
-            InputLeaf::Ref(reference) => look(reference),
+            InputLeaf::Ref(reference) => check_ref(reference),
             InputLeaf::Template(parts) => parts.iter().for_each(|part| {
                 if let InputPart::Ref(reference) = part {
-                    look(reference);
+                    check_ref(reference);
                 }
             }),
             InputLeaf::Secret { .. } | InputLeaf::Kept(_) => {}
@@ -339,8 +341,8 @@ impl<'p> Checker<'p> {
         }
     }
 
-    /// That a replacement disposes of its old object exactly once.
-    fn replacement(&mut self, step: &'p Step) {
+    /// Checks that a replacement disposes of its old object exactly once.
+    fn check_replacement(&mut self, step: &'p Step) {
         match step.action {
             Action::Delete { replacing: true } => {
                 let replacement = self.replaced.get(&step.row).and_then(|later| self.plan.step(*later));
@@ -358,8 +360,8 @@ impl<'p> Checker<'p> {
         }
     }
 
-    fn seen(&mut self, step: &'p Step) {
-        self.about.insert(&step.row);
+    fn mark_visited(&mut self, step: &'p Step) {
+        self.visited_rows.insert(&step.row);
         match step.action {
             Action::Resolve => {
                 self.resolved.insert(&step.row);
@@ -371,8 +373,10 @@ impl<'p> Checker<'p> {
         }
     }
 
-    fn base(&mut self, index: usize, base: &BaseRow) {
+    fn check_base(&mut self, index: usize, base: &BaseRow) {
         let fits = self.plan.step(base.step).is_some_and(|step| {
+            // A row that moves has two bases: itself in its old stack, and the absence of its label in the
+            // new one.
             let is_own = step.stack == base.stack;
             match (&step.row, &base.row) {
                 (RowRef::Existing(id), Some((row, _))) => {

@@ -1,10 +1,11 @@
-//! The planner: what is desired, what the ledger knows and what was observed become a [`Plan`].
+//! The planner: turns the desired state, the ledger's rows and fresh observations into a [`Plan`].
 //!
-//! [`plan`] makes the whole plan, [`diff`] is the one change rule behind it (the engine asks it
-//! again at run time, and [`drift`] is its other half), [`order`] is the dependency graph that
-//! front ends also validate with, and [`check`] says whether a plan keeps its own promises.
+//! [`plan`] builds the whole plan. [`diff`] is the change rule behind it, which the engine applies again at
+//! run time, and [`drift`] finds changes made outside Formwork. [`order`] sorts the dependency graph, and
+//! front ends also use it for validation. [`check`] verifies a plan's invariants.
 //!
-//! Where providers have a say, [`plan_with`] takes their [`Opinions`] and returns the questions that are still open.
+//! For providers that take part in planning, [`plan_with`] accepts their [`Opinions`] and returns the
+//! questions that are still unanswered.
 //!
 //! **Architecture invariant:** pure. No I/O, no clock, no randomness, no async runtime: the same
 //! inputs give the same bytes, and a plan never calls a plugin.

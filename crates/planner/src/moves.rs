@@ -6,17 +6,17 @@ use formwork_model::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the planner needs to know to move rows, and cannot work out itself.
+/// Facts that the planner needs to move rows and cannot derive itself.
 #[derive(Clone, Debug, Default)]
 pub struct MoveFacts {
     /// Stacks among [`PlanRequest::known`] whose rows a declaration may take over without naming the stack in its
     /// alias. Their other rows stay.
     pub sources: BTreeSet<StackId>,
-    /// Whether the object of a row is also reached through another target. A row changes its target only if this says
-    /// so.
+    /// Whether a row's object can also be reached through another target. A row changes its target only if
+    /// its entry here is `true`.
     pub reachable: BTreeMap<(RowId, TargetName), bool>,
-    /// The old and new targets that count as one place although their addresses differ, with the keys of the
-    /// configuration that do. Both names are equal where a target changes its address in place.
+    /// Pairs of old and new targets that have the same scope but different addresses, with the configuration
+    /// keys that differ. The two names are equal if a target changes its address in place.
     pub other_addresses: BTreeMap<(TargetName, TargetName), Vec<String>>,
 }
 
@@ -33,13 +33,13 @@ pub struct Move {
     pub target: Option<TargetName>,
 }
 
-/// The moves that the plan would have if every change of target that [`MoveFacts::reachable`] does not list were
-/// possible. The caller checks those, adds the answers, and asks again until none is unlisted.
+/// The moves that the plan would contain if every target change missing from [`MoveFacts::reachable`] were
+/// possible. The caller checks those changes, adds the results, and calls this again until none is missing.
 pub fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     crate::planning::possible_moves(request)
 }
 
-/// The value of a reference to a row by the ledger alone; `None` if it is secret or the ledger does not have it.
+/// Resolves a reference to a row from the ledger alone; `None` if the value is secret or not stored.
 pub fn referred_value(row: &Row, reference: &Ref) -> Option<Json> {
     let object = row.current.as_ref().filter(|_| reference.visibility == Visibility::Clear)?;
     let property = |path: &Path| in_clear(object.echo.at(path).or_else(|| object.sent.at(path))?);

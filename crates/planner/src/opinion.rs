@@ -1,5 +1,5 @@
-//! Questions to providers and their answers. The planner asks nobody: it returns its questions, and is run again with
-//! the answers.
+//! Questions to providers and their answers. The planner never calls a provider: it returns its questions,
+//! and is run again with the answers.
 
 use crate::change::{View, hint, is_private};
 use formwork_model::{
@@ -9,7 +9,7 @@ use formwork_model::{
 use rustc_hash::FxHashMap;
 use std::sync::Arc;
 
-/// Identifies a question by all that its answer depends on, within one planning.
+/// A hash of everything that a question's answer depends on. It is valid only across the rounds of one plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct QuestionKey(pub(crate) [u8; 32]);
 
@@ -18,12 +18,12 @@ pub struct QuestionKey(pub(crate) [u8; 32]);
 pub struct Opinions {
     /// The answers.
     pub answers: FxHashMap<QuestionKey, Opinion>,
-    /// Whether the caller may only plan. Then nothing is asked at a target as it is newly declared, and a data source
-    /// is read only with the inputs that were applied.
+    /// Whether the caller may plan but not apply. If so, no question uses a new or changed target
+    /// configuration, and a data source is read only with inputs that were already applied.
     pub restricted: bool,
 }
 
-/// What a provider is asked about one resource.
+/// A question to a provider about one resource.
 #[derive(Clone, Debug)]
 pub struct Question {
     /// The key of its answer.
@@ -34,9 +34,9 @@ pub struct Question {
     pub label: Label,
     /// Its type. A data source is read, and any other type is asked what would change.
     pub type_name: TypeName,
-    /// Where it lives.
+    /// Its target.
     pub target: Arc<QuestionTarget>,
-    /// What would be sent.
+    /// The properties that would be sent.
     pub properties: QuestionValue,
     /// Its object with the properties that were last read; `None` for a create.
     pub object: Option<(NativeId, Stored)>,
@@ -53,12 +53,12 @@ pub struct QuestionTarget {
     pub declared: Option<QuestionValue>,
 }
 
-/// Properties whose secrets are digests, with the way to each plaintext.
+/// Properties with digests in place of secrets, and the source of each plaintext.
 #[derive(Clone, Debug)]
 pub struct QuestionValue {
     /// The properties.
     pub planned: Planned,
-    /// What the secrets are made of. One piece is the value as it is; several are joined as text.
+    /// The pieces of each secret. A single piece is the value itself; several are concatenated into a string.
     pub secrets: Vec<(Digest, Vec<Piece>)>,
     /// The row whose slots hold the other secrets.
     pub row: Option<RowId>,
@@ -86,11 +86,11 @@ pub struct Lender {
     pub type_name: TypeName,
     /// The object.
     pub native_id: NativeId,
-    /// Where it lives.
+    /// The object's target.
     pub target: TargetName,
-    /// Where among its properties the secret is.
+    /// The path of the secret among the object's properties.
     pub path: Path,
-    /// Which part of it is wanted, where it is itself JSON.
+    /// The part to select, if the secret is itself JSON.
     pub json: Option<Path>,
     /// The row's slot with the value that was sent, for a provider that never returns it.
     pub written: Option<SlotId>,
@@ -99,17 +99,17 @@ pub struct Lender {
 /// A provider's answer to a [`Question`], without secrets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Opinion {
-    /// What would differ afterwards.
+    /// The values that would change.
     pub changes: Vec<ProviderChange>,
     /// The changes that force a replacement.
     pub replace_paths: Vec<Path>,
     /// The values of a data source, secrets as digests.
     pub values: Option<Stored>,
-    /// Why the declaration would be rejected, by property.
+    /// The reasons why the provider would reject the declaration, by property.
     pub problems: Vec<(Path, String)>,
     /// The problems do not count if the plan creates or changes a resource of one of these types.
     pub unless_changed: Vec<TypeName>,
-    /// What the user should know.
+    /// Warnings for the user.
     pub warnings: Vec<String>,
     /// Why there is no answer.
     pub failure: Option<String>,
@@ -118,7 +118,7 @@ pub struct Opinion {
 /// The change of one value, as a provider plans it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ProviderChange {
-    /// Where, in the object's properties.
+    /// The value's path in the object's properties.
     pub path: Path,
     /// The value now; `None` if it is absent or secret.
     pub before: Option<Json>,
@@ -135,7 +135,7 @@ pub fn data_id(values: &Stored) -> NativeId {
     NativeId::new(format!("data:{}", &fingerprint(values)[..16]))
 }
 
-/// Whether `inner` lies at or below `outer`. A key that is a number names an element too.
+/// Whether `inner` lies at or below `outer`. A numeric key also matches an array index.
 pub(crate) fn is_within(inner: &Path, outer: &Path) -> bool {
     let (inner, outer) = (inner.segments(), outer.segments());
     let mut pairs = inner.iter().zip(outer);
@@ -150,8 +150,9 @@ pub(crate) fn overlap(left: &Path, right: &Path) -> bool {
     is_within(left, right) || is_within(right, left)
 }
 
-/// Whether a reference names an output that a provider left out of its answer because it is null. Secrets are left out
-/// too, and so may be any value that repeats one, so nothing counts of an object that was sent a secret.
+/// Whether a reference names an output that the provider omitted from its response because it is null.
+/// Secrets are omitted too, as may be any value that repeats one, so this is never true for an object that
+/// was sent a secret.
 pub fn is_null_output(
     (schema, capabilities, abilities): (&Schema, &TypeCapabilities, TypeAbilities),
     (sent, answered): (&Stored, &Stored),

@@ -1,4 +1,4 @@
-//! What a plan is made from, and what is made.
+//! The planner's inputs and outputs.
 
 use crate::{MoveFacts, Opinions, Question};
 use formwork_model::{
@@ -8,39 +8,40 @@ use formwork_model::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a plan is made from.
+/// The inputs of planning.
 #[derive(Clone, Copy)]
 pub struct PlanRequest<'a> {
-    /// What the operation is for.
+    /// The kind of operation to plan.
     pub kind: OperationKind,
-    /// What should exist.
+    /// The desired state.
     pub desired: &'a Desired,
-    /// All rows of the desired stacks, tombstones included, in position order; and of the stacks in
-    /// `known` at least those that are referred to.
+    /// All rows of the desired stacks, including tombstones, in position order. For the stacks in `known`, at
+    /// least the rows that are referred to.
     pub rows: &'a [Row],
-    /// Stacks that are only referred to: nothing of them changes.
+    /// Stacks that are referred to but not declared. They change only if a row moves out of them.
     pub known: &'a KnownStacks,
-    /// Rows that go although their stacks keep what they do not declare: they refer to what goes.
+    /// Rows to remove even if their stacks keep undeclared rows, such as the dependents of a deleted
+    /// resource.
     pub going: &'a BTreeSet<RowId>,
     /// Which rows may move to another stack or target.
     pub moves: &'a MoveFacts,
-    /// What was seen of them.
+    /// The results of reading the rows' objects.
     pub observations: &'a BTreeMap<RowId, Observation>,
-    /// What was found of the objects that declarations import.
+    /// The results of looking up the objects that declarations import.
     pub imports: &'a Imports,
     /// The types that exist.
     pub catalog: &'a dyn Catalog,
-    /// What secrets are compared under.
+    /// The key for the digests by which secrets are compared.
     pub key: &'a InstanceKey,
-    /// Whether values may still be missing, because the plan is only looked at: what has none is
-    /// left out then, instead of refused.
+    /// Whether the plan is only a preview, for which values may be missing. A property without a value is
+    /// then omitted instead of being an error.
     pub incomplete: bool,
 }
 
 /// Stacks that a request only refers to, by name.
 pub type KnownStacks = BTreeMap<StackKey, StackId>;
 
-/// What was found of each object that a declaration imports.
+/// The lookup result for each object that a declaration imports.
 pub type Imports = BTreeMap<ImportKey, Import>;
 
 /// An object to import. The same id on two targets may name two objects.
@@ -67,25 +68,25 @@ impl ImportKey {
     }
 }
 
-/// What was found of an object that a declaration imports.
+/// The result of looking up an object that a declaration imports.
 #[derive(Clone, Debug)]
 pub enum Import {
-    /// It is there and nobody's: the row as it will stand once it has it.
+    /// The object exists and is unmanaged. Holds the row as it will be after the import.
     Free(Box<Row>),
-    /// The same, for an object that is adopted as it is: the declaration is recorded, and what differs from it is left to
-    /// the next plan.
+    /// Like `Free`, but the object is adopted unchanged: the declaration is recorded, and any difference from
+    /// it is left to the next plan.
     AsItIs(Box<Row>),
     /// An earlier request adopted it as it is, so it is left alone.
     Adopted,
-    /// It is not there, and what to say of that: a sentence's end, after its logical id.
+    /// The object does not exist. Holds the end of the error message, which follows the logical id.
     Gone(String),
-    /// It cannot be taken over, and why: a sentence's end, after its logical id.
+    /// The object cannot be imported. Holds the end of the error message, which follows the logical id.
     Refused(String),
 }
 
 impl Import {
-    /// An object that is there with these properties, for a declaration and the row of its label,
-    /// if there is one already.
+    /// An unmanaged object with these properties. `row` is the existing row with the resource's label, if
+    /// any.
     pub fn free(
         resource: &ResourceDesired,
         native_id: &NativeId,
@@ -125,16 +126,16 @@ pub struct PlanOutput {
     pub plan: Plan,
     /// The plaintext of each secret slot in the plan's inputs.
     pub secrets: SecretSlots,
-    /// What a person should know, though nothing is refused.
+    /// Warnings for the user.
     pub warnings: Diagnostics,
 }
 
 /// The result of one round of planning.
 #[derive(Debug)]
 pub struct Round {
-    /// The plan, or what stands in its way. It is final only if there are no questions.
+    /// The plan, or the errors that prevent it. It is final only if there are no questions.
     pub result: Result<PlanOutput, Diagnostics>,
-    /// What providers have to be asked before the next round.
+    /// The questions that providers must answer before the next round.
     pub questions: Vec<Question>,
 }
 
@@ -148,15 +149,15 @@ pub fn plan_with(request: &PlanRequest<'_>, opinions: &Opinions) -> Round {
     Round { result, questions }
 }
 
-/// Makes the plan: deterministic, complete, and the same whoever asks. No provider has a say in it, so a plan that is to
-/// be applied to the types of plugins is made with [`plan_with`].
+/// Builds the complete plan, deterministically. No provider is consulted, so use [`plan_with`] for a plan
+/// that will be applied to plugin types.
 ///
 /// A plan can be made for every state of the ledger. If a type rejects changes to an immutable property, such a change
 /// is only a warning here and fails when the plan runs, because the provider decides.
 ///
 /// # Errors
-/// What stands in the way, warnings among it: references to nothing or in a circle, types that do
-/// not exist, protected resources that would have to go, kept secrets that nobody holds.
+/// The errors that prevent a plan, along with any warnings: unknown or circular references, unknown types,
+/// protected resources that would be deleted, and kept secrets whose plaintext is unavailable.
 pub fn plan(request: &PlanRequest<'_>) -> Result<PlanOutput, Diagnostics> {
     plan_with(request, &Opinions::default()).result
 }

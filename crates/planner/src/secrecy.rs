@@ -4,15 +4,16 @@
 //! plugins `writeOnly` only means "never read back", but many schemas mark passwords no other way. So at a write-only key,
 //! at any depth, strings are secret, while booleans, numbers and the properties that identify the object are not.
 //!
-//! Earlier releases stored a write-only property as one secret, and a nested write-only string in the clear. A value that is
-//! unchanged keeps the form it was stored in, because the change rule would take another form for another value.
+//! Earlier releases stored a write-only property as one secret, and a nested write-only string in plaintext.
+//! An unchanged value keeps the form it was stored in, because the change rule would treat a different form
+//! as a different value.
 
 use formwork_model::{
     Digest, InstanceKey, Json, NestedHints, Path, Schema, Segment, Stored, Tree, TypeRules, digest_of,
 };
 use std::cell::OnceCell;
 
-/// What the schema says about the secrecy of one place.
+/// The schema's secrecy rule for one path.
 #[derive(Clone, Copy)]
 enum Rule<'s> {
     /// The object of all properties.
@@ -59,7 +60,7 @@ impl<'s> Rule<'s> {
     }
 }
 
-/// Whether a place is a write-only key of a plugin's type, or lies below one.
+/// Whether a path is at or below a write-only key of a plugin's type.
 pub fn is_write_only(schema: &Schema, path: &Path) -> bool {
     matches!(Rule::at(schema, path), Rule::Strings)
 }
@@ -75,7 +76,7 @@ pub(crate) struct Secrecy<'s> {
     pub(crate) schema: &'s Schema,
     /// The properties that identify the object.
     pub(crate) identity: &'s [Path],
-    /// What was sent last, and the key of its digests.
+    /// The properties that were last sent, and the key of their digests.
     pub(crate) stored: Option<(&'s Stored, &'s InstanceKey)>,
 }
 
@@ -83,7 +84,7 @@ pub(crate) struct Secrecy<'s> {
 #[derive(Default)]
 struct StoredForms {
     digests: Vec<Digest>,
-    /// Nested write-only strings that are in the clear.
+    /// Nested write-only strings that were stored in plaintext.
     clear: Vec<Json>,
 }
 
@@ -95,12 +96,12 @@ impl Secrecy<'_> {
         }
     }
 
-    /// Whether a string at a place is secret.
+    /// Whether a string at `path` is secret.
     pub(crate) fn hides_strings(&self, path: &Path) -> bool {
         matches!(self.rule(path), Rule::Strings | Rule::Whole)
     }
 
-    /// A literal at `at` with a leaf for each secret in it; `None` if it has none.
+    /// Replaces each secret in the literal at `at` with a leaf; `None` if it contains no secret.
     pub(crate) fn split<L>(
         &self,
         value: &Json,
@@ -117,9 +118,10 @@ impl Secrecy<'_> {
         })
     }
 
-    /// Whether the value of a reference that is not opaque is secret at a place. `value` is `None` if it is not known yet.
+    /// Whether the value of a non-opaque reference is secret at `path`. `value` is `None` if it is not known
+    /// yet.
     ///
-    /// Such a value is in the clear where it comes from, so a nested key is not worth hiding it for.
+    /// Such a value is in plaintext at its source, so it is not worth hiding for a nested write-only key.
     pub(crate) fn hides_reference(&self, path: &Path, value: Option<&Json>) -> bool {
         match self.rule(path) {
             Rule::Whole => true,
@@ -130,7 +132,8 @@ impl Secrecy<'_> {
         }
     }
 
-    /// Whether a string with references in it is secret at a place. `text` is `None` if it is not known yet.
+    /// Whether a string that contains references is secret at `path`. `text` is `None` if it is not known
+    /// yet.
     pub(crate) fn hides_template(&self, path: &Path, text: Option<&Json>) -> bool {
         let was_clear = || match text {
             Some(text) => self.forms(path).clear.contains(text),
@@ -177,9 +180,10 @@ impl Secrecy<'_> {
             path.pop();
         }
         for (name, member) in value.as_object().into_iter().flatten() {
-            let (inner, own) = (rule.key(name), OnceCell::new());
+            let inner = rule.key(name);
+            let own = OnceCell::new();
             if !matches!(inner, Rule::Shown) {
-                // Stored forms are those of one property.
+                // Stored forms are cached per top-level property, so each one starts with an empty cell.
                 let forms = if path.is_root() { &own } else { forms };
                 path.push(Segment::Key(name.as_str().into()));
                 self.collect(member, inner, path, forms, found);
@@ -188,7 +192,7 @@ impl Secrecy<'_> {
         }
     }
 
-    /// Whether the property that a place is in is not write-only itself.
+    /// Whether the top-level property that contains `path` is not itself write-only.
     fn is_nested(&self, path: &Path) -> bool {
         !is_write_only(self.schema, &property_of(path))
     }
@@ -198,7 +202,8 @@ impl Secrecy<'_> {
         key.is_some_and(|key| forms.digests.contains(&digest_of(key, value)))
     }
 
-    /// How the property that a place is in was stored. Positions do not count: a set may be declared in another order.
+    /// The stored forms of the property that contains `path`. Positions are ignored, because a set may be
+    /// declared in another order.
     fn forms(&self, path: &Path) -> StoredForms {
         let property = property_of(path);
         let mut forms = StoredForms::default();
@@ -215,7 +220,7 @@ impl Secrecy<'_> {
     }
 }
 
-/// The property that a place is in.
+/// The top-level property that contains `path`.
 fn property_of(path: &Path) -> Path {
     path.segments().iter().take(1).cloned().collect()
 }

@@ -1,5 +1,4 @@
-//! The declared properties of one resource, as far as they are known: borrowed wherever nothing had
-//! to be worked out.
+//! The declared properties of one resource, resolved as far as possible. Literals are borrowed.
 
 use super::view::View;
 use formwork_model::{Json, Planned, PlannedLeaf, Ref};
@@ -11,7 +10,7 @@ use std::borrow::Cow;
 pub(crate) enum Member<'a> {
     /// A literal, as declared.
     Json(&'a Json),
-    /// A value that had to be worked out.
+    /// A value with resolved references or secrets.
     Planned(Cow<'a, Planned>),
 }
 
@@ -55,7 +54,7 @@ impl Member<'_> {
 }
 
 impl<'a> Bag<'a> {
-    /// The members of a whole value; none if it is no object.
+    /// The members of a value; empty if it is not an object.
     pub(crate) fn of(properties: &'a Planned) -> Self {
         match properties {
             Planned::Plain(Json::Object(members)) => {
@@ -71,7 +70,7 @@ impl<'a> Bag<'a> {
         }
     }
 
-    /// The properties as one value of their own.
+    /// The properties as one owned value.
     pub(crate) fn to_planned(&self) -> Planned {
         let members: IndexMap<_, _> =
             self.0.iter().map(|(name, member)| ((&**name).into(), member.to_planned())).collect();

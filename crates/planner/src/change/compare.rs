@@ -4,7 +4,7 @@ use super::view::{Facet, View};
 use formwork_model::{Json, Path, Segment, UpdateMethod, canonical, same};
 use std::collections::BTreeMap;
 
-/// What a comparison says. A difference anywhere outweighs what is unknown elsewhere.
+/// The result of a comparison. A difference anywhere outweighs an unknown value elsewhere.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Sameness {
     /// They are the same.
@@ -15,12 +15,12 @@ pub(crate) enum Sameness {
     Different,
 }
 
-/// What a secret on one side means when the other side does not hold one.
+/// How to treat a secret on one side when the other side has none.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Secrets {
-    /// A difference.
+    /// As a difference.
     Strict,
-    /// Nothing: observations need not show secrets, so their absence is no drift.
+    /// As equal: observations may omit secrets, so their absence is not drift.
     Hidden,
 }
 
@@ -41,7 +41,7 @@ pub(crate) fn compare_property<A: Facet, B: Facet>(
     }
 }
 
-/// Compares structurally: the twin of [`same`] for values with leaves.
+/// Compares structurally, like [`same`] but for values with leaves.
 pub(crate) fn compare<A: Facet, B: Facet>(
     left: View<'_, A>,
     right: View<'_, B>,
@@ -75,8 +75,8 @@ fn compare_objects<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, se
     shared.max(worst(extra.map(|(_, member)| absent(member.is_hidden()))))
 }
 
-/// As multisets of values. Where a side may hide its secrets, sets that hold some can only be told
-/// apart element by element.
+/// Compares two arrays as multisets. If a side may omit secrets and either contains one, they are compared by
+/// position instead.
 fn compare_sets<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, secrets: Secrets) -> Sameness {
     if left.item_count() != right.item_count() {
         return Sameness::Different;
@@ -95,7 +95,7 @@ fn compare_sets<A: Facet, B: Facet>(left: View<'_, A>, right: View<'_, B>, secre
     if open + other_open == 0 { Sameness::Same } else { Sameness::Unknown }
 }
 
-/// The known elements by their canonical text with how often each occurs, and how many are unknown.
+/// Counts the known elements by their canonical form, and the unknown ones.
 fn tally<L: Facet>(set: View<'_, L>) -> (BTreeMap<String, usize>, usize) {
     let mut known = BTreeMap::new();
     let mut open = 0;
@@ -108,7 +108,8 @@ fn tally<L: Facet>(set: View<'_, L>) -> (BTreeMap<String, usize>, usize) {
     (known, open)
 }
 
-/// As entities found by a field. Entities without it, or with one in common, compare as a set.
+/// Compares two arrays as entities keyed by a field. Falls back to multisets if a key is missing or
+/// duplicated.
 fn compare_entities<A: Facet, B: Facet>(
     index: &Path,
     left: View<'_, A>,
@@ -127,7 +128,7 @@ fn compare_entities<A: Facet, B: Facet>(
     }))
 }
 
-/// The entities of a set by what tells them apart; `None` if that is not so for each.
+/// The entities of a set by key; `None` if a key is missing or duplicated.
 pub(crate) fn by_index<'a, L: Facet>(
     index: &Path,
     set: View<'a, L>,
@@ -138,7 +139,7 @@ pub(crate) fn by_index<'a, L: Facet>(
     (entities.len() == count).then_some(entities)
 }
 
-/// What tells an entity from the others of its set.
+/// The key that identifies an entity within its set, in canonical form.
 pub(crate) fn entity_key<L: Facet>(index: &Path, entity: View<'_, L>) -> Option<String> {
     let key = index.segments().iter().try_fold(entity, |view, segment| match segment {
         Segment::Key(name) => view.member(name),
@@ -151,7 +152,7 @@ pub(crate) fn verdict(same: bool) -> Sameness {
     if same { Sameness::Same } else { Sameness::Different }
 }
 
-/// The strongest of several answers; stops at the first difference.
+/// Combines results: `Different` outweighs `Unknown`, which outweighs `Same`. Stops at the first difference.
 pub(crate) fn worst(answers: impl Iterator<Item = Sameness>) -> Sameness {
     let mut worst = Sameness::Same;
     for answer in answers {

@@ -9,137 +9,140 @@ use formwork_model::{
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// What is said of a value and of what is within it. An element of an array is treated as the array is.
+/// The hints for a value and for its nested keys. An array's elements share the array's hints.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Guide<'s> {
+pub(crate) struct Hints<'s> {
     pub(crate) hint: &'s FieldHint,
     pub(crate) within: &'s NestedHints,
 }
 
-impl<'s> Guide<'s> {
-    /// Of a property, if its type says anything of what is within.
+impl<'s> Hints<'s> {
+    /// The hints of a property, if it has nested hints.
     pub(crate) fn of(property: &'s PropertySchema) -> Option<Self> {
         Some(Self { hint: &property.hint, within: property.within.as_deref()? })
     }
 
-    /// Of a member.
+    /// The hints of a member.
     pub(crate) fn key(self, name: &str) -> Self {
         let NestedKey { hint, within } = self.within.key(name);
         Self { hint, within }
     }
 }
 
-/// The hints of the keys that are declared somewhere, by their address.
-pub(crate) type Declared = FxHashSet<*const FieldHint>;
+/// The set of nested keys that a value declares, each identified by the address of its hint.
+pub(crate) type DeclaredKeys = FxHashSet<*const FieldHint>;
 
-/// What two values are to each other.
+/// The two values that are compared, which determine the keys that count.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Look<'d> {
-    /// What is declared, and what was sent: all of it counts.
+pub(crate) enum Operands<'d> {
+    /// The declared and the last sent value. Every key counts.
     Sent,
-    /// What is declared, and what is seen: what is never read back does not count.
+    /// The declared and the observed value. Keys that are never read back are ignored.
     Seen,
-    /// What was answered, and what is seen: what the provider chose does not count where nobody declared it.
-    Answers(&'d Declared),
+    /// The provider's last response and the observed value. Undeclared keys with a provider default are
+    /// ignored too.
+    Drift(&'d DeclaredKeys),
 }
 
-/// How values are looked at.
+/// Options for one comparison.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Lens<'d> {
-    pub(crate) look: Look<'d>,
-    /// Whether what cannot change in place is passed over.
-    pub(crate) without_fixed: bool,
+pub(crate) struct CompareOptions<'d> {
+    pub(crate) operands: Operands<'d>,
+    /// Whether create-only keys are skipped.
+    pub(crate) skip_create_only: bool,
 }
 
-impl<'d> Lens<'d> {
-    pub(crate) fn new(look: Look<'d>) -> Self {
-        Self { look, without_fixed: false }
+impl<'d> CompareOptions<'d> {
+    pub(crate) fn new(operands: Operands<'d>) -> Self {
+        Self { operands, skip_create_only: false }
     }
 
     fn secrets(self) -> Secrets {
-        match self.look {
-            Look::Sent | Look::Seen => Secrets::Strict,
-            Look::Answers(_) => Secrets::Hidden,
+        match self.operands {
+            Operands::Sent | Operands::Seen => Secrets::Strict,
+            Operands::Drift(_) => Secrets::Hidden,
         }
     }
 
-    /// Whether a key is not looked at.
-    pub(crate) fn skips(self, key: Guide<'_>) -> bool {
+    /// Whether the comparison ignores a key.
+    pub(crate) fn skips(self, key: Hints<'_>) -> bool {
         let hint = key.hint;
-        let hidden = match self.look {
-            Look::Sent => false,
-            Look::Seen => is_private(hint),
-            Look::Answers(declared) => {
+        let hidden = match self.operands {
+            Operands::Sent => false,
+            Operands::Seen => is_private(hint),
+            Operands::Drift(declared) => {
                 is_private(hint) || hint.has_provider_default && !declared.contains(&std::ptr::from_ref(hint))
             }
         };
-        hidden || self.without_fixed && hint.create_only
+        hidden || self.skip_create_only && hint.create_only
     }
 }
 
-/// Compares two values of one property, or of one key within.
-pub(crate) fn compare_guided<A: Facet, B: Facet>(
-    guide: Guide<'_>,
+/// Compares two values of one property or nested key.
+pub(crate) fn compare_hinted<A: Facet, B: Facet>(
+    hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
-    lens: Lens<'_>,
+    options: CompareOptions<'_>,
 ) -> Sameness {
-    if guide.hint.format.as_deref() == Some("json")
+    if hints.hint.format.as_deref() == Some("json")
         && let (View::Json(left), View::Json(right)) = (left, right)
         && (left.is_string() || right.is_string())
     {
         return verdict(json_text(left) == json_text(right));
     }
-    if guide.hint.update_method == UpdateMethod::Atomic {
-        return compare(left, right, lens.secrets());
+    if hints.hint.update_method == UpdateMethod::Atomic {
+        return compare(left, right, options.secrets());
     }
     if left.member_count().is_some() && right.member_count().is_some() {
-        return compare_objects(guide, left, right, lens);
+        return compare_objects(hints, left, right, options);
     }
     let (Some(count), Some(other)) = (left.item_count(), right.item_count()) else {
-        return compare(left, right, lens.secrets());
+        return compare(left, right, options.secrets());
     };
-    match &guide.hint.update_method {
+    match &hints.hint.update_method {
         UpdateMethod::EntitySet(index) => match (by_index(&index.0, left), by_index(&index.0, right)) {
             (Some(entities), Some(others)) => {
-                // Entities that the provider added of itself are no difference where it may.
-                let may_have_more = guide.hint.has_provider_default && matches!(lens.look, Look::Seen);
+                // If the key has a provider default, entities that the provider added are not a difference.
+                let may_have_more =
+                    hints.hint.has_provider_default && matches!(options.operands, Operands::Seen);
                 if count != other && !(may_have_more && count < other) {
                     return Sameness::Different;
                 }
                 worst(entities.into_iter().map(|(key, entity)| match others.get(&key) {
-                    Some(other) => compare_guided(guide, entity, *other, lens),
+                    Some(other) => compare_hinted(hints, entity, *other, options),
                     None => Sameness::Different,
                 }))
             }
-            _ => compare_bags(guide, left, right, lens),
+            _ => compare_bags(hints, left, right, options),
         },
-        UpdateMethod::Set => compare_bags(guide, left, right, lens),
+        UpdateMethod::Set => compare_bags(hints, left, right, options),
         UpdateMethod::Array | UpdateMethod::Atomic if count == other => worst(
-            left.items().zip(right.items()).map(|(left, right)| compare_guided(guide, left, right, lens)),
+            left.items().zip(right.items()).map(|(left, right)| compare_hinted(hints, left, right, options)),
         ),
         UpdateMethod::Array | UpdateMethod::Atomic => Sameness::Different,
     }
 }
 
-/// A text that is JSON, or a value in its place, in canonical form; any other text as it is.
+/// The canonical form of a value, or of the JSON that a string contains. Other strings are returned
+/// unchanged.
 fn json_text(value: &Json) -> String {
     let Json::String(text) = value else { return canonical(value) };
     serde_json::from_str(text).map_or_else(|_| text.clone(), |parsed: Json| canonical(&parsed))
 }
 
 fn compare_objects<A: Facet, B: Facet>(
-    guide: Guide<'_>,
+    hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
-    lens: Lens<'_>,
+    options: CompareOptions<'_>,
 ) -> Sameness {
-    let hides = lens.secrets() == Secrets::Hidden;
+    let hides = options.secrets() == Secrets::Hidden;
     let shared = worst(left.members().map(|(name, member)| {
-        let key = guide.key(name);
+        let key = hints.key(name);
         match right.member(name) {
-            _ if lens.skips(key) => Sameness::Same,
-            Some(other) => compare_guided(key, member, other, lens),
+            _ if options.skips(key) => Sameness::Same,
+            Some(other) => compare_hinted(key, member, other, options),
             None if matches!(member, View::Unknown) => Sameness::Unknown,
             None => verdict(hides && member.is_hidden()),
         }
@@ -149,33 +152,36 @@ fn compare_objects<A: Facet, B: Facet>(
     }
     let extra = right.members().filter(|(name, _)| left.member(name).is_none());
     shared.max(worst(extra.map(|(name, member)| {
-        let key = guide.key(name);
-        // What is declared no longer, or was never, is the provider's to choose.
+        let key = hints.key(name);
+        // The provider may choose the value of a key that is not declared.
         let chosen = !hides && key.hint.has_provider_default;
-        verdict(chosen || lens.skips(key) || hides && member.is_hidden())
+        verdict(chosen || options.skips(key) || hides && member.is_hidden())
     })))
 }
 
-/// As multisets: whether each element has another that is the same as far as the hints care.
+/// Compares two arrays as multisets: each element needs its own partner that is equal under the hints.
 fn compare_bags<A: Facet, B: Facet>(
-    guide: Guide<'_>,
+    hints: Hints<'_>,
     left: View<'_, A>,
     right: View<'_, B>,
-    lens: Lens<'_>,
+    options: CompareOptions<'_>,
 ) -> Sameness {
     if left.item_count() != right.item_count() {
         return Sameness::Different;
     }
+    // Exactly equal elements are dropped first, because pairing the rest compares each with every other.
     let (left, right) = unequal(left, right);
     if left.len() != right.len() {
         return Sameness::Different;
     }
-    if left.len() > MOST_PAIRED {
+    if left.len() > MAX_PAIRED {
         let pairs = left.into_iter().zip(right);
-        return worst(pairs.map(|((_, left), (_, right))| compare_guided(guide, left, right, lens)));
+        return worst(pairs.map(|((_, left), (_, right))| compare_hinted(hints, left, right, options)));
     }
     let answers: Vec<Vec<Sameness>> = (left.iter())
-        .map(|(_, left)| right.iter().map(|(_, right)| compare_guided(guide, *left, *right, lens)).collect())
+        .map(|(_, left)| {
+            right.iter().map(|(_, right)| compare_hinted(hints, *left, *right, options)).collect()
+        })
         .collect();
     let all_pair = |most: Sameness| {
         let pairs = pair_up(left.len(), |at, other| answers[at][other] <= most);
@@ -190,30 +196,33 @@ fn compare_bags<A: Facet, B: Facet>(
     }
 }
 
-/// Whether two values of a property, or of a key, are the same as far as its hints care: what is to be sent, and what is
-/// there.
+/// Whether the value to be sent (`desired`) equals the existing one (`there`) under a property's or key's
+/// hints.
 pub fn is_same(hint: &FieldHint, within: &NestedHints, desired: &Stored, there: &Stored) -> bool {
-    let guide = Guide { hint, within };
-    compare_guided(guide, View::of(desired), View::of(there), Lens::new(Look::Sent)) == Sameness::Same
+    let hints = Hints { hint, within };
+    compare_hinted(hints, View::of(desired), View::of(there), CompareOptions::new(Operands::Sent))
+        == Sameness::Same
 }
 
-/// The same, ignoring the keys that a provider never returns.
+/// Like [`is_same`], but ignores the keys that a provider never returns.
 pub fn is_seen_as(hint: &FieldHint, within: &NestedHints, desired: &Stored, seen: &Stored) -> bool {
-    let guide = Guide { hint, within };
-    compare_guided(guide, View::of(desired), View::of(seen), Lens::new(Look::Seen)) == Sameness::Same
+    let hints = Hints { hint, within };
+    compare_hinted(hints, View::of(desired), View::of(seen), CompareOptions::new(Operands::Seen))
+        == Sameness::Same
 }
 
-/// Above so many elements that are not exactly equal, they are compared in order.
-pub(crate) const MOST_PAIRED: usize = 200;
+/// The most elements without an exact match that are paired up. Beyond this limit they are compared by
+/// position.
+pub(crate) const MAX_PAIRED: usize = 200;
 
-/// Elements with their places.
-pub(crate) type Placed<'v, L> = Vec<(usize, View<'v, L>)>;
+/// Array elements with their indices.
+pub(crate) type IndexedItems<'v, L> = Vec<(usize, View<'v, L>)>;
 
-/// The elements of two bags that have no exactly equal one in the other, in order.
+/// The elements of each multiset that have no exact match in the other, in order.
 pub(crate) fn unequal<'l, 'r, A: Facet, B: Facet>(
     left: View<'l, A>,
     right: View<'r, B>,
-) -> (Placed<'l, A>, Placed<'r, B>) {
+) -> (IndexedItems<'l, A>, IndexedItems<'r, B>) {
     let mut known: FxHashMap<String, usize> = FxHashMap::default();
     for item in right.items().filter_map(View::comparable) {
         *known.entry(canonical(&item)).or_default() += 1;
@@ -236,7 +245,8 @@ pub(crate) fn unequal<'l, 'r, A: Facet, B: Facet>(
     (left, right.collect())
 }
 
-/// The most pairs of two bags of this many elements: for each of the first, its partner.
+/// Finds a maximum bipartite matching between two multisets of `count` elements. Returns the partner of each
+/// element of the first.
 pub(crate) fn pair_up(count: usize, fits: impl Fn(usize, usize) -> bool) -> Vec<Option<usize>> {
     let mut taken: Vec<Option<usize>> = vec![None; count];
     for at in 0..count {
@@ -252,8 +262,8 @@ pub(crate) fn pair_up(count: usize, fits: impl Fn(usize, usize) -> bool) -> Vec<
     partners
 }
 
-/// Finds a partner, if need be by finding another one for whoever has it. As deep as there are elements, which
-/// are [`MOST_PAIRED`].
+/// Finds a partner for `at` along an augmenting path, reassigning earlier pairs if needed. The recursion
+/// depth is at most the number of elements, which [`MAX_PAIRED`] limits.
 fn find_partner(
     at: usize,
     fits: &impl Fn(usize, usize) -> bool,
@@ -277,11 +287,11 @@ fn find_partner(
     false
 }
 
-/// Which keys within a value are declared.
-pub(crate) fn declared_keys<L: Facet>(guide: Guide<'_>, value: View<'_, L>, into: &mut Declared) {
-    value.items().for_each(|item| declared_keys(guide, item, into));
+/// Collects the nested keys that a value declares.
+pub(crate) fn declared_keys<L: Facet>(hints: Hints<'_>, value: View<'_, L>, into: &mut DeclaredKeys) {
+    value.items().for_each(|item| declared_keys(hints, item, into));
     for (name, member) in value.members() {
-        let key = guide.key(name);
+        let key = hints.key(name);
         into.insert(std::ptr::from_ref(key.hint));
         declared_keys(key, member, into);
     }

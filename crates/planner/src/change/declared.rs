@@ -1,5 +1,6 @@
-//! Drift and guards of types whose provider plans. Such a provider reports far more than was declared, siblings change
-//! it, and a read turns null into empty; so only declared values count, and null equals empty.
+//! Drift and guards for types whose provider plans. Such a provider reports far more than was declared, other
+//! resources can change those values, and a read turns null into empty. So only declared values count, and
+//! null equals empty.
 
 use super::grow::property_of;
 use super::view::View;
@@ -8,12 +9,14 @@ use formwork_model::{Json, Object, Segment, Stored, StoredLeaf, canonical_bytes,
 /// The property that lists the paths whose changes are ignored (`ignoreChanges`).
 const IGNORE_CHANGES: &str = "lifecycle";
 
-/// The fingerprint that the guard of such an object compares: of what is observed where something was sent.
+/// The fingerprint for such an object's guard. It covers the observed values of the properties that were
+/// sent.
 pub fn declared_fingerprint(observed: &Stored, sent: &Stored) -> String {
     sha256_hex(&canonical_bytes(&guarded(observed, sent)))
 }
 
-/// Whether each guarded property is as the plan saw it, or already as a step would send it.
+/// Whether each guarded property has the value that the plan saw, or already the value that the step would
+/// send.
 pub fn moved_only_as_declared(sent: &Stored, planned: &Stored, observed: &Stored, sending: &Stored) -> bool {
     let [planned, observed, sending] = [planned, observed, sending].map(|it| guarded(it, sent));
     let mut names = View::<StoredLeaf>::of(sent).members().map(|(name, _)| name);
@@ -35,8 +38,8 @@ fn guarded(observed: &Stored, sent: &Stored) -> Json {
     narrowed(&observed, &[&literal], None).unwrap_or_default()
 }
 
-/// An observation of such an object, as far as it can be drift. A declared property that only seems to differ has the
-/// value that the provider answered to our last write.
+/// Normalises an observation of such an object for drift detection. A declared property that differs only in
+/// ignored ways gets the value from the provider's response to the last write.
 pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
     let mut members =
         observed.members().unwrap_or_default().into_iter().collect::<indexmap::IndexMap<_, _>>();
@@ -45,7 +48,8 @@ pub fn observed_as_declared(object: &Object, observed: &Stored) -> Stored {
         [&object.echo, observed].map(|it| without_ignored(it.comparable(), &all_sent));
     for (name, _) in View::<StoredLeaf>::of(&object.sent).members() {
         let [echo, seen] = [&object.echo, observed].map(|it| property_of(it, name));
-        let (declared, before) = (&all_sent[name], &all_before[name]);
+        let declared = &all_sent[name];
+        let before = &all_before[name];
         let [was, is] = [before, &all_now[name]].map(|it| narrowed(it, &[declared], Some(&[before])));
         let value = if same(&was.unwrap_or_default(), is.as_ref().unwrap_or(&Json::Null)) {
             echo
@@ -101,17 +105,18 @@ fn remove(value: &mut Json, names: &[&str]) {
     }
 }
 
-/// A value without what is empty and without undeclared members; `None` if nothing is left. With `echo`, an undeclared
-/// member stays unless the provider set it itself: it is then an entry that somebody added, such as a tag.
+/// Removes empty values and undeclared members; `None` if nothing is left. With `echo`, an undeclared member
+/// stays unless the provider set it itself, because it was then added outside Formwork, such as a tag.
 ///
-/// The elements of an array have no fixed partners, so each is held against all of those in `sent` and `echo`.
+/// Array elements cannot be paired reliably, so each is checked against all elements in `sent` and `echo`.
 fn narrowed(value: &Json, sent: &[&Json], echo: Option<&[&Json]>) -> Option<Json> {
     let kept = match value {
         // A secret, or a value that was declared whole as one.
         Json::Object(_) if sent.iter().chain([&value]).any(|it| is_digest(it)) => value.clone(),
         Json::Object(members) => {
             let kept = members.iter().filter_map(|(name, member)| {
-                let (sent, echo) = (members_named(sent, name), echo.map(|echo| members_named(echo, name)));
+                let sent = members_named(sent, name);
+                let echo = echo.map(|echo| members_named(echo, name));
                 let counts =
                     !sent.is_empty() || echo.as_ref().is_some_and(|echo| echo.iter().all(|it| is_empty(it)));
                 Some((name.clone(), narrowed(member, &sent, echo.as_deref()).filter(|_| counts)?))
@@ -119,7 +124,8 @@ fn narrowed(value: &Json, sent: &[&Json], echo: Option<&[&Json]>) -> Option<Json
             Json::Object(kept.collect())
         }
         Json::Array(items) => {
-            let (sent, echo) = (elements(sent), echo.map(elements));
+            let sent = elements(sent);
+            let echo = echo.map(elements);
             items.iter().map(|item| narrowed(item, &sent, echo.as_deref()).unwrap_or_default()).collect()
         }
         _ => value.clone(),
@@ -132,21 +138,24 @@ fn declarable(value: &Json, sent: &[&Json], echo: &[&Json]) -> Json {
     match value {
         Json::Object(members) => {
             let kept = members.iter().filter_map(|(name, member)| {
-                let (sent, echo) = (members_named(sent, name), members_named(echo, name));
+                let sent = members_named(sent, name);
+                let echo = members_named(echo, name);
                 let is_added = !is_empty(member) && echo.iter().all(|it| is_empty(it));
                 (!sent.is_empty() || is_added).then(|| (name.clone(), declarable(member, &sent, &echo)))
             });
             Json::Object(kept.collect())
         }
         Json::Array(items) => {
-            let (sent, echo) = (elements(sent), elements(echo));
+            let sent = elements(sent);
+            let echo = elements(echo);
             items.iter().map(|item| declarable(item, &sent, &echo)).collect()
         }
         _ => value.clone(),
     }
 }
 
-/// A block may be declared as one object and answered as a list of one, or the other way round.
+/// Flattens arrays by one level. A block may be declared as an object and returned as a list of one, or vice
+/// versa.
 fn elements<'j>(values: &[&'j Json]) -> Vec<&'j Json> {
     values
         .iter()

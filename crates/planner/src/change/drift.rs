@@ -1,18 +1,18 @@
-//! Drift: what was changed at the provider behind our back.
+//! Drift: changes made to an object outside Formwork.
 
-use super::compare_hinted::Guide;
+use super::compare_hinted::Hints;
 use super::grow::{lift, property_of};
-use super::rule::{Way, has_drifted, hint, is_private};
+use super::rule::{CompareRules, has_drifted, hint, is_private};
 use super::view::View;
 use formwork_model::{Object, PatchOp, Path, Schema, Stored, TypeCapabilities};
 use rustc_hash::FxHashSet;
 
-/// What is observed otherwise than the provider answered to our own last write: one change per
-/// property, from the answer to the observation.
+/// The differences between the provider's response to the last write and the observed state, one per
+/// property.
 ///
-/// With `declared_only`, only the properties in it are compared; otherwise all that were answered
-/// or are seen. Write-only and opaque properties, and a secret that the observation does not show,
-/// never drift; neither does a type that cannot be read.
+/// With `declared_only`, only its properties are compared; otherwise all that are in the response or the
+/// observation. Write-only and opaque properties, secrets that the observation omits, and types that cannot
+/// be read never drift.
 pub fn drift(
     schema: &Schema,
     capabilities: &TypeCapabilities,
@@ -33,9 +33,9 @@ pub fn drift(
     };
     let drifted = |(place, name): &(usize, &str)| {
         let hint = hint(schema, name);
-        let guide = schema.property(name).and_then(Guide::of);
-        let way = Way { method: &hint.update_method, guide };
-        !is_private(hint) && has_drifted(way, object, observed, *place, name)
+        let hints = schema.property(name).and_then(Hints::of);
+        let rules = CompareRules { method: &hint.update_method, hints };
+        !is_private(hint) && has_drifted(rules, object, observed, *place, name)
     };
     let change = |(_, name): (usize, &str)| PatchOp {
         path: Path::of([name]),

@@ -1,14 +1,14 @@
-//! Collections that only grow: what `Ownership::Additive` makes of a declared value.
+//! Merges declared values into existing ones for `Ownership::Additive`, under which collections only grow.
 
 use super::compare::{Sameness, Secrets, compare, entity_key};
-use super::compare_hinted::{Guide, Lens, Look, compare_guided};
+use super::compare_hinted::{CompareOptions, Hints, Operands, compare_hinted};
 use super::rule::hint;
 use super::view::View;
 use formwork_model::{Leaf, Planned, PlannedLeaf, Schema, Segment, Stored, StoredLeaf, Tree, UpdateMethod};
 use indexmap::IndexMap;
 use std::convert::Infallible;
 
-/// A leaf that a stored one can become.
+/// A leaf type that stored leaves can be converted to.
 pub(crate) trait Lifted: Leaf {
     fn lift(leaf: &StoredLeaf) -> Tree<Self>;
 }
@@ -24,43 +24,43 @@ impl Lifted for PlannedLeaf {
     }
 }
 
-/// A stored value in another phase.
+/// Converts a stored value to the value type of another phase.
 pub(crate) fn lift<L: Lifted>(stored: &Stored) -> Tree<L> {
     let lifted: Result<_, Infallible> = stored.try_map(&mut |_, leaf| Ok(Some(L::lift(leaf))));
     let Ok(lifted) = lifted;
     lifted.unwrap_or_default()
 }
 
-/// How a value grows.
+/// The rules for merging one value.
 #[derive(Clone, Copy)]
 pub(crate) struct Growth<'s> {
     method: &'s UpdateMethod,
-    guide: Option<Guide<'s>>,
+    hints: Option<Hints<'s>>,
 }
 
 impl<'s> Growth<'s> {
-    /// Of a property.
+    /// The rules for a property.
     pub(crate) fn of(schema: &'s Schema, name: &str) -> Self {
-        let guide = schema.property(name).and_then(Guide::of);
-        Self { method: &hint(schema, name).update_method, guide }
+        let hints = schema.property(name).and_then(Hints::of);
+        Self { method: &hint(schema, name).update_method, hints }
     }
 
     fn key(self, name: &str) -> Self {
-        match self.guide.map(|guide| guide.key(name)) {
-            Some(guide) => Self { method: &guide.hint.update_method, guide: Some(guide) },
-            None => Self { method: &UpdateMethod::Array, guide: None },
+        match self.hints.map(|hints| hints.key(name)) {
+            Some(hints) => Self { method: &hints.hint.update_method, hints: Some(hints) },
+            None => Self { method: &UpdateMethod::Array, hints: None },
         }
     }
 
     fn element(self) -> Self {
-        if self.guide.is_some() { self } else { Self { method: &UpdateMethod::Array, guide: None } }
+        if self.hints.is_some() { self } else { Self { method: &UpdateMethod::Array, hints: None } }
     }
 }
 
-/// What a declared value becomes on top of what is there: objects and arrays keep what they have.
+/// Merges a declared value into `base`. Objects and arrays keep their existing members.
 ///
-/// `desired` decides, `carry` is what is built from: the same declaration in the phase that is
-/// wanted. A part of `carry` that is a leaf replaces what is there.
+/// `desired` is used to match elements, and the result is built from `carry`, which is the same declaration
+/// in the output's phase. A leaf in `carry` replaces the existing value.
 pub(crate) fn grow<L: Lifted>(
     base: &Stored,
     desired: &Planned,
@@ -129,14 +129,16 @@ fn is_same_element(item: &Stored, wanted: &Planned, growth: Growth<'_>) -> bool 
         let key = entity_key(&index.0, View::of(item));
         return key.is_some() && key == entity_key(&index.0, View::of(wanted));
     }
-    let answer = match growth.guide {
-        Some(guide) => compare_guided(guide, View::of(wanted), View::of(item), Lens::new(Look::Sent)),
+    let answer = match growth.hints {
+        Some(hints) => {
+            compare_hinted(hints, View::of(wanted), View::of(item), CompareOptions::new(Operands::Sent))
+        }
         None => compare(View::of(item), View::of(wanted), Secrets::Strict),
     };
     answer == Sameness::Same
 }
 
-/// The elements of an array, cut out of plain data where needed.
+/// The elements of an array, whether it is plain data or contains leaves.
 fn items<L: Leaf>(tree: &Tree<L>) -> Option<Vec<Tree<L>>> {
     match tree {
         Tree::Plain(value) => Some(value.as_array()?.iter().cloned().map(Tree::Plain).collect()),

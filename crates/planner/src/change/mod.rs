@@ -1,5 +1,5 @@
-//! The one change rule: what to do about an object, given what is declared, what was sent, what was
-//! answered and what is seen. Planning, the engine at run time and drift all ask here.
+//! The change rule: decides what to do with an object, from its declaration, the last sent properties, the
+//! provider's response and the observed state. Planning, the engine and drift detection all use it.
 
 mod absorb;
 mod bag;
@@ -25,59 +25,59 @@ pub(crate) use view::View;
 
 use formwork_model::{Object, Ownership, PatchOp, Path, Planned, Ref, Schema, Stored, TypeCapabilities};
 
-/// What is compared.
+/// The inputs of [`diff`].
 #[derive(Clone, Copy, Debug)]
 pub struct Comparison<'a> {
     /// The type's properties.
     pub schema: &'a Schema,
-    /// How the type may be treated.
+    /// The type's capabilities.
     pub capabilities: &'a TypeCapabilities,
     /// Which fields the declaration owns.
     pub ownership: Ownership,
-    /// What should be there. Whatever is secret must come as a secret, not as data: what was sent
-    /// is known by its digest only.
+    /// The desired properties. Secrets must be secret leaves rather than plain data, because only the digests
+    /// of the sent ones are stored.
     pub desired: &'a Planned,
-    /// What was sent and answered last, and how sure that is; `None` if there is no object.
+    /// The ledger's record of the object; `None` if there is no object.
     pub object: Option<&'a Object>,
-    /// What was seen just now. Ignored for a type that cannot be read.
+    /// The freshly observed properties. Ignored for a type that cannot be read.
     pub observed: Option<&'a Stored>,
 }
 
-/// What the change rule says. Changes are one per property, in the order of declaration.
+/// The decision of the change rule. A patch has one change per property, in order of declaration.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
     /// Nothing to do.
     NoOp,
-    /// It is already there, though something else was sent, or the last update's outcome was not
-    /// known and turns out well: the ledger takes note, nothing is called.
+    /// The object already matches the declaration, although other values were sent or the last update's
+    /// outcome was unknown. Only the ledger is updated; the provider is not called.
     Record,
-    /// Change it in place. Also if a create-only property changed and the type refuses that: the
-    /// provider says so (`immutable` marks the change).
+    /// Update the object in place. This includes a change to a create-only property of a type that rejects
+    /// such changes: the change is marked `immutable`, and the provider reports the error.
     Update {
-        /// What changes, or may; a change with an unknown value in it is not certain.
+        /// The changes. One that contains an unknown value is not certain.
         patch: Vec<PatchOp>,
     },
     /// It cannot change in place.
     Replace {
-        /// What changes.
+        /// The changes.
         patch: Vec<PatchOp>,
-        /// The create-only properties that changed; none for an object that failed half-way.
+        /// The create-only properties that changed; empty for a tainted object.
         because: Vec<Path>,
     },
     /// Whether anything changes depends on values that are not known yet.
     Undetermined {
-        /// What changes if they turn out otherwise than before.
+        /// The changes to make if those values differ from the previous ones.
         patch: Vec<PatchOp>,
-        /// What is waited for.
+        /// The references whose values are unknown.
         waits_for: Vec<Ref>,
         /// Whether it may then have to be replaced.
         may_replace: bool,
     },
 }
 
-/// The one change rule.
+/// Decides whether an object needs an update, a replacement or nothing.
 ///
-/// Without an object everything declared is new, which reads as an update from nothing.
+/// Without an object, the result is an update that adds every declared property.
 ///
 /// Values are compared structurally, collections as the schema specifies, and secrets by digest. Only declared
 /// properties count, except that [`Ownership::Full`] also removes those that were sent and are no longer declared.

@@ -1,4 +1,4 @@
-//! The change rule for a type whose provider plans: the verdict is made from its opinion.
+//! The change rule for a type whose provider plans: the verdict is derived from the provider's opinion.
 
 use super::Verdict;
 use super::bag::Bag;
@@ -11,10 +11,10 @@ use formwork_model::{
     Certainty, InstanceKey, PatchOp, Path, Planned, PlannedLeaf, Ref, Segment, Stored, StoredLeaf, same,
 };
 
-/// The verdict on an object, given what its provider says of the declared properties.
+/// The verdict on an object, given its provider's opinion on the declared properties.
 ///
-/// `with_last_values` is the opinion on the same declaration with the present values of the references that are not
-/// known yet. If that is no change, everything depends on those references.
+/// `with_last_values` is the opinion on the same declaration with each unknown reference set to its current
+/// value. If that opinion has no changes, the verdict depends entirely on those references.
 pub(crate) fn verdict(
     subject: &Subject<'_>,
     bag: &Bag<'_>,
@@ -22,7 +22,8 @@ pub(crate) fn verdict(
     opinion: &Opinion,
     with_last_values: Option<&Opinion>,
 ) -> Verdict {
-    let (declared, drifted) = (bag.to_planned(), drifted(subject));
+    let declared = bag.to_planned();
+    let drifted = drifted(subject);
     if opinion.changes.is_empty() && opinion.replace_paths.is_empty() {
         let is_as_sent = declared.comparable().is_some_and(|it| same(&it, &subject.object.sent.comparable()));
         let is_known = is_as_sent && drifted.is_empty() && subject.certainty == Certainty::Certain;
@@ -32,6 +33,7 @@ pub(crate) fn verdict(
         let (before, after) = values(subject, &declared, key, change);
         let is_output =
             matches!(&after, Some(Planned::Leaf(PlannedLeaf::Unknown { from, .. })) if from.is_empty());
+        // The root path overlaps every change, but a computed output never causes a replacement.
         let forces = |path: &Path| overlap(path, &change.path) && !(path.is_root() && is_output);
         PatchOp {
             path: change.path.clone(),
@@ -48,14 +50,14 @@ pub(crate) fn verdict(
         Some(last) if last.changes.is_empty() && last.replace_paths.is_empty() => {
             Verdict::Undetermined { waits_for: waits_for(bag, &patch), patch, may_replace: replaces }
         }
-        // Only an unknown value may force the replacement, while something else changes in any case.
+        // The update is certain, but only an unknown value could force a replacement.
         Some(last) if last.replace_paths.is_empty() => Verdict::Update { patch },
         _ if replaces => Verdict::Replace { patch, because: opinion.replace_paths.clone() },
         _ => Verdict::Update { patch },
     }
 }
 
-/// An update that a dry run says cannot be made in place becomes a replacement.
+/// Turns an update into a replacement if the provider's dry run found that it cannot be made in place.
 pub(crate) fn after_dry_run(mut patch: Vec<PatchOp>, opinion: &Opinion) -> Verdict {
     if opinion.replace_paths.is_empty() {
         return Verdict::Update { patch };
@@ -66,7 +68,7 @@ pub(crate) fn after_dry_run(mut patch: Vec<PatchOp>, opinion: &Opinion) -> Verdi
     Verdict::Replace { patch, because: opinion.replace_paths.clone() }
 }
 
-/// The declared properties that were changed outside.
+/// The declared properties that have drifted.
 fn drifted(subject: &Subject<'_>) -> Vec<Path> {
     let Subject { schema, capabilities, object, .. } = *subject;
     let Some(observed) = subject.observed.filter(|observed| **observed != object.echo) else {
@@ -94,7 +96,7 @@ fn values(
         };
         return (change.before.clone().map(Stored::Plain), after);
     }
-    // What stands for a secret of which not even a digest is known.
+    // A placeholder for a secret whose digest is unknown. It differs between the two sides.
     let mark = |side: &str| key.digest(format!("{side} {}", change.path).as_bytes());
     let sent = subject.object.sent.at(&change.path);
     let was_declared = sent.is_some();
@@ -107,15 +109,17 @@ fn values(
         None if was_declared => None,
         _ => Some(Planned::Leaf(PlannedLeaf::Secret(mark("after")))),
     };
-    let is_new =
-        !was_declared && property_of(&subject.object.echo, top(&change.path)).is_none() && !change.unknown;
+    let is_new = !was_declared
+        && property_of(&subject.object.echo, property_name(&change.path)).is_none()
+        && !change.unknown;
     ((!is_new).then_some(before), after)
 }
 
-/// The unknown references in the properties that change, or else in all.
+/// The unknown references in the changed properties or, if they have none, in all properties.
 fn waits_for(bag: &Bag<'_>, patch: &[PatchOp]) -> Vec<Ref> {
     let mut waits = Vec::new();
-    for (_, member) in bag.0.iter().filter(|(name, _)| patch.iter().any(|it| top(&it.path) == name)) {
+    for (_, member) in bag.0.iter().filter(|(name, _)| patch.iter().any(|it| property_name(&it.path) == name))
+    {
         member.collect_waits(&mut waits);
     }
     if waits.is_empty() {
@@ -126,8 +130,8 @@ fn waits_for(bag: &Bag<'_>, patch: &[PatchOp]) -> Vec<Ref> {
     waits
 }
 
-/// The name of the property that a path leads into.
-fn top(path: &Path) -> &str {
+/// The name of the top-level property that contains `path`.
+fn property_name(path: &Path) -> &str {
     match path.segments().first() {
         Some(Segment::Key(name)) => name,
         _ => "",

@@ -1,12 +1,12 @@
-//! The one change rule, property by property.
+//! The change rule, property by property.
 //!
-//! A declared property has *changed* when it differs from what was sent, has *drifted* when what
-//! is observed differs from what the provider answered to our own last write, and is *already
-//! there* when what is observed is what is declared.
+//! A declared property has *changed* if it differs from the last sent value. It has *drifted* if the observed
+//! value differs from the provider's response to the last write. It is *already there* if the observed value
+//! matches the declaration.
 
 use super::bag::{Bag, Member};
 use super::compare::{Sameness, Secrets, compare_property};
-use super::compare_hinted::{Declared, Guide, Lens, Look, compare_guided, declared_keys};
+use super::compare_hinted::{CompareOptions, DeclaredKeys, Hints, Operands, compare_hinted, declared_keys};
 use super::create_only::{FixedChange, fixed_changes, is_fixed, same_private_parts};
 use super::grow::{Growth, grow, property_of};
 use super::view::View;
@@ -19,14 +19,14 @@ use rustc_hash::FxHashSet;
 use std::borrow::Cow;
 use std::sync::LazyLock;
 
-/// What an object is compared with, besides what is desired of it.
+/// The existing object and its type's rules: all inputs of a comparison except the declaration.
 #[derive(Clone, Copy)]
 pub(crate) struct Subject<'a> {
     pub(crate) schema: &'a Schema,
     pub(crate) capabilities: &'a TypeCapabilities,
     pub(crate) ownership: Ownership,
     pub(crate) object: &'a Object,
-    /// Only of a type that can be read.
+    /// The observed properties; always `None` for a type that cannot be read.
     pub(crate) observed: Option<&'a Stored>,
     pub(crate) certainty: Certainty,
 }
@@ -45,13 +45,13 @@ impl<'a> Subject<'a> {
     }
 }
 
-/// The hints of a property; those of a plain one where the schema does not know it.
+/// The hints of a property, or the defaults if the schema does not have it.
 pub(crate) fn hint<'a>(schema: &'a Schema, name: &str) -> &'a FieldHint {
     static PLAIN: LazyLock<FieldHint> = LazyLock::new(FieldHint::default);
     schema.property(name).map_or_else(|| &*PLAIN, |property| &property.hint)
 }
 
-/// Whether a property is never read back, or never shown: it cannot be seen to drift.
+/// Whether a property is write-only or opaque, so that its drift cannot be detected.
 pub(crate) fn is_private(hint: &FieldHint) -> bool {
     hint.write_only || hint.opaque
 }
@@ -61,17 +61,17 @@ pub(crate) fn is_always_sent(hint: &FieldHint, capabilities: &TypeCapabilities) 
     hint.write_only && capabilities.write_only == WriteOnlyRule::AlwaysSend
 }
 
-/// What the rule says of an object and the properties declared for it.
+/// Applies the change rule to an object and its declared properties.
 pub(crate) fn judge(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
     if subject.certainty == Certainty::Tainted {
-        return Verdict::Replace { patch: everything(subject, bag), because: Vec::new() };
+        return Verdict::Replace { patch: full_patch(subject, bag), because: Vec::new() };
     }
     let mut findings = Findings::default();
     for (place, (name, member)) in bag.0.iter().enumerate() {
-        findings.declared(subject, place, name, member);
+        findings.check_declared(subject, place, name, member);
     }
     if subject.ownership == Ownership::Full {
-        findings.undeclared(subject, bag);
+        findings.remove_undeclared(subject, bag);
     }
     if subject.certainty == Certainty::Uncertain && !findings.definite && subject.observed.is_none() {
         findings.resend(subject, bag);
@@ -79,7 +79,7 @@ pub(crate) fn judge(subject: &Subject<'_>, bag: &Bag<'_>) -> Verdict {
     findings.conclude(subject)
 }
 
-/// What `Additive` makes of the declared properties: on top of what is there.
+/// Merges the declared properties into the existing ones, for `Ownership::Additive`.
 pub(crate) fn grown<'a>(subject: &Subject<'_>, bag: Bag<'a>) -> Bag<'a> {
     let grow_member = |(name, member): (Cow<'a, str>, Member<'a>)| {
         let Some(base) = growth_base(subject, &name) else { return (name, member) };
@@ -90,7 +90,8 @@ pub(crate) fn grown<'a>(subject: &Subject<'_>, bag: Bag<'a>) -> Bag<'a> {
     Bag(bag.0.into_iter().map(grow_member).collect())
 }
 
-/// What a property that only grows starts from: what is there, as far as it can be seen.
+/// The value that an additive property is merged into: the observed one or, without an observation, the sent
+/// one.
 pub(crate) fn growth_base(subject: &Subject<'_>, name: &str) -> Option<Stored> {
     if is_private(hint(subject.schema, name)) {
         return None;
@@ -98,8 +99,8 @@ pub(crate) fn growth_base(subject: &Subject<'_>, name: &str) -> Option<Stored> {
     property_of(subject.observed.unwrap_or(&subject.object.sent), name)
 }
 
-/// One change per declared property, as when an object is made anew.
-fn everything(subject: &Subject<'_>, bag: &Bag<'_>) -> Vec<PatchOp> {
+/// One change for each declared property, for an object that is recreated.
+fn full_patch(subject: &Subject<'_>, bag: &Bag<'_>) -> Vec<PatchOp> {
     bag.0.iter().map(|(name, member)| operation(subject, name, Some(member), false)).collect()
 }
 
@@ -116,15 +117,15 @@ fn operation(subject: &Subject<'_>, name: &str, after: Option<&Member<'_>>, drif
     }
 }
 
-/// What was found so far.
+/// The accumulated results of comparing the properties.
 #[derive(Default)]
 struct Findings {
     patch: Vec<PatchOp>,
-    /// Whether something changes whatever the unknown values turn out to be.
+    /// Whether something changes regardless of the unknown values.
     definite: bool,
     /// Create-only properties that certainly change.
     because: Vec<Path>,
-    /// Whether something is already as declared that was sent otherwise.
+    /// Whether a property that changed or drifted already matches the declaration.
     recorded: bool,
     waits_for: Vec<Ref>,
     /// Whether a create-only property is not known yet.
@@ -132,19 +133,23 @@ struct Findings {
 }
 
 impl Findings {
-    fn declared(&mut self, subject: &Subject<'_>, place: usize, name: &str, member: &Member<'_>) {
+    fn check_declared(&mut self, subject: &Subject<'_>, place: usize, name: &str, member: &Member<'_>) {
         let property = subject.schema.property(name);
         let hint = property.map_or_else(|| hint(subject.schema, name), |property| &property.hint);
-        let way = Way { method: &hint.update_method, guide: property.and_then(Guide::of) };
+        let rules = CompareRules { method: &hint.update_method, hints: property.and_then(Hints::of) };
         let always = is_always_sent(hint, subject.capabilities) && !member.is_kept();
         let view = member.view();
         let sent = &subject.object.sent;
-        let changed =
-            if always { Sameness::Different } else { against(way, Look::Sent, view, sent, place, name) };
+        let changed = if always {
+            Sameness::Different
+        } else {
+            compare_declared(rules, Operands::Sent, view, sent, place, name)
+        };
         let seen = subject.observed.filter(|_| !is_private(hint));
-        let drifted = seen.is_some_and(|seen| has_drifted(way, subject.object, seen, place, name));
+        let drifted = seen.is_some_and(|seen| has_drifted(rules, subject.object, seen, place, name));
         if changed == Sameness::Same && !drifted {
-            // Which secret or write-only value an uncertain update left there cannot be seen: send it again.
+            // A read cannot show whether an uncertain update wrote a secret or write-only value, so send it
+            // again.
             let is_unseen = || hint.write_only || view.has_secret();
             let unsure = subject.certainty == Certainty::Uncertain && is_unseen() && !member.is_kept();
             if unsure && !hint.create_only {
@@ -152,22 +157,23 @@ impl Findings {
             }
             return;
         }
-        let there = !always && seen.is_some_and(|seen| is_there(way, view, (sent, seen), place, name));
+        let there = !always && seen.is_some_and(|seen| is_there(rules, view, (sent, seen), place, name));
         if there {
             self.recorded = true;
             return;
         }
+        // A change counts as a drift correction only if the declaration itself has not changed.
         let drift = drifted && changed != Sameness::Different;
         let waits = changed == Sameness::Unknown && !drifted;
         if waits {
             member.collect_waits(&mut self.waits_for);
             self.immutable_unknown |= hint.create_only;
         }
-        let fixed = match way.guide.filter(|guide| !hint.create_only && guide.within.has(&is_fixed)) {
-            Some(guide) => fixed_within(guide, subject, view, name, drifted.then_some(seen).flatten()),
-            None => Fixed::default(),
+        let fixed = match rules.hints.filter(|hints| !hint.create_only && hints.within.has(&is_fixed)) {
+            Some(hints) => create_only_changes(hints, subject, view, name, drifted.then_some(seen).flatten()),
+            None => CreateOnlyChanges::default(),
         };
-        self.fixed(subject, name, member, &fixed, drift);
+        self.add_create_only(subject, name, member, &fixed, drift);
         if fixed.is_all {
             return;
         }
@@ -178,8 +184,15 @@ impl Findings {
         }
     }
 
-    /// Nested changes that force a replacement, each by its own path.
-    fn fixed(&mut self, subject: &Subject<'_>, name: &str, member: &Member<'_>, fixed: &Fixed, drift: bool) {
+    /// Adds the nested changes that force a replacement, each under its own path.
+    fn add_create_only(
+        &mut self,
+        subject: &Subject<'_>,
+        name: &str,
+        member: &Member<'_>,
+        fixed: &CreateOnlyChanges,
+        drift: bool,
+    ) {
         let whole = operation(subject, name, Some(member), drift);
         let root = Path::root().key(name);
         for change in &fixed.changes {
@@ -191,7 +204,7 @@ impl Findings {
                 ..whole.clone()
             };
             if change.certain {
-                self.definitely(operation);
+                self.add_definite(operation);
             } else {
                 self.immutable_unknown = true;
                 self.patch.push(operation);
@@ -201,10 +214,10 @@ impl Findings {
 
     fn change(&mut self, subject: &Subject<'_>, name: &str, member: &Member<'_>, drift: bool) {
         let operation = operation(subject, name, Some(member), drift);
-        self.definitely(operation);
+        self.add_definite(operation);
     }
 
-    fn definitely(&mut self, operation: PatchOp) {
+    fn add_definite(&mut self, operation: PatchOp) {
         if operation.immutable {
             self.because.push(operation.path.clone());
         }
@@ -212,16 +225,16 @@ impl Findings {
         self.patch.push(operation);
     }
 
-    /// Properties that were sent and are no longer declared: removed, unless the provider sets them
-    /// itself.
-    fn undeclared(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
+    /// Removes the properties that were sent and are no longer declared, unless they have a provider default.
+    fn remove_undeclared(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
         let declared: FxHashSet<&str> = bag.0.iter().map(|(name, _)| &**name).collect();
         for (name, _) in View::<StoredLeaf>::of(&subject.object.sent).members() {
             if declared.contains(name) {
                 continue;
             }
             let hint = hint(subject.schema, name);
-            // What the schema does not know is an output: an adopted object has it, and nobody ever declared it.
+            // A property outside the schema is an output. An adopted object has it in `sent`, but it was
+            // never declared.
             let is_output = subject.schema.property(name).is_none();
             if hint.has_provider_default || is_output {
                 continue;
@@ -232,12 +245,13 @@ impl Findings {
             }) {
                 self.recorded = true;
             } else {
-                self.definitely(operation(subject, name, None, false));
+                self.add_definite(operation(subject, name, None, false));
             }
         }
     }
 
-    /// All of it again: what an update of unknown outcome left cannot be seen.
+    /// Sends every updatable property again, because the last update's outcome is unknown and there is no
+    /// observation.
     fn resend(&mut self, subject: &Subject<'_>, bag: &Bag<'_>) {
         let all = bag.0.iter().filter(|(name, _)| !hint(subject.schema, name).create_only);
         self.patch = all.map(|(name, member)| operation(subject, name, Some(member), true)).collect();
@@ -263,97 +277,106 @@ impl Findings {
     }
 }
 
-/// How the values of a property compare.
+/// The rules for comparing the values of one property.
 #[derive(Clone, Copy)]
-pub(crate) struct Way<'s> {
+pub(crate) struct CompareRules<'s> {
     pub(crate) method: &'s UpdateMethod,
-    /// What is said of what is within, if anything is.
-    pub(crate) guide: Option<Guide<'s>>,
+    /// The nested hints, if there are any.
+    pub(crate) hints: Option<Hints<'s>>,
 }
 
 /// Nested changes of a property that force a replacement.
 #[derive(Default)]
-struct Fixed {
+struct CreateOnlyChanges {
     changes: Vec<FixedChange>,
-    /// Whether nothing else of the property changes.
+    /// Whether these are the property's only changes.
     is_all: bool,
 }
 
-/// What changed within a property of what cannot change in place: since it was sent, and, if it drifted, outside.
-fn fixed_within(
-    guide: Guide<'_>,
+/// Finds the nested create-only keys whose declared value differs from the sent one or, if the property has
+/// drifted, from a drifted one.
+fn create_only_changes(
+    hints: Hints<'_>,
     subject: &Subject<'_>,
     declared: View<'_, PlannedLeaf>,
     name: &str,
     drifted: Option<&Stored>,
-) -> Fixed {
+) -> CreateOnlyChanges {
     let part = |of| View::of(of).member(name);
-    let mut fixed = Fixed { changes: Vec::new(), is_all: true };
-    let mut add = |other: View<'_, StoredLeaf>, look, counts: &dyn Fn(&FixedChange) -> bool| {
-        let lens = Lens::new(look);
-        for change in fixed_changes(guide, declared, other, lens) {
+    let mut fixed = CreateOnlyChanges { changes: Vec::new(), is_all: true };
+    let mut add = |other: View<'_, StoredLeaf>, operands, counts: &dyn Fn(&FixedChange) -> bool| {
+        let options = CompareOptions::new(operands);
+        for change in fixed_changes(hints, declared, other, options) {
             if counts(&change) && fixed.changes.iter().all(|known| known.path != change.path) {
                 fixed.changes.push(change);
             }
         }
-        let rest = compare_guided(guide, declared, other, Lens { without_fixed: true, ..lens });
+        let rest =
+            compare_hinted(hints, declared, other, CompareOptions { skip_create_only: true, ..options });
         fixed.is_all &= rest == Sameness::Same;
     };
     if let Some(sent) = part(&subject.object.sent) {
-        add(sent, Look::Sent, &|_| true);
+        add(sent, Operands::Sent, &|_| true);
     }
     if let (Some(seen), Some(echo)) = (drifted.and_then(part), part(&subject.object.echo)) {
-        // The provider's own spelling is no drift.
-        let declared = declared_in(guide, part(&subject.object.sent));
-        let outside = fixed_changes(guide, echo, seen, Lens::new(Look::Answers(&declared)));
-        add(seen, Look::Seen, &|change| outside.iter().any(|other| other.before == change.before));
+        // A difference that the provider's response already had is normalisation, not drift.
+        let declared = declared_in(hints, part(&subject.object.sent));
+        let outside = fixed_changes(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)));
+        add(seen, Operands::Seen, &|change| outside.iter().any(|other| other.before == change.before));
     }
     fixed.is_all &= !fixed.changes.is_empty();
     fixed
 }
 
-/// A declared value against the same property of what is stored or seen.
-fn against(
-    way: Way<'_>,
-    look: Look<'_>,
+/// Compares a declared value with the same property of a sent or observed value.
+fn compare_declared(
+    rules: CompareRules<'_>,
+    operands: Operands<'_>,
     declared: View<'_, PlannedLeaf>,
     other: &Stored,
     place: usize,
     name: &str,
 ) -> Sameness {
-    match (View::of(other).member_near(name, place), way.guide) {
-        (Some(other), None) => compare_property(way.method, declared, other, Secrets::Strict),
-        (Some(other), Some(guide)) => compare_guided(guide, declared, other, Lens::new(look)),
+    match (View::of(other).member_near(name, place), rules.hints) {
+        (Some(other), None) => compare_property(rules.method, declared, other, Secrets::Strict),
+        (Some(other), Some(hints)) => compare_hinted(hints, declared, other, CompareOptions::new(operands)),
         (None, _) if matches!(declared, View::Unknown) => Sameness::Unknown,
         (None, _) => Sameness::Different,
     }
 }
 
-/// Whether a property is seen as it is declared. What cannot be seen of it must be as it was sent.
+/// Whether the observed property matches the declaration. Its parts that are never read back must match the
+/// sent value.
 fn is_there(
-    way: Way<'_>,
+    rules: CompareRules<'_>,
     declared: View<'_, PlannedLeaf>,
     (sent, seen): (&Stored, &Stored),
     place: usize,
     name: &str,
 ) -> bool {
-    let is_seen = against(way, Look::Seen, declared, seen, place, name) == Sameness::Same;
+    let is_seen = compare_declared(rules, Operands::Seen, declared, seen, place, name) == Sameness::Same;
     is_seen
-        && way.guide.is_none_or(|guide| {
+        && rules.hints.is_none_or(|hints| {
             let sent = View::of(sent).member_near(name, place);
-            sent.map_or(!guide.within.has(&is_private), |sent| same_private_parts(guide, declared, sent))
+            sent.map_or(!hints.within.has(&is_private), |sent| same_private_parts(hints, declared, sent))
         })
 }
 
-/// Whether a property is seen otherwise than the provider answered it to our own last write.
-pub(crate) fn has_drifted(way: Way<'_>, object: &Object, seen: &Stored, place: usize, name: &str) -> bool {
+/// Whether a property's observed value differs from the provider's response to the last write.
+pub(crate) fn has_drifted(
+    rules: CompareRules<'_>,
+    object: &Object,
+    seen: &Stored,
+    place: usize,
+    name: &str,
+) -> bool {
     match (View::of(&object.echo).member_near(name, place), View::of(seen).member_near(name, place)) {
         (Some(echo), Some(seen)) => {
-            let answer = match way.guide {
-                None => compare_property(way.method, echo, seen, Secrets::Hidden),
-                Some(guide) => {
-                    let declared = declared_in(guide, View::of(&object.sent).member_near(name, place));
-                    compare_guided(guide, echo, seen, Lens::new(Look::Answers(&declared)))
+            let answer = match rules.hints {
+                None => compare_property(rules.method, echo, seen, Secrets::Hidden),
+                Some(hints) => {
+                    let declared = declared_in(hints, View::of(&object.sent).member_near(name, place));
+                    compare_hinted(hints, echo, seen, CompareOptions::new(Operands::Drift(&declared)))
                 }
             };
             answer != Sameness::Same
@@ -363,16 +386,16 @@ pub(crate) fn has_drifted(way: Way<'_>, object: &Object, seen: &Stored, place: u
     }
 }
 
-/// Which keys within a property were declared when it was sent.
-fn declared_in(guide: Guide<'_>, sent: Option<View<'_, StoredLeaf>>) -> Declared {
-    let mut declared = Declared::default();
+/// The nested keys that a property declared when it was sent.
+fn declared_in(hints: Hints<'_>, sent: Option<View<'_, StoredLeaf>>) -> DeclaredKeys {
+    let mut declared = DeclaredKeys::default();
     if let Some(sent) = sent {
-        declared_keys(guide, sent, &mut declared);
+        declared_keys(hints, sent, &mut declared);
     }
     declared
 }
 
-/// The verdict where nothing was ever sent: everything declared is new.
+/// The verdict if there is no object: every declared property is new.
 pub(crate) fn all_new(desired: &Planned, schema: &Schema) -> Verdict {
     let operation = |(name, member): &(Cow<'_, str>, Member<'_>)| PatchOp {
         path: Path::of([&**name]),

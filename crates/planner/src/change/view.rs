@@ -1,16 +1,16 @@
-//! A value of any phase, borrowed: comparing clones nothing.
+//! A borrowed view of a value of any phase, so that comparisons need no clones.
 
 use formwork_model::{Digest, Json, Leaf, PlannedLeaf, StoredLeaf, Tree};
 use indexmap::IndexMap;
 use std::sync::Arc;
 
-/// What a leaf is when values are compared.
+/// A leaf type that can be compared.
 pub(crate) trait Facet: Leaf {
-    /// How it compares.
+    /// The form in which this leaf is compared.
     fn facet(&self) -> LeafView<'_>;
 }
 
-/// A leaf as it compares.
+/// The form in which a leaf is compared.
 pub(crate) enum LeafView<'a> {
     Json(&'a Json),
     Digest(Digest),
@@ -84,8 +84,8 @@ impl<'a, L: Facet> View<'a, L> {
         }
     }
 
-    /// The member of this name, which probably stands at this place: two versions of one object
-    /// mostly agree in the order of their members, and a look there is cheaper than a search.
+    /// The member of this name, trying index `place` first. Two versions of an object usually order their
+    /// members alike, and an index is cheaper than a hash lookup.
     pub(crate) fn member_near(self, name: &str, place: usize) -> Option<Self> {
         if let Self::Object(members) = self
             && let Some((found, value)) = members.get_index(place)
@@ -96,7 +96,7 @@ impl<'a, L: Facet> View<'a, L> {
         self.member(name)
     }
 
-    /// The members of an object, in order; none of anything else.
+    /// The members of an object, in order; empty for any other value.
     pub(crate) fn members(self) -> Members<'a, L> {
         match self {
             Self::Json(Json::Object(members)) => Members::Json(members.iter()),
@@ -123,7 +123,7 @@ impl<'a, L: Facet> View<'a, L> {
         }
     }
 
-    /// The elements of an array, in order; none of anything else.
+    /// The elements of an array, in order; empty for any other value.
     pub(crate) fn items(self) -> impl Iterator<Item = Self> {
         (0..self.item_count().unwrap_or_default()).filter_map(move |index| match self {
             Self::Json(Json::Array(items)) => items.get(index).map(Self::Json),
@@ -132,7 +132,7 @@ impl<'a, L: Facet> View<'a, L> {
         })
     }
 
-    /// Whether a secret is in it.
+    /// Whether the value contains a secret.
     pub(crate) fn has_secret(self) -> bool {
         match self {
             Self::Digest(_) => true,
@@ -142,7 +142,7 @@ impl<'a, L: Facet> View<'a, L> {
         }
     }
 
-    /// Whether there is nothing in it but secrets.
+    /// Whether the value contains only secrets.
     pub(crate) fn is_hidden(self) -> bool {
         match self {
             Self::Digest(_) => true,
@@ -152,8 +152,8 @@ impl<'a, L: Facet> View<'a, L> {
         }
     }
 
-    /// The value as data, secrets as an object that data cannot be mistaken for; `None` if any of
-    /// it is unknown. For grouping elements of a set; it clones.
+    /// Clones the value as JSON, for grouping the elements of a set. Each secret becomes a marker object that
+    /// cannot be mistaken for data. Returns `None` if any part is unknown.
     pub(crate) fn comparable(self) -> Option<Json> {
         match self {
             Self::Json(value) => Some(value.clone()),

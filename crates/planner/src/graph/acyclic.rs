@@ -1,10 +1,10 @@
-//! A graph that takes as many edges as it can without a cycle, the earlier ones first.
+//! A graph that accepts edges in order, and rejects each one that would close a cycle.
 
 use super::{Csr, components, narrow};
 
-/// How many edges one [`Acyclic::extend`] may follow among nodes that reach each other, to tell which new edges
-/// between them can stay. Beyond it none do.
-const MOST_FOLLOWED: usize = 1 << 22;
+/// The most edges that one [`Acyclic::extend`] follows within a strongly connected component to check for
+/// cycles. Beyond this limit, all further new edges in that component are rejected.
+const MAX_FOLLOWED: usize = 1 << 22;
 
 /// A directed graph without cycles.
 pub(crate) struct Acyclic {
@@ -12,7 +12,7 @@ pub(crate) struct Acyclic {
 }
 
 impl Acyclic {
-    /// So many nodes without edges.
+    /// A graph with this many nodes and no edges.
     pub(crate) fn new(nodes: usize) -> Self {
         Self { targets: vec![Vec::new(); nodes] }
     }
@@ -22,13 +22,16 @@ impl Acyclic {
         &self.targets[node]
     }
 
-    /// The same of each node.
+    /// The adjacency lists of all nodes.
     pub(crate) fn all(&self) -> &[Vec<usize>] {
         &self.targets
     }
 
-    /// Adds edges, and answers with those that would have closed a cycle. Linear where there are none.
+    /// Adds edges, and returns those that it rejects because they would close a cycle. Takes linear time if
+    /// none does.
     pub(crate) fn extend(&mut self, edges: &[(usize, usize)]) -> Vec<(usize, usize)> {
+        // A cycle lies within one component of the graph with all edges added, so searches can stay inside
+        // it.
         let known =
             self.targets.iter().enumerate().flat_map(|(from, all)| all.iter().map(move |to| (from, *to)));
         let all: Vec<_> =
@@ -53,12 +56,12 @@ impl Acyclic {
 }
 
 struct Search {
-    /// With all edges, those to come included: a cycle stays within one.
+    /// The strongly connected component of each node, counting both existing and candidate edges.
     component: Vec<u32>,
     /// The last round that saw each node.
     seen_in: Vec<usize>,
     round: usize,
-    /// By component.
+    /// The number of edges followed so far, by component.
     followed: Vec<usize>,
 }
 
@@ -72,7 +75,7 @@ impl Search {
                 continue;
             }
             let followed = &mut self.followed[self.component[end] as usize];
-            if node == end || *followed > MOST_FOLLOWED {
+            if node == end || *followed > MAX_FOLLOWED {
                 return true;
             }
             *followed += graph.of(node).len();

@@ -10,12 +10,12 @@ pub(crate) struct Csr {
     targets: Vec<u32>,
 }
 
-/// The nodes that no order reaches: those on a cycle, and those that depend on one.
+/// A flag for each node that cannot be ordered, because it is on a cycle or depends on one.
 #[derive(Clone, Debug)]
 pub(crate) struct Stuck(pub(crate) Vec<bool>);
 
 impl Csr {
-    /// The graph of some edges. The targets of a node keep the order of its edges.
+    /// Builds a graph from its edges. Each node's targets keep the order of its edges.
     pub(crate) fn new(nodes: usize, edges: &[(u32, u32)]) -> Self {
         let mut starts = vec![0_u32; nodes + 1];
         for (from, _) in edges {
@@ -44,7 +44,7 @@ impl Csr {
         &self.targets[self.starts[node] as usize..self.starts[node + 1] as usize]
     }
 
-    /// The graph with every edge turned round; sources are in rising order.
+    /// The graph with every edge reversed. Each node's targets are in ascending order.
     pub(crate) fn reversed(&self) -> Self {
         let edges: Vec<(u32, u32)> = (0..self.len())
             .flat_map(|from| self.of(from).iter().map(move |to| (*to, narrow(from))))
@@ -53,7 +53,7 @@ impl Csr {
     }
 }
 
-/// An order in which what a node points to comes first: first in, first out, seeded by index.
+/// Sorts topologically, dependencies first. The queue is first-in-first-out and starts in index order.
 pub(crate) fn kahn(dependencies: &Csr) -> Result<Vec<u32>, Stuck> {
     let nodes = dependencies.len();
     let dependents = dependencies.reversed();
@@ -77,13 +77,12 @@ pub(crate) fn kahn(dependencies: &Csr) -> Result<Vec<u32>, Stuck> {
     Err(Stuck(waiting.iter().map(|left| *left > 0).collect()))
 }
 
-/// For each node, the number of the strongly connected component that it is in: nodes that reach each other have the
-/// same one.
+/// Numbers the strongly connected components by Kosaraju's algorithm, and returns the number for each node.
 pub(crate) fn components(graph: &Csr) -> Vec<u32> {
     const NONE: u32 = u32::MAX;
     let reversed = graph.reversed();
     let mut component = vec![NONE; graph.len()];
-    for (number, root) in finished(graph).into_iter().rev().enumerate() {
+    for (number, root) in postorder(graph).into_iter().rev().enumerate() {
         let mut open = vec![root];
         while let Some(node) = open.pop() {
             if component[node as usize] == NONE {
@@ -95,8 +94,8 @@ pub(crate) fn components(graph: &Csr) -> Vec<u32> {
     component
 }
 
-/// The nodes in the order in which a search in depth leaves them.
-fn finished(graph: &Csr) -> Vec<u32> {
+/// The nodes in depth-first postorder.
+fn postorder(graph: &Csr) -> Vec<u32> {
     let mut seen = vec![false; graph.len()];
     let mut order = Vec::with_capacity(graph.len());
     for root in 0..graph.len() {

@@ -1,17 +1,17 @@
-//! The shortest cycle of a graph that has one: the smallest thing a person must look at.
+//! Finds a shortest cycle in a graph, so that the error names as few resources as possible.
 
 use super::{Csr, Stuck, narrow};
 use std::collections::VecDeque;
 
-/// How many edges the search may look at. Past it the shortest cycle found so far is the answer;
-/// only graphs of more than thousands of entangled resources get there.
-const MOST_VISITS: usize = 20_000_000;
+/// The most edges that the search visits before it returns the shortest cycle found so far. Only graphs with
+/// many thousands of entangled resources reach this limit.
+const MAX_VISITS: usize = 20_000_000;
 
-/// A shortest cycle, as the nodes along it: each points to the next, the last to the first. The one
-/// that starts at the lowest index among equally short ones; deterministic.
+/// The nodes of a shortest cycle: each points to the next, and the last to the first. Among equally short
+/// cycles, the one that starts at the lowest index is chosen.
 ///
-/// Breadth first from each node in turn. A node that was searched from is taken out, and with it
-/// all that can then no longer be on a cycle, so a plain ring is searched once.
+/// Searches breadth-first from each node in turn. That node is then removed, along with every node that
+/// cannot be on a cycle without it, so a simple ring is searched only once.
 pub(crate) fn shortest_cycle(dependencies: &Csr, stuck: &Stuck) -> Vec<u32> {
     let mut search = Search::new(dependencies, &stuck.0);
     let mut best: Vec<u32> = Vec::new();
@@ -23,7 +23,8 @@ pub(crate) fn shortest_cycle(dependencies: &Csr, stuck: &Stuck) -> Vec<u32> {
         if let Some(cycle) = search.from(start, limit) {
             best = cycle;
         }
-        if best.len() == 2 || (search.visits > MOST_VISITS && !best.is_empty()) {
+        // Self-references are reported separately, so no cycle is shorter than two.
+        if best.len() == 2 || (search.visits > MAX_VISITS && !best.is_empty()) {
             break;
         }
         search.remove(start);
@@ -39,7 +40,7 @@ struct Search<'a> {
     outgoing: Vec<u32>,
     /// Live nodes that point to each live node.
     incoming: Vec<u32>,
-    /// The search that last reached a node (its start, plus one), and from where.
+    /// For each node, the last search that reached it (as its start node plus one) and its predecessor there.
     reached: Vec<(u32, u32)>,
     visits: usize,
 }
@@ -59,7 +60,7 @@ impl<'a> Search<'a> {
             reached: vec![(0, 0); forward.len()],
             visits: 0,
         };
-        let dead: Vec<usize> = (0..forward.len()).filter(|node| search.is_spent(*node)).collect();
+        let dead: Vec<usize> = (0..forward.len()).filter(|node| search.is_dead_end(*node)).collect();
         for node in dead {
             search.remove(node);
         }
@@ -67,7 +68,7 @@ impl<'a> Search<'a> {
     }
 
     /// Whether a live node cannot be on a cycle.
-    fn is_spent(&self, node: usize) -> bool {
+    fn is_dead_end(&self, node: usize) -> bool {
         self.alive[node] && (self.outgoing[node] == 0 || self.incoming[node] == 0)
     }
 
@@ -94,7 +95,7 @@ impl<'a> Search<'a> {
         None
     }
 
-    /// The way from `start` to `end` that the current search took.
+    /// The path from `start` to `end` that the current search took.
     fn path(&self, start: usize, end: usize) -> Vec<u32> {
         let mut path = vec![narrow(end)];
         let mut node = end;
@@ -106,23 +107,23 @@ impl<'a> Search<'a> {
         path
     }
 
-    /// Takes a node out, and all that cannot be on a cycle without it.
+    /// Removes a node, and every node that cannot be on a cycle without it.
     fn remove(&mut self, node: usize) {
-        let mut doomed = vec![node];
-        while let Some(node) = doomed.pop() {
+        let mut to_remove = vec![node];
+        while let Some(node) = to_remove.pop() {
             if !std::mem::take(&mut self.alive[node]) {
                 continue;
             }
             for next in self.forward.of(node) {
                 self.incoming[*next as usize] = self.incoming[*next as usize].saturating_sub(1);
-                if self.is_spent(*next as usize) {
-                    doomed.push(*next as usize);
+                if self.is_dead_end(*next as usize) {
+                    to_remove.push(*next as usize);
                 }
             }
             for previous in self.backward.of(node) {
                 self.outgoing[*previous as usize] = self.outgoing[*previous as usize].saturating_sub(1);
-                if self.is_spent(*previous as usize) {
-                    doomed.push(*previous as usize);
+                if self.is_dead_end(*previous as usize) {
+                    to_remove.push(*previous as usize);
                 }
             }
         }

@@ -1,5 +1,4 @@
-//! The dependency graph: an order in which dependencies come first, or one clear error for each
-//! thing that prevents it.
+//! The dependency graph: a topological order, or one error for each problem that prevents it.
 
 mod acyclic;
 mod csr;
@@ -18,20 +17,20 @@ use std::fmt::Write as _;
 pub struct GraphNode<'a> {
     /// Its label, unique in the graph.
     pub label: &'a Label,
-    /// Where it is declared.
+    /// The path of its declaration.
     pub path: Path,
-    /// What it depends on.
+    /// Its dependencies.
     pub edges: Vec<GraphEdge<'a>>,
 }
 
 /// A dependency of one resource on another, by name.
 #[derive(Clone, Debug)]
 pub struct GraphEdge<'a> {
-    /// On what.
+    /// The label of the resource that is depended on.
     pub to: &'a Label,
-    /// Where it is declared.
+    /// The path of its declaration.
     pub path: Path,
-    /// What it means for order. All kinds order creation alike.
+    /// The kind of dependency. All kinds order creates in the same way.
     pub kind: EdgeKind,
 }
 
@@ -46,8 +45,9 @@ pub struct Order {
 /// independent resources keep the order in which they were written.
 ///
 /// # Errors
-/// One `unknown-reference` per edge to nothing, one `self-reference` per edge to oneself, and one
-/// `dependency-cycle` that names a shortest cycle. An unknown name never makes a false cycle.
+/// One `unknown-reference` for each edge to an unknown label, one `self-reference` for each edge from a node
+/// to itself, and one `dependency-cycle` that names a shortest cycle. An unknown label never causes a false
+/// cycle.
 pub fn order(nodes: &[GraphNode<'_>], source: &SourceMap) -> Result<Order, Diagnostics> {
     let index: FxHashMap<&Label, u32> =
         nodes.iter().enumerate().map(|(at, node)| (node.label, narrow(at))).collect();
@@ -59,7 +59,7 @@ pub fn order(nodes: &[GraphNode<'_>], source: &SourceMap) -> Result<Order, Diagn
                 Some(&to) if to as usize == at => found.push(self_reference(node.label, &edge.path, source)),
                 Some(&to) => edges.push((narrow(at), to)),
                 None => {
-                    let suggest = found.error_count() < MOST_SUGGESTIONS;
+                    let suggest = found.error_count() < MAX_SUGGESTIONS;
                     let labels = nodes.iter().map(|node| node.label.as_str()).filter(|_| suggest);
                     found.push(unknown_reference(edge.to.as_str(), labels, &edge.path, source));
                 }
@@ -86,9 +86,9 @@ pub fn order(nodes: &[GraphNode<'_>], source: &SourceMap) -> Result<Order, Diagn
 }
 
 /// Past this many errors no names are suggested: each suggestion looks at every label.
-pub(crate) const MOST_SUGGESTIONS: usize = 20;
+pub(crate) const MAX_SUGGESTIONS: usize = 20;
 
-/// The error for a reference to nothing.
+/// The error for a reference to an unknown resource.
 pub(crate) fn unknown_reference<'a>(
     to: &str,
     labels: impl Iterator<Item = &'a str>,
@@ -120,23 +120,23 @@ pub(crate) fn self_reference(label: &Label, path: &Path, source: &SourceMap) -> 
         .hint("remove the reference: a resource has no id before it exists")
 }
 
-/// How many resources of a cycle are told, and how many edges with their places.
-const MOST_OF_A_CYCLE: usize = 12;
+/// The most resources and edges of a cycle that its error lists.
+const MAX_CYCLE_SHOWN: usize = 12;
 
-/// The error for resources that wait for each other, with one related place per edge that is told.
+/// The error for a dependency cycle, with the source location of each listed edge.
 pub(crate) fn dependency_cycle<'a>(
     cycle: &[u32],
     label: impl Fn(u32) -> &'a Label,
     path_of: impl Fn(u32, u32) -> Option<Path>,
     source: &SourceMap,
 ) -> Diagnostic {
-    let edges = cycle.iter().copied().zip(cycle.iter().copied().cycle().skip(1)).take(MOST_OF_A_CYCLE);
+    let edges = cycle.iter().copied().zip(cycle.iter().copied().cycle().skip(1)).take(MAX_CYCLE_SHOWN);
     let mut message = String::from("Circular dependency detected in resources: ");
-    for node in cycle.iter().take(MOST_OF_A_CYCLE) {
+    for node in cycle.iter().take(MAX_CYCLE_SHOWN) {
         message.push_str(label(*node).as_str());
         message.push_str(" → ");
     }
-    if let Some(more) = cycle.len().checked_sub(MOST_OF_A_CYCLE).filter(|more| *more > 0) {
+    if let Some(more) = cycle.len().checked_sub(MAX_CYCLE_SHOWN).filter(|more| *more > 0) {
         let _ = write!(message, "… {more} more → ");
     }
     message.push_str(cycle.first().map_or("", |first| label(*first).as_str()));
@@ -151,7 +151,7 @@ pub(crate) fn dependency_cycle<'a>(
     error
 }
 
-/// An index as it is kept in a graph. Graphs of more than 2³² nodes do not fit in memory.
+/// Converts an index to the `u32` that graphs store. Graphs of more than 2³² nodes do not fit in memory.
 pub(crate) fn narrow(index: usize) -> u32 {
     u32::try_from(index).expect("a graph in memory has fewer than 2^32 nodes and edges")
 }

@@ -1,20 +1,20 @@
-//! Import: a declared resource takes over an object that exists already.
+//! Import: a declared resource adopts an existing object.
 //!
-//! A resource with an `import` stands for exactly that object, or is refused. It is adopted by one
-//! step; what follows is what follows for any object: what differs from the declaration is an update.
+//! A resource with an `import` manages exactly that object, or planning fails. One step adopts the object. It
+//! is then compared like any other, and a difference from the declaration becomes an update.
 
 use super::case::Case;
 use super::cause::{about, declaration_place};
 use super::draft::{Draft, Identity};
 use super::request_index::{Seen, matches_target};
-use super::resolve::Keeping;
+use super::resolve::SecretSource;
 use crate::{Import, ImportKey};
 use formwork_model::{
     Action, Certainty, Diagnostic, DiagnosticCode, Guard, NativeId, Object, OnFailure, PatchOp, Row, Step,
     Undo, fingerprint,
 };
 
-/// The key in an adopting step's metadata that says that its object is tainted. The next step replaces the metadata.
+/// The metadata key that marks an adopted object as tainted. The next step replaces the metadata.
 const TAINTED: &str = "Tainted";
 
 /// The certainty of the object that a step adopts.
@@ -25,8 +25,9 @@ pub fn adopted_certainty(step: &Step) -> Certainty {
 }
 
 impl<'a> Draft<'_, 'a> {
-    /// Decides a resource that is imported, unless it stands for its object already.
-    pub(crate) fn adopts(&mut self, case: &Case<'_, 'a>) -> bool {
+    /// Plans a resource that has an `import`. Returns `false` if it has none, or already manages the object
+    /// and is planned like any other resource.
+    pub(crate) fn plan_import(&mut self, case: &Case<'_, 'a>) -> bool {
         let Some(native_id) = &case.resource().import else { return false };
         let found = self.world.request.imports.get(&ImportKey::new(case.resource(), native_id));
         match case.object() {
@@ -58,7 +59,7 @@ impl<'a> Draft<'_, 'a> {
         true
     }
 
-    /// The row as it will stand once it has the object, if nothing speaks against it.
+    /// The row as it will be after the import, or the reason why the import is not possible.
     fn importable(&self, case: &Case<'_, 'a>, native_id: &'a NativeId) -> Result<&'a Row, String> {
         let type_name = &case.resource().type_name;
         if case.is_resolving() {
@@ -72,7 +73,7 @@ impl<'a> Draft<'_, 'a> {
             let label = &self.world.node(*other).resource.label;
             return Err(format!("is declared to be the same object as `{label}`"));
         }
-        // Whether another target leads to the same object is for the caller to say, in `imports`.
+        // The caller reports in `imports` whether another target leads to the same object.
         let owns = |row: &&Row| row.has(type_name, native_id) && matches_target(row, case.resource());
         if let Some(owner) = self.world.request.rows.iter().find(owns) {
             return Err(format!("would take it from `{}` of the same stack", owner.label));
@@ -111,7 +112,7 @@ impl<'a> Draft<'_, 'a> {
         if object.certainty == Certainty::Tainted {
             step.metadata = Some(serde_json::json!({ TAINTED: true }));
         }
-        self.settle(case, step, Identity::Stays, false);
+        self.push_with_outcome(case, step, Identity::Stays, false);
         let key = ImportKey::new(case.resource(), native_id);
         if matches!(self.world.request.imports.get(&key), Some(Import::AsItIs(_))) {
             return self.record_as_it_is(case, object, false);
@@ -133,15 +134,15 @@ impl<'a> Draft<'_, 'a> {
     fn record_as_it_is(&mut self, case: &Case<'_, 'a>, object: &'a Object, is_done: bool) {
         let mut step = self.step(case, if is_done { Action::NoOp } else { Action::Record });
         if !is_done {
-            let (bag, inputs) = self.resolved(case, Some(&object.sent), Keeping::Anew);
+            let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
             (step.before, step.after, step.inputs) =
                 (Some(object.echo.clone()), Some(bag.to_planned()), Some(inputs));
             step.cause = about(self.world, case.resource(), "is adopted as it is");
         }
-        self.settle(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, Identity::Stays, true);
     }
 
-    /// What is imported is never deleted for a replacement: that would not be an import.
+    /// Reports an import that would require a replacement. An imported object is never replaced.
     pub(crate) fn refuse_replacing(&mut self, case: &Case<'_, '_>, patch: &[PatchOp]) {
         let Some(native_id) = &case.resource().import else { return };
         let fixed: Vec<String> = (patch.iter().filter(|change| change.immutable))

@@ -1,4 +1,4 @@
-//! Changes of a declaration that touch no property: the ledger takes note of them.
+//! Changes to a declaration that affect no property, and so update only the ledger.
 
 use super::case::Case;
 use super::cause::about;
@@ -7,18 +7,18 @@ use formwork_model::{Action, Json, Object, Row, RowId, RowRef, same};
 use std::collections::BTreeSet;
 
 impl Draft<'_, '_> {
-    /// Gives the row of a declared resource its new label. What else changes comes after.
+    /// Adds the step that gives a row its new label. The resource's other steps follow it.
     pub(crate) fn rename(&mut self, case: &Case<'_, '_>) {
         let Some(row) = case.row.filter(|_| case.is_renamed()) else { return };
         let mut step = self.step(case, Action::Rename { from: row.label.clone() });
         step.cause = about(self.world, case.resource(), &format!("is renamed from `{}`", row.label));
-        self.settle(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, Identity::Stays, true);
     }
 
-    /// The rows that a declared resource refers to directly, explicit dependencies included: what
-    /// must be there before it, and be deleted after it.
+    /// The rows that a declared resource refers to directly, including explicit dependencies. They are
+    /// created before it and deleted after it.
     pub(crate) fn references(&self, node: u32) -> Vec<RowRef> {
-        if let Some(row) = self.taken_from(node) {
+        if let Some(row) = self.source_row(node) {
             return row.references.iter().cloned().map(RowRef::Existing).collect();
         }
         let nodes = self.links.nodes.of(node as usize).iter();
@@ -27,14 +27,14 @@ impl Draft<'_, '_> {
         nodes.map(|on| self.world.node(*on).name.clone()).chain(rows).collect()
     }
 
-    /// The row that a resource was taken from, if nobody declares it. It knows more of what is depended on than the
-    /// properties tell: of a secret text that was made of references only a digest is kept.
-    fn taken_from(&self, node: u32) -> Option<&Row> {
+    /// The row from which an undeclared resource was derived. Its references are more complete than the
+    /// properties, because only a digest is stored of a secret string that was built from references.
+    fn source_row(&self, node: u32) -> Option<&Row> {
         let node = self.world.node(node);
         node.row.filter(|_| node.resource.handling.follows.is_some()).map(|row| &self.world.request.rows[row])
     }
 
-    /// What the ledger must take note of, in words; nothing if all is as it was.
+    /// Describes each change that only the ledger must record; empty if there is none.
     pub(crate) fn amendments(&self, case: &Case<'_, '_>, row: &Row, object: &Object) -> Vec<String> {
         let resource = case.resource();
         let label = &resource.label;
@@ -48,7 +48,7 @@ impl Draft<'_, '_> {
         {
             changed.push(format!("the metadata of `{label}` changed"));
         }
-        if self.taken_from(case.index).is_none() && !self.same_references(case.index, row) {
+        if self.source_row(case.index).is_none() && !self.same_references(case.index, row) {
             changed.push(format!("what `{label}` depends on changed"));
         }
         if row.position != case.node.position {
@@ -57,7 +57,7 @@ impl Draft<'_, '_> {
         changed
     }
 
-    /// Whether the row refers to what is declared, in whatever order.
+    /// Whether the row's references equal the declared ones, in any order.
     fn same_references(&self, node: u32, row: &Row) -> bool {
         if let Some(at) = self.world.node(node).row.filter(|at| self.world.new_target(*at).is_some()) {
             let sorted = |references: Vec<RowRef>| BTreeSet::from_iter(references);

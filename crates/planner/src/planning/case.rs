@@ -1,23 +1,23 @@
-//! A declared resource with its row and with what was seen of its object.
+//! A declared resource with its row and the observation of its object.
 
 use super::request_index::{Node, Seen};
-use super::resolve::Keeping;
+use super::resolve::SecretSource;
 use crate::change::declared_fingerprint;
 use formwork_model::{
     Certainty, Guard, Object, ResourceDesired, Row, Schema, SecretKeeping, Stored, TypeCapabilities,
     fingerprint,
 };
 
-/// A declared resource with all that is needed to decide it.
+/// A declared resource with everything that is needed to plan it.
 pub(crate) struct Case<'w, 'a> {
-    /// Its index.
+    /// The index of its node.
     pub(crate) index: u32,
     pub(crate) node: &'w Node<'a>,
     pub(crate) schema: &'w Schema,
     pub(crate) capabilities: &'w TypeCapabilities,
     pub(crate) row: Option<&'a Row>,
     pub(crate) seen: Seen<'a>,
-    /// Whether a step before adopts its object.
+    /// Whether an earlier step adopts its object.
     pub(crate) adopts: bool,
 }
 
@@ -30,18 +30,17 @@ impl<'a> Case<'_, 'a> {
         self.row?.current.as_ref()
     }
 
-    /// Whether an earlier effect on the row must be settled first: what is known of the object may
-    /// be outdated by then.
+    /// Whether the row has an open intent that must be resolved first. The object may have changed by then.
     pub(crate) fn is_resolving(&self) -> bool {
         self.row.is_some_and(|row| row.intent.is_some())
     }
 
-    /// Whether its row has another label so far.
+    /// Whether the row's label differs from the declared one.
     pub(crate) fn is_renamed(&self) -> bool {
         self.row.is_some_and(|row| row.label != self.resource().label)
     }
 
-    /// How sure the object is; an effect of unknown outcome makes it uncertain.
+    /// The object's certainty. An open intent makes it uncertain.
     pub(crate) fn certainty(&self) -> Certainty {
         match self.object().map_or(Certainty::Certain, |object| object.certainty) {
             Certainty::Certain if self.is_resolving() => Certainty::Uncertain,
@@ -49,7 +48,7 @@ impl<'a> Case<'_, 'a> {
         }
     }
 
-    /// What was seen of the object, if it counts.
+    /// The observed properties, unless the type cannot be read or an open intent makes them unreliable.
     pub(crate) fn observed(&self) -> Option<&'a Stored> {
         match self.seen {
             Seen::Present(properties) if self.capabilities.read && !self.is_resolving() => Some(properties),
@@ -57,9 +56,9 @@ impl<'a> Case<'_, 'a> {
         }
     }
 
-    /// What must still hold before an object is changed, deleted or replaced. A step after a
-    /// `Resolve` of its row carries none: the resolution looks at the object just before, and the
-    /// row's generation may rise by it.
+    /// The guard that must hold before an object is updated, deleted or replaced. A step that follows a
+    /// `Resolve` of its row has none, because resolving reads the object just before and may raise the row's
+    /// generation.
     pub(crate) fn unchanged(&self, row: &Row, object: &Object) -> Guard {
         if self.is_resolving() {
             return Guard::None;
@@ -71,11 +70,11 @@ impl<'a> Case<'_, 'a> {
         }
     }
 
-    /// Who can still give a secret of which only the digest is kept.
-    pub(crate) fn keeping(&self) -> Keeping {
+    /// The source, if any, of secrets that are stored only as digests.
+    pub(crate) fn keeping(&self) -> SecretSource {
         match self.capabilities.secrets {
-            SecretKeeping::Provider => Keeping::Provider,
-            SecretKeeping::Ledger => Keeping::Nobody,
+            SecretKeeping::Provider => SecretSource::Provider,
+            SecretKeeping::Ledger => SecretSource::Lost,
         }
     }
 }

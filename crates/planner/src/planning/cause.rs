@@ -1,29 +1,29 @@
-//! Why a step is in a plan, in words: from the effect back to the change that started it.
+//! Explains why a step is in a plan, as a chain from the effect back to the change that started it.
 
 use super::case::Case;
 use super::draft::Draft;
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use crate::change::{hint, is_always_sent};
 use formwork_model::{
     Cause, CauseLink, Certainty, PatchOp, Path, Place, Planned, PlannedLeaf, REAPED, Ref, ResourceDesired,
     Row,
 };
 
-/// How many links of another step's cause a cause repeats: causes stay readable, and a long chain of
-/// resources does not make plans grow with its square.
-const MOST_INHERITED: usize = 4;
+/// The most links that a cause copies from another step's cause. This keeps causes readable, and keeps the
+/// plan's size from growing quadratically with a long chain of resources.
+const MAX_INHERITED: usize = 4;
 
-/// One link.
+/// One link of a cause.
 pub(crate) fn link(text: impl Into<String>, place: Option<Place>) -> CauseLink {
     CauseLink { text: text.into(), place }
 }
 
-/// Where a resource is declared.
+/// The source location of a resource's declaration.
 pub(crate) fn declaration_place(world: &RequestIndex<'_>, resource: &ResourceDesired) -> Option<Place> {
     world.request.desired.source_map.key_place(&resource.path)
 }
 
-/// Where a property of a resource is declared.
+/// The source location of a resource's property.
 pub(crate) fn property_place(
     world: &RequestIndex<'_>,
     resource: &ResourceDesired,
@@ -32,13 +32,13 @@ pub(crate) fn property_place(
     world.request.desired.source_map.place(&resource.properties_path.join(path))
 }
 
-/// A cause of one link at the declaration.
+/// A one-link cause at a resource's declaration. `what` continues a sentence that begins with the label.
 pub(crate) fn about(world: &RequestIndex<'_>, resource: &ResourceDesired, what: &str) -> Cause {
     Cause::of(format!("`{}` {what}", resource.label), declaration_place(world, resource))
 }
 
 impl Draft<'_, '_> {
-    /// The links for the changes of a resource, each with its place.
+    /// One link for each change to a resource, with its source location.
     pub(crate) fn change_links(&self, case: &Case<'_, '_>, patch: &[PatchOp]) -> Vec<CauseLink> {
         let label = &case.resource().label;
         let mut links = Vec::with_capacity(patch.len());
@@ -49,7 +49,7 @@ impl Draft<'_, '_> {
         for operation in patch {
             if matches!(&operation.after, Some(Planned::Leaf(PlannedLeaf::Unknown { from, .. })) if from.is_empty())
             {
-                // What the provider computes is a consequence, not a cause.
+                // A value that the provider computes is a consequence, not a cause.
                 continue;
             }
             let name = operation.path.to_string();
@@ -81,13 +81,13 @@ impl Draft<'_, '_> {
         links
     }
 
-    /// The cause of the step that a reference waits for, cut short: its first links and its root.
+    /// The shortened cause of the step that a reference waits for: its first links and its root.
     fn inherited(&self, case: &Case<'_, '_>, reference: &Ref) -> Vec<CauseLink> {
-        let Found::Node(node) = self.world.find(case.node.stack, &reference.to) else { return Vec::new() };
+        let Referent::Node(node) = self.world.find(case.node.stack, &reference.to) else { return Vec::new() };
         let Some(planned_outcome) = self.planned_outcomes[node as usize] else { return Vec::new() };
         let links = &self.steps[planned_outcome.step.index()].cause.0;
         let Some((root, rest)) = links.split_last() else { return Vec::new() };
-        let shown = rest.iter().take(MOST_INHERITED - 1);
+        let shown = rest.iter().take(MAX_INHERITED - 1);
         shown.chain(std::iter::once(root)).cloned().collect()
     }
 

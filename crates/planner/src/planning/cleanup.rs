@@ -22,8 +22,8 @@ impl Draft<'_, '_> {
         step.after_steps.extend(self.resolving.get(&draft.row));
         step.when = draft.when;
         step.before = draft.before;
-        let is_given_up = self.world.is_given_up(&step.target.name);
-        step.deletion_policy = if is_given_up { DeletionPolicy::Retain } else { draft.policy };
+        let is_reaped_target = self.world.is_reaped_target(&step.target.name);
+        step.deletion_policy = if is_reaped_target { DeletionPolicy::Retain } else { draft.policy };
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { CLEANUPS };
         step.position = draft.node.map_or(row.position, |node| self.world.node(node).position);
         step.place = draft
@@ -34,7 +34,8 @@ impl Draft<'_, '_> {
     }
 }
 
-/// The object of a cleanup. One that an update may only discover to be replaced is its row's.
+/// The id of the object that a cleanup deletes. If an update only may replace the object, it is the row's
+/// current one.
 pub(crate) fn deposed_id<'a>(draft: &'a CleanupDraft, rows: &'a [Row]) -> Option<&'a NativeId> {
     let current = || rows[draft.row].current.as_ref().map(|object| &object.native_id);
     draft.native_id.as_ref().or_else(current)

@@ -1,4 +1,4 @@
-//! Looking up what providers say of declared resources, and noting the questions that have no answer yet.
+//! Looks up providers' opinions on declared resources, and collects the questions that have no answer yet.
 //!
 //! Until a question is answered the plan assumes that the resource stays as it is, so that one round of questions
 //! settles a plan without changes.
@@ -7,8 +7,8 @@ use super::case::Case;
 use super::cause::declaration_place;
 use super::draft::Draft;
 use super::links::for_each_ref;
-use super::request_index::Found;
-use super::resolve::{Keeping, Resolver, Sources};
+use super::request_index::Referent;
+use super::resolve::{Resolver, SecretSource, Sources};
 use crate::change::{Bag, Subject, Verdict, grown, provider};
 use crate::opinion::{Opinion, Opinions, Question, QuestionKey, QuestionTarget, QuestionValue};
 use formwork_model::{
@@ -21,16 +21,16 @@ use std::sync::Arc;
 /// A target, with a fingerprint of its declaration if the plan changes it.
 type MarkedTarget = (Arc<QuestionTarget>, Vec<u8>);
 
-/// What a plan in the making has to do with providers.
+/// The provider questions and answers of one planning round.
 pub(crate) struct Consultation<'w> {
     pub(crate) opinions: &'w Opinions,
     /// The questions without an answer.
     pub(crate) questions: Vec<Question>,
     /// By declared resource: the opinion on its update, or the values of its data source.
     pub(crate) foreseen: FxHashMap<u32, &'w Opinion>,
-    /// The answers that the plan rests on, by declared resource.
-    heard: Vec<(u32, &'w Opinion)>,
-    /// The declared targets that were looked at, each with a fingerprint; `None` if nothing can be asked there.
+    /// The answers that the plan relies on, by declared resource.
+    relied_on: Vec<(u32, &'w Opinion)>,
+    /// A cache of the targets that the plan changes; `None` for one whose provider cannot be asked.
     targets: FxHashMap<u32, Option<MarkedTarget>>,
     /// The properties that references name, by declared resource.
     referred: Option<FxHashSet<(u32, Arc<str>)>>,
@@ -38,14 +38,15 @@ pub(crate) struct Consultation<'w> {
 
 impl<'w> Consultation<'w> {
     pub(crate) fn new(opinions: &'w Opinions) -> Self {
-        let (foreseen, targets) = (FxHashMap::default(), FxHashMap::default());
-        Self { opinions, questions: Vec::new(), foreseen, heard: Vec::new(), targets, referred: None }
+        let foreseen = FxHashMap::default();
+        let targets = FxHashMap::default();
+        Self { opinions, questions: Vec::new(), foreseen, relied_on: Vec::new(), targets, referred: None }
     }
 }
 
 /// The state of a question.
 #[derive(Clone, Copy)]
-pub(crate) enum Asked<'w> {
+pub(crate) enum QuestionState<'w> {
     Answered(&'w Opinion),
     /// It is returned to the caller.
     Open,
@@ -56,14 +57,14 @@ pub(crate) enum Asked<'w> {
 /// Which values the references in a question have.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Values {
-    /// Those after the steps before.
+    /// The values that they will have after the earlier steps.
     Planned,
-    /// Those that they have now.
+    /// Their current values.
     Present,
 }
 
 impl<'w, 'a> Draft<'w, 'a> {
-    /// Lets the provider check a create, if it wants to.
+    /// Asks the provider to check a create, if the type supports plans or dry runs.
     pub(crate) fn consult_create(
         &mut self,
         case: &Case<'_, 'a>,
@@ -72,11 +73,12 @@ impl<'w, 'a> Draft<'w, 'a> {
     ) {
         if case.node.abilities.plans || case.node.abilities.dry_runs {
             let asked = self.ask(case, bag.to_planned(), None, (previous, Values::Planned));
-            self.hear(case, asked);
+            self.rely_on(case, asked);
         }
     }
 
-    /// The verdict on an existing object once its provider has had its say. `own` is that of the generic rule.
+    /// The verdict on an existing object after consulting its provider. `own` is the verdict of the generic
+    /// change rule.
     pub(crate) fn consult(
         &mut self,
         case: &Case<'_, 'a>,
@@ -84,26 +86,30 @@ impl<'w, 'a> Draft<'w, 'a> {
         bag: &Bag<'_>,
         own: Verdict,
     ) -> Verdict {
-        let (abilities, object) = (case.node.abilities, subject.object);
+        let abilities = case.node.abilities;
+        let object = subject.object;
         let is_dry_run = abilities.dry_runs && matches!(own, Verdict::Update { .. });
         if subject.certainty == Certainty::Tainted || !(abilities.plans || is_dry_run) {
             return own;
         }
         let prior = Some((&object.native_id, subject.observed.unwrap_or(&object.echo)));
-        let (planned, previous) = (bag.to_planned(), case.object().map(|object| &object.sent));
+        let planned = bag.to_planned();
+        let previous = case.object().map(|object| &object.sent);
         let is_known = planned.is_known();
         let asked = self.ask(case, planned, prior, (previous, Values::Planned));
-        let opinion = match (self.hear(case, asked), own) {
-            (Asked::Answered(opinion), Verdict::Update { patch }) if !abilities.plans => {
+        let opinion = match (self.rely_on(case, asked), own) {
+            (QuestionState::Answered(opinion), Verdict::Update { patch }) if !abilities.plans => {
                 return provider::after_dry_run(patch, opinion);
             }
             (_, own) if !abilities.plans => return own,
-            (Asked::Answered(opinion), _) => opinion,
-            (Asked::Open, _) => return Verdict::NoOp,
-            (Asked::Impossible, own @ (Verdict::NoOp | Verdict::Record)) => return own,
+            (QuestionState::Answered(opinion), _) => opinion,
+            (QuestionState::Open, _) => return Verdict::NoOp,
+            (QuestionState::Impossible, own @ (Verdict::NoOp | Verdict::Record)) => return own,
             // The provider is asked just before the call.
-            (Asked::Impossible, _) => return Verdict::Update { patch: Vec::new() },
+            (QuestionState::Impossible, _) => return Verdict::Update { patch: Vec::new() },
         };
+        // Ask again with the references' current values, to learn whether the unknown ones alone cause the
+        // changes.
         let mut with_last_values = None;
         if !is_known && !opinion.changes.is_empty() {
             let (present, _) = self.resolve_quietly(case.index, previous, Values::Present);
@@ -111,7 +117,8 @@ impl<'w, 'a> Draft<'w, 'a> {
                 if subject.ownership == Ownership::Additive { grown(subject, present) } else { present };
             let present = present.to_planned();
             if present.is_known()
-                && let Asked::Answered(last) = self.ask(case, present, prior, (previous, Values::Present))
+                && let QuestionState::Answered(last) =
+                    self.ask(case, present, prior, (previous, Values::Present))
             {
                 with_last_values =
                     Some(last).filter(|last| last.failure.is_none() && last.problems.is_empty());
@@ -130,7 +137,8 @@ impl<'w, 'a> Draft<'w, 'a> {
         }
     }
 
-    /// Whether a value that others refer to is no longer the stored one, which is what a step would send them.
+    /// Whether an observed value that others refer to differs from the stored one, which their steps would be
+    /// sent.
     fn has_new_outputs(&mut self, case: &Case<'_, '_>, subject: &Subject<'_>) -> bool {
         let echo = &subject.object.echo;
         let Some(observed) = subject.observed.filter(|observed| *observed != echo) else { return false };
@@ -150,7 +158,7 @@ impl<'w, 'a> Draft<'w, 'a> {
                         },
                         RefPath::NativeId => None,
                     };
-                    if let (Found::Node(node), Some(name)) = (world.find(stack, &reference.to), name) {
+                    if let (Referent::Node(node), Some(name)) = (world.find(stack, &reference.to), name) {
                         referred.insert((node, Arc::clone(name)));
                     }
                 });
@@ -170,9 +178,12 @@ impl<'w, 'a> Draft<'w, 'a> {
         planned: Planned,
         object: Option<(&NativeId, &Stored)>,
         (previous, values): (Option<&'a Stored>, Values),
-    ) -> Asked<'w> {
-        let Some((target, target_mark)) = self.question_target(case) else { return Asked::Impossible };
-        let (resource, stack) = (case.resource(), &self.world.stack(case.node.stack).id);
+    ) -> QuestionState<'w> {
+        let Some((target, target_mark)) = self.question_target(case) else {
+            return QuestionState::Impossible;
+        };
+        let resource = case.resource();
+        let stack = &self.world.stack(case.node.stack).id;
         let pending_dependencies = case.node.abilities.dry_runs && self.has_pending_dependencies(case);
         let key = QuestionKey(self.world.request.key.token(&[
             stack.as_str().as_bytes(),
@@ -185,7 +196,7 @@ impl<'w, 'a> Draft<'w, 'a> {
             &serde_json::to_vec(&planned).unwrap_or_default(),
         ]));
         if let Some(opinion) = self.consultation.opinions.answers.get(&key) {
-            return Asked::Answered(opinion);
+            return QuestionState::Answered(opinion);
         }
         let question = Question {
             key,
@@ -198,34 +209,34 @@ impl<'w, 'a> Draft<'w, 'a> {
             pending_dependencies,
         };
         self.consultation.questions.push(question);
-        Asked::Open
+        QuestionState::Open
     }
 
-    /// Notes that the plan rests on an answer, so that its problems and warnings count.
-    pub(crate) fn hear(&mut self, case: &Case<'_, '_>, asked: Asked<'w>) -> Asked<'w> {
-        if let Asked::Answered(opinion) = asked {
-            self.consultation.heard.push((case.index, opinion));
+    /// Records that the plan relies on an answer, so that its problems and warnings are reported.
+    pub(crate) fn rely_on(&mut self, case: &Case<'_, '_>, asked: QuestionState<'w>) -> QuestionState<'w> {
+        if let QuestionState::Answered(opinion) = asked {
+            self.consultation.relied_on.push((case.index, opinion));
         }
         asked
     }
 
-    /// Whether a step before changes a resource that this one depends on. Its target does not count.
+    /// Whether an earlier step changes a resource that this one depends on, other than its target.
     pub(crate) fn has_pending_dependencies(&self, case: &Case<'_, '_>) -> bool {
         let target =
             case.resource().target.as_ref().map(|name| self.world.find_target(case.node.stack, name));
         let mut dependencies = self.links.nodes.of(case.index as usize).iter();
         dependencies.any(|on| {
-            target != Some(Found::Node(*on))
+            target != Some(Referent::Node(*on))
                 && self.planned_outcomes[*on as usize].is_some_and(|it| !it.settled)
         })
     }
 
-    /// The target to ask at, and a fingerprint of its declaration if the plan changes it.
+    /// The target for a question, and a fingerprint of its declaration if the plan changes it.
     fn question_target(&mut self, case: &Case<'_, '_>) -> Option<MarkedTarget> {
         let name = case.resource().target.clone().unwrap_or_else(|| TargetName::from(""));
         let changes = |node: u32| self.planned_outcomes[node as usize].is_some_and(|it| !it.settled);
         let node = match self.world.find_target(case.node.stack, &name) {
-            Found::Node(node) if changes(node) => node,
+            Referent::Node(node) if changes(node) => node,
             _ => return Some((Arc::new(QuestionTarget { name, declared: None }), Vec::new())),
         };
         if let Some(known) = self.consultation.targets.get(&node) {
@@ -256,7 +267,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         } else {
             Vec::new()
         };
-        let row = self.world.row_of(Found::Node(node)).map(|row| row.id.clone());
+        let row = self.world.row_of(Referent::Node(node)).map(|row| row.id.clone());
         QuestionValue { planned, secrets, row }
     }
 
@@ -268,13 +279,14 @@ impl<'w, 'a> Draft<'w, 'a> {
         previous: Option<&'a Stored>,
         values: Values,
     ) -> (Bag<'a>, Sources) {
-        let (node, sources) = (self.world.node(index), Sources::default());
+        let node = self.world.node(index);
+        let sources = Sources::default();
         let entry = self.world.kind(node.kind);
         let (Some(schema), Some(capabilities)) = (entry.schema(), entry.capabilities()) else {
             return (Bag::default(), sources);
         };
-        let row = self.world.row_of(Found::Node(index));
-        let seen = super::request_index::Seen::Not;
+        let row = self.world.row_of(Referent::Node(index));
+        let seen = super::request_index::Seen::NotRead;
         let case = Case { index, node, schema, capabilities, row, seen, adopts: false };
         let mut resolver = Resolver {
             world: self.world,
@@ -287,17 +299,17 @@ impl<'w, 'a> Draft<'w, 'a> {
             secrecy: self.world.secrecy(&case, previous),
             has_private: entry.has_private,
             previous,
-            keeping: Keeping::Anew,
+            keeping: SecretSource::MustSend,
             found: &mut Diagnostics::default(),
         };
         let bag = resolver.bag();
         (bag, sources)
     }
 
-    /// Reports the problems and warnings of the answers that the plan rests on. What many resources share word for word,
-    /// such as an expired credential, is reported once.
+    /// Reports the problems and warnings of the answers that the plan relies on. A message that many
+    /// resources share, such as an expired credential, is reported once.
     pub(crate) fn report_opinions(&mut self) {
-        if self.consultation.heard.is_empty() {
+        if self.consultation.relied_on.is_empty() {
             return;
         }
         let changing = self
@@ -306,17 +318,21 @@ impl<'w, 'a> Draft<'w, 'a> {
             .filter(|it| matches!(it.action, Action::Create | Action::Update | Action::Replace));
         let changed: FxHashSet<&TypeName> = changing.map(|step| &step.type_name).collect();
         let mut reports: indexmap::IndexMap<(bool, &str), (Diagnostic, Vec<u32>)> = indexmap::IndexMap::new();
-        for (index, opinion) in &self.consultation.heard {
+        for (index, opinion) in &self.consultation.relied_on {
             let node = self.world.node(*index);
-            let (resource, root) = (node.resource, Path::root());
+            let resource = node.resource;
+            let root = Path::root();
             let excused = opinion.unless_changed.iter().any(|name| changed.contains(name));
             let problems =
                 opinion.problems.iter().filter(|_| !excused).map(|(path, text)| (true, path, text));
+            // A failed dry run is only a warning, because the generic change rule can plan the resource
+            // without it.
             let failure = opinion.failure.iter().map(|text| (!node.abilities.dry_runs, &root, text));
             let warnings = opinion.warnings.iter().map(|text| (false, &root, text));
             for (is_error, path, text) in problems.chain(failure).chain(warnings) {
                 let (_, nodes) = reports.entry((is_error, text)).or_insert_with(|| {
-                    let (label, full) = (&resource.label, resource.properties_path.join(path));
+                    let label = &resource.label;
+                    let full = resource.properties_path.join(path);
                     let (message, place) = if path.is_root() {
                         let lead = if opinion.failure.is_some() { "Cannot check " } else { "" };
                         (format!("{lead}`{label}`: {text}"), declaration_place(self.world, resource))

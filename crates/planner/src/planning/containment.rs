@@ -5,7 +5,7 @@
 use super::case::Case;
 use super::draft::Draft;
 use super::edges::dotted;
-use super::request_index::Found;
+use super::request_index::Referent;
 use formwork_model::{Expr, ExprLeaf, Label, LookupRule, TypeCapabilities};
 
 /// Whether a type's objects are identified by declared values, so that a replacement can have the old one's identity.
@@ -24,8 +24,9 @@ impl Draft<'_, '_> {
             else {
                 return None;
             };
-            let Found::Node(index) = world.find(case.node.stack, &reference.to) else { return None };
-            let (node, outcome) = (world.node(index), self.planned_outcomes[index as usize]?);
+            let Referent::Node(index) = world.find(case.node.stack, &reference.to) else { return None };
+            let node = world.node(index);
+            let outcome = self.planned_outcomes[index as usize]?;
             let is_recreated = outcome.replaced && outcome.goes_first;
             (is_recreated && world.kind(node.kind).capabilities().is_some_and(has_natural_key))
                 .then(|| node.resource.label.clone())

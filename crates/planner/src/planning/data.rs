@@ -5,14 +5,14 @@
 
 use super::case::Case;
 use super::cause::{about, declaration_place};
-use super::consult::{Asked, Values};
+use super::consult::{QuestionState, Values};
 use super::draft::{Draft, Identity};
-use super::resolve::Keeping;
+use super::resolve::SecretSource;
 use crate::opinion::data_id;
 use formwork_model::{Action, Diagnostic, DiagnosticCode, ErrorCode, Object, same};
 
 impl<'a> Draft<'_, 'a> {
-    /// Decides a declared data source.
+    /// Plans a declared data source.
     pub(crate) fn read_data(&mut self, case: &Case<'_, 'a>) {
         let resource = case.resource();
         if case.row.is_some_and(|row| self.has_objects(row)) {
@@ -25,20 +25,21 @@ impl<'a> Draft<'_, 'a> {
             return;
         }
         let previous = case.object().map(|object| &object.sent);
-        let planned = self.bag(case, previous, Keeping::Anew).to_planned();
+        let planned = self.bag(case, previous, SecretSource::MustSend).to_planned();
         let target = resource.target.as_ref().map_or("", |name| name.as_str());
         let applied: Option<&Object> = case.object().filter(|object| {
             let is_as_sent = planned.comparable().is_some_and(|it| same(&it, &object.sent.comparable()));
             is_as_sent && object.type_name == resource.type_name && object.target.name.as_str() == target
         });
+        // A caller who may only plan must not make the provider read with inputs that were never applied.
         let may_read = applied.is_some() || !self.consultation.opinions.restricted;
         let asked = if planned.is_known() && may_read && !self.has_pending_dependencies(case) {
             self.ask(case, planned.clone(), None, (previous, Values::Planned))
         } else {
-            Asked::Impossible
+            QuestionState::Impossible
         };
-        let (values, is_stored) = match self.hear(case, asked) {
-            Asked::Answered(opinion) => {
+        let (values, is_stored) = match self.rely_on(case, asked) {
+            QuestionState::Answered(opinion) => {
                 self.consultation.foreseen.insert(case.index, opinion);
                 let values = opinion.values.as_ref();
                 (
@@ -46,13 +47,13 @@ impl<'a> Draft<'_, 'a> {
                     applied.zip(values).is_some_and(|(object, values)| object.native_id == data_id(values)),
                 )
             }
-            Asked::Open => (None, applied.is_some()),
-            Asked::Impossible => (None, false),
+            QuestionState::Open => (None, applied.is_some()),
+            QuestionState::Impossible => (None, false),
         };
         let is_unchanged = |(row, object)| is_stored && self.amendments(case, row, object).is_empty();
         if case.row.zip(applied).is_some_and(is_unchanged) {
             let step = self.step(case, Action::NoOp);
-            self.settle(case, step, Identity::Stays, true);
+            self.push_with_outcome(case, step, Identity::Stays, true);
             return;
         }
         let mut step = self.step(case, if values.is_some() { Action::Record } else { Action::Read });
@@ -63,12 +64,12 @@ impl<'a> Draft<'_, 'a> {
         );
         step.before = values.cloned();
         step.after = Some(planned);
-        step.inputs = Some(self.bind(case, previous, Keeping::Anew));
+        step.inputs = Some(self.bind(case, previous, SecretSource::MustSend));
         let identity = if values.is_some() { Identity::Stays } else { Identity::MayChange };
-        self.settle(case, step, identity, values.is_some());
+        self.push_with_outcome(case, step, identity, values.is_some());
     }
 
-    /// Whether a row stands for anything at a provider.
+    /// Whether a row has, or may have, a managed object.
     fn has_objects(&self, row: &formwork_model::Row) -> bool {
         row.intent.is_some()
             || row.current.as_ref().is_some_and(|object| !self.world.abilities(&object.type_name).data_source)

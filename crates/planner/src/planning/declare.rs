@@ -1,4 +1,4 @@
-//! Deciding one declared resource: create, change, record or leave it.
+//! Plans one declared resource: a create, update, replacement, record or no-op.
 
 use super::case::Case;
 use super::cause::{about, declaration_place, link, unknown_refs};
@@ -6,7 +6,7 @@ use super::consult::Values;
 use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::inputs::Binder;
 use super::request_index::{Seen, is_tombstone};
-use super::resolve::{Keeping, Resolver};
+use super::resolve::{Resolver, SecretSource};
 use crate::change::{Bag, Growth, Subject, Verdict, grow, grown, growth_base, judge};
 use formwork_model::{
     Action, Cause, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard, ImmutableRule, Inputs, Json,
@@ -16,7 +16,7 @@ use formwork_model::{
 use formwork_model::{Planned, TargetName};
 
 impl<'a> Draft<'_, 'a> {
-    /// Decides a declared resource whose dependencies are decided.
+    /// Plans a declared resource. Its dependencies must have been planned already.
     pub(crate) fn declare(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
@@ -24,27 +24,31 @@ impl<'a> Draft<'_, 'a> {
         let (Some(schema), Some(capabilities)) = (entry.schema(), entry.capabilities()) else { return };
         self.pin(node.kind);
         let row = node.row.map(|row| &world.request.rows[row]);
-        let seen = node.row.map_or(Seen::Not, |row| world.seen[row]);
+        let seen = node.row.map_or(Seen::NotRead, |row| world.seen[row]);
         let case = Case { index, node, schema, capabilities, row, seen, adopts: false };
-        self.leftovers(&case);
-        self.refuse_unsaid(&case);
+        self.queue_deposed_cleanups(&case);
+        self.refuse_embedded_references(&case);
+        // A move also renames the row.
         if !self.add_move(&case) {
             self.rename(&case);
         }
         if node.abilities.data_source {
             return self.read_data(&case);
         }
-        if self.adopts(&case) {
+        if self.plan_import(&case) {
             return;
         }
         match (row, case.object()) {
             (Some(row), Some(object)) => match seen {
                 Seen::Gone => self.create(&case, "was deleted outside", Some(&object.sent)),
+                // The new target reaches the same object, so it is not replaced.
                 _ if node.row.is_some_and(|at| world.new_target(at).is_some()) => {
                     self.compare(&case, row, object);
                 }
-                _ if moved(&case, object) || world.becomes_another(node.stack, &object.target.name) => {
-                    self.move_object(&case, row, object);
+                _ if changes_type_or_target(&case, object)
+                    || world.is_target_replaced(node.stack, &object.target.name) =>
+                {
+                    self.replace_moved(&case, row, object);
                 }
                 _ if super::requested::is_requested(&case.resource().handling) => {
                     self.replace_regardless(&case, row, object, "is replaced on request");
@@ -62,8 +66,8 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// Objects that earlier operations left deposed.
-    fn leftovers(&mut self, case: &Case<'_, 'a>) {
+    /// Queues the cleanup of objects that earlier operations left deposed.
+    fn queue_deposed_cleanups(&mut self, case: &Case<'_, 'a>) {
         let (Some(at), Some(row)) = (case.node.row, case.row) else { return };
         for object in &row.deposed {
             self.cleanups.push(CleanupDraft {
@@ -81,9 +85,9 @@ impl<'a> Draft<'_, 'a> {
     }
 
     fn create(&mut self, case: &Case<'_, 'a>, why: &str, before: Option<&'a Stored>) {
-        self.refuse_lacking(case, before);
+        self.refuse_missing_previous(case, before);
         self.refuse_incomplete(case);
-        let (bag, inputs) = self.resolved(case, before, Keeping::Anew);
+        let (bag, inputs) = self.resolved(case, before, SecretSource::MustSend);
         self.consult_create(case, &bag, before);
         let mut step = self.step(case, Action::Create);
         step.guard = match case.row {
@@ -97,7 +101,7 @@ impl<'a> Draft<'_, 'a> {
         step.omit_repeated_inputs();
         step.undo = self.undo_of_create(case);
         step.cause = about(self.world, case.resource(), why);
-        self.settle(case, step, Identity::Changes, false);
+        self.push_with_outcome(case, step, Identity::Changes, false);
     }
 
     /// Rollback undoes only creates. An updated or replaced resource keeps its new state.
@@ -109,6 +113,7 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
+    /// Compares an existing object with its declaration, and adds the resulting steps.
     pub(crate) fn compare(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
         self.warn_unread(case);
         let subject = Subject {
@@ -126,10 +131,10 @@ impl<'a> Draft<'_, 'a> {
         let errors = self.found.error_count();
         let (mut bag, mut plain) = owned(self.bag(case, Some(&object.sent), case.keeping()));
         let mut verdict = judge(&subject, &bag);
-        // What is written once and nobody can give again must be sent after all.
-        let lacks = || case.keeping() == Keeping::Nobody && !kept_paths(&bag).is_empty();
+        // A write-once secret whose plaintext is lost cannot be sent again, so use the newly declared value.
+        let lacks = || case.keeping() == SecretSource::Lost && !kept_paths(&bag).is_empty();
         if verdict != Verdict::NoOp && lacks() && self.found.error_count() == errors {
-            (bag, plain) = owned(self.bag(case, Some(&object.sent), Keeping::Anew));
+            (bag, plain) = owned(self.bag(case, Some(&object.sent), SecretSource::MustSend));
             verdict = judge(&subject, &bag);
         }
         let verdict = self.consult(case, &subject, &bag, verdict);
@@ -140,7 +145,7 @@ impl<'a> Draft<'_, 'a> {
                 return;
             }
             let step = self.step(case, Action::NoOp);
-            self.settle(case, step, Identity::Stays, true);
+            self.push_with_outcome(case, step, Identity::Stays, true);
             return;
         }
         if verdict == Verdict::NoOp && !case.adopts {
@@ -152,10 +157,10 @@ impl<'a> Draft<'_, 'a> {
         }
         let change = Change { row, object, bag, inputs };
         if !case.resource().handling.fixed.is_empty() {
-            return self.become_another(case, change, verdict);
+            return self.replace_for_fixed_paths(case, change, verdict);
         }
         match verdict {
-            // What was adopted as it is declared is recorded as sent just so.
+            // An adopted object that matches its declaration still needs that declaration recorded as sent.
             Verdict::NoOp | Verdict::Record => self.record(case, change, amendments),
             Verdict::Update { patch }
             | Verdict::Replace { patch, .. }
@@ -170,10 +175,11 @@ impl<'a> Draft<'_, 'a> {
             }
             Verdict::Undetermined { patch, waits_for, may_replace } => {
                 if !amendments.is_empty() && !case.adopts {
-                    // Until it is changed its object refers to what it did, which must not go before it.
+                    // Until the object is updated it keeps its old references, so those rows must not be
+                    // deleted before it.
                     self.amend(case, amendments, &row.references);
                 }
-                self.follow(case, change, patch, &waits_for, may_replace);
+                self.change_conditionally(case, change, patch, &waits_for, may_replace);
             }
         }
     }
@@ -188,7 +194,8 @@ impl<'a> Draft<'_, 'a> {
         self.found.push(Diagnostic::warning(DiagnosticCode::UnreadableResource, path, text).at(place));
     }
 
-    /// The ledger takes note of what is not about properties. `besides` is what the object goes on referring to.
+    /// Adds a step that records changes other than properties. `besides` lists the rows that the object still
+    /// refers to.
     fn amend(&mut self, case: &Case<'_, 'a>, amendments: Vec<String>, besides: &[RowId]) {
         let mut step = self.step(case, Action::Record);
         for row in besides.iter().cloned().map(RowRef::Existing) {
@@ -198,10 +205,11 @@ impl<'a> Draft<'_, 'a> {
         }
         let place = step.place.clone();
         step.cause = Cause(amendments.into_iter().map(|text| link(text, place.clone())).collect());
-        self.settle(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, Identity::Stays, true);
     }
 
-    /// It is already as declared: the ledger takes over what is observed, `before`.
+    /// Adds a step that stores the observed state (`before`) of an object that already matches its
+    /// declaration.
     fn record(&mut self, case: &Case<'_, 'a>, change: Change<'a>, amendments: Vec<String>) {
         let mut step = self.step(case, Action::Record);
         let text = format!("`{}` is already as declared", case.resource().label);
@@ -210,13 +218,13 @@ impl<'a> Draft<'_, 'a> {
             Cause(std::iter::once(text).chain(amendments).map(|text| link(text, place.clone())).collect());
         step.guard = case.unchanged(change.row, change.object);
         change.fill(case, &mut step);
-        self.settle(case, step, Identity::Stays, true);
+        self.push_with_outcome(case, step, Identity::Stays, true);
     }
 
     fn update(&mut self, case: &Case<'_, 'a>, change: Change<'a>, patch: Vec<PatchOp>) {
-        // A create-only property that is not known yet, beside something that changes anyway: if
-        // what it refers to is certainly made anew, so is this; otherwise the run decides whether
-        // the update is still possible.
+        // The update is certain, but a create-only property may still be unknown. If it refers to an object
+        // that is certainly recreated, this one is replaced too. Otherwise the engine decides at run time
+        // whether the update is possible.
         let refuses = matches!(case.capabilities.on_immutable, ImmutableRule::Refuse { .. });
         let forced = |operation: &PatchOp| {
             let mut waits = unknown_refs(operation).into_iter();
@@ -232,8 +240,8 @@ impl<'a> Draft<'_, 'a> {
         self.update_when(case, change, patch, Condition::Always);
     }
 
-    /// Whether anything changes depends on references: a step with a condition.
-    fn follow(
+    /// Adds a conditional step for an object that changes only if its unknown references do.
+    fn change_conditionally(
         &mut self,
         case: &Case<'_, 'a>,
         change: Change<'a>,
@@ -241,7 +249,7 @@ impl<'a> Draft<'_, 'a> {
         waits_for: &[Ref],
         may_replace: bool,
     ) {
-        // What was adopted was never sent, so the run compares all of it.
+        // Nothing was ever sent to an adopted object, so all of it is compared at run time.
         let when = if case.adopts {
             Condition::Always
         } else {
@@ -254,18 +262,19 @@ impl<'a> Draft<'_, 'a> {
         let fixed: Vec<Ref> = patch.iter().filter(of(true)).flat_map(unknown_refs).cloned().collect();
         let sure = fixed.iter().any(|reference| self.surely_changes(case, reference));
         let others = patch.iter().any(|change| of(false)(&change));
-        // What it is in goes, so it goes before, whatever comes in the place of that; and what was the id of another
-        // object is not that of a new one.
+        // The replacement is unconditional in two cases. A delete-first replacement may have to start before
+        // the new value is known. And a property that held an old object's id cannot keep its value for a new
+        // object.
         if may_replace
-            && (self.goes_along(case, change.object, &patch)
-                || self.loses_what_it_named(case, change.row, &patch))
+            && (self.deletes_before_reference_is_known(case, change.object, &patch)
+                || self.holds_id_of_recreated(case, change.row, &patch))
         {
             self.replace(case, change, patch, Condition::Always, None);
             return;
         }
-        // A protected resource that only might have to be replaced is planned as an update, and so is one of which
-        // something else may change as well, which is no reason to replace it; should it come to a replacement, the
-        // run refuses it.
+        // If the replacement is only possible, a protected resource is planned as an update. So is one whose
+        // updatable properties may change too, since that alone must not replace it. If a replacement then
+        // proves necessary, the step fails at run time.
         if may_replace && (sure || !protects && !others) {
             self.replace(case, change, patch, when, None);
         } else {
@@ -295,13 +304,13 @@ impl<'a> Draft<'_, 'a> {
         change.fill(case, &mut step);
         let discovered = case.capabilities.replacement == Replacement::Discovered;
         let identity = if discovered || case.is_resolving() { Identity::MayChange } else { Identity::Stays };
-        let step = self.settle(case, step, identity, false);
+        let step = self.push_with_outcome(case, step, identity, false);
         if discovered {
             self.cleanup_after(case, object, None, step);
         }
     }
 
-    /// The steps, and the parts of what they are about, that references wait for.
+    /// The steps that the references wait for, each with the path that is referred to.
     fn awaited(&self, case: &Case<'_, '_>, waits_for: &[Ref]) -> Vec<(StepId, formwork_model::RefPath)> {
         let mut awaited = Vec::with_capacity(waits_for.len());
         for reference in waits_for {
@@ -317,20 +326,26 @@ impl<'a> Draft<'_, 'a> {
 
     pub(crate) fn planned_outcome_of(&self, case: &Case<'_, '_>, reference: &Ref) -> Option<PlannedOutcome> {
         match self.world.find(case.node.stack, &reference.to) {
-            super::request_index::Found::Node(node) => self.planned_outcomes[node as usize],
+            super::request_index::Referent::Node(node) => self.planned_outcomes[node as usize],
             _ => None,
         }
     }
 
-    /// Whether the object has to go before what it refers to for good: one of the two goes before anything comes in its
-    /// place, so that nothing can be waited for that would tell whether the reference changes.
-    fn goes_along(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
-        self.refers_for_good(case, patch, |planned_outcome| planned_outcome.replaced)
+    /// Whether the object is replaced delete-first and a create-only property refers to another replaced
+    /// object. The delete then cannot wait to learn whether the reference changes.
+    fn deletes_before_reference_is_known(
+        &self,
+        case: &Case<'_, '_>,
+        object: &Object,
+        patch: &[PatchOp],
+    ) -> bool {
+        self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.replaced)
             && self.deletes_first(case, object, patch)
     }
 
-    /// Whether a create-only property is the id of an object so far, and refers to one that is made anew.
-    fn loses_what_it_named(&self, case: &Case<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
+    /// Whether a create-only property holds the id of a referenced object, and will refer to a newly created
+    /// one.
+    fn holds_id_of_recreated(&self, case: &Case<'_, '_>, row: &Row, patch: &[PatchOp]) -> bool {
         let world = self.world;
         let referred = || row.references.iter().filter_map(|id| world.row_index.get(id));
         let objects = || referred().filter_map(|at| world.request.rows[*at].current.as_ref());
@@ -342,7 +357,7 @@ impl<'a> Draft<'_, 'a> {
     }
 
     /// Whether a create-only property refers to a resource whose planned outcome satisfies `is_such`.
-    pub(crate) fn refers_for_good(
+    pub(crate) fn has_create_only_ref(
         &self,
         case: &Case<'_, '_>,
         patch: &[PatchOp],
@@ -353,7 +368,7 @@ impl<'a> Draft<'_, 'a> {
         references.any(|reference| self.planned_outcome_of(case, reference).is_some_and(&is_such))
     }
 
-    /// Whether what a reference points to is certainly made anew.
+    /// Whether a reference points to a resource that certainly gets a new object.
     fn surely_changes(&self, case: &Case<'_, '_>, reference: &Ref) -> bool {
         self.planned_outcome_of(case, reference)
             .is_some_and(|planned_outcome| planned_outcome.identity == Identity::Changes)
@@ -376,12 +391,12 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// The declaration of a resource as it is compared, and as it is sent.
+    /// Resolves a declaration into the properties to compare and the inputs to send.
     pub(crate) fn resolved(
         &mut self,
         case: &Case<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: Keeping,
+        keeping: SecretSource,
     ) -> (Bag<'a>, Inputs) {
         (self.bag(case, previous, keeping), self.bind(case, previous, keeping))
     }
@@ -390,7 +405,7 @@ impl<'a> Draft<'_, 'a> {
         &mut self,
         case: &Case<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: Keeping,
+        keeping: SecretSource,
     ) -> Bag<'a> {
         let mut resolver = Resolver {
             world: self.world,
@@ -415,7 +430,7 @@ impl<'a> Draft<'_, 'a> {
         &mut self,
         case: &Case<'_, 'a>,
         previous: Option<&'a Stored>,
-        keeping: Keeping,
+        keeping: SecretSource,
     ) -> Inputs {
         let mut binder = Binder {
             world: self.world,
@@ -428,14 +443,15 @@ impl<'a> Draft<'_, 'a> {
         binder.bind(&case.resource().properties)
     }
 
-    /// A step about a declared resource, with all that follows from the declaration.
+    /// A step for a declared resource, with every field that follows from the declaration.
     pub(crate) fn step(&self, case: &Case<'_, '_>, action: Action) -> Step {
         let world = self.world;
         let node = case.node;
         let resource = node.resource;
         let stack = &world.stack(node.stack).id;
         let place = if action == Action::NoOp { None } else { declaration_place(world, resource) };
-        let (row, type_name) = (node.name.clone(), resource.type_name.clone());
+        let row = node.name.clone();
+        let type_name = resource.type_name.clone();
         let mut step = blank(stack, &resource.label, row, type_name, target_of(case), action);
         step.deletion_policy = resource.deletion_policy;
         step.after_steps = self.after(case.index);
@@ -449,8 +465,8 @@ impl<'a> Draft<'_, 'a> {
         step
     }
 
-    /// Adds the step and notes what it means for those that refer to the resource.
-    pub(crate) fn settle(
+    /// Adds the step and records its outcome for the resources that refer to this one.
+    pub(crate) fn push_with_outcome(
         &mut self,
         case: &Case<'_, '_>,
         step: Step,
@@ -465,7 +481,7 @@ impl<'a> Draft<'_, 'a> {
     }
 }
 
-/// What a step that changes an object carries.
+/// The data for a step that changes an existing object.
 pub(crate) struct Change<'a> {
     pub(crate) row: &'a Row,
     pub(crate) object: &'a Object,
@@ -474,7 +490,7 @@ pub(crate) struct Change<'a> {
 }
 
 impl Change<'_> {
-    /// Fills in what was there, what will be there, and what is sent.
+    /// Sets the step's `before`, `after` and `inputs`.
     pub(crate) fn fill(self, case: &Case<'_, '_>, step: &mut Step) {
         step.before = Some(case.observed().unwrap_or(&self.object.sent).clone());
         step.after = Some(self.bag.to_planned());
@@ -482,8 +498,8 @@ impl Change<'_> {
     }
 }
 
-/// The patch as it is planned: exactly, if all of it is known and stays so. A provider's changes are kept with their
-/// unknown values, since the call may change nothing else.
+/// The step's patch: final if all values are known and no intent is open, and otherwise computed at run time.
+/// A patch from a provider is final even with unknown values, because the call may change nothing else.
 pub(crate) fn settled_patch(case: &Case<'_, '_>, patch: Vec<PatchOp>) -> Patch {
     let known = if case.node.abilities.plans {
         !patch.is_empty()
@@ -493,7 +509,7 @@ pub(crate) fn settled_patch(case: &Case<'_, '_>, patch: Vec<PatchOp>) -> Patch {
     if known && !case.is_resolving() { Patch::Final(patch) } else { Patch::AtRuntime }
 }
 
-/// What becomes of a replaced object: a protected one is never deleted.
+/// The deletion policy for a replaced object. A protected one is retained.
 pub(crate) fn disposal(policy: DeletionPolicy) -> DeletionPolicy {
     match policy {
         DeletionPolicy::Protect => DeletionPolicy::Retain,
@@ -501,7 +517,7 @@ pub(crate) fn disposal(policy: DeletionPolicy) -> DeletionPolicy {
     }
 }
 
-/// Where a resource lives: where its object is, if that is where it is declared.
+/// The target for a resource's step: the object's own revision if it is on the declared target.
 fn target_of(case: &Case<'_, '_>) -> TargetRev {
     let declared = case.resource().target.as_ref();
     match case.object() {
@@ -512,14 +528,14 @@ fn target_of(case: &Case<'_, '_>) -> TargetRev {
     }
 }
 
-/// Whether the object is of another type, or lives elsewhere, than declared.
-fn moved(case: &Case<'_, '_>, object: &Object) -> bool {
+/// Whether the object's type or target differs from the declaration.
+fn changes_type_or_target(case: &Case<'_, '_>, object: &Object) -> bool {
     let resource = case.resource();
     let target = resource.target.as_ref().map_or("", TargetName::as_str);
     object.type_name != resource.type_name || object.target.name.as_str() != target
 }
 
-/// What only grows is also sent grown.
+/// Merges the inputs into the existing values, as [`grown`] does for the compared properties.
 fn grown_inputs(subject: &Subject<'_>, declared: &Bag<'_>, inputs: Inputs) -> Inputs {
     let Some(members) = inputs.members() else { return inputs };
     let grown = members.into_iter().map(|(name, value)| {
@@ -532,12 +548,12 @@ fn grown_inputs(subject: &Subject<'_>, declared: &Bag<'_>, inputs: Inputs) -> In
     Tree::object(grown.collect())
 }
 
-/// How a value reads in a sentence.
+/// Formats a value for a message.
 fn in_words(value: Option<Json>) -> String {
     value.map_or_else(|| "nothing".to_owned(), |value| as_text(&value))
 }
 
-/// The properties in a bag of which the provider keeps its own copy.
+/// The paths of the kept secrets, which are stored only as digests.
 pub(crate) fn kept_paths(bag: &Bag<'_>) -> Vec<Path> {
     let mut kept = Vec::new();
     for (name, member) in &bag.0 {
@@ -551,7 +567,7 @@ pub(crate) fn kept_paths(bag: &Bag<'_>) -> Vec<Path> {
     kept
 }
 
-/// The row that a step is about, for steps that do not come from a declaration.
+/// A reference to an existing row, for steps that do not come from a declaration.
 pub(crate) fn existing(row: &Row) -> RowRef {
     RowRef::Existing(row.id.clone())
 }

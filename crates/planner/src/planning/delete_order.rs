@@ -11,8 +11,8 @@ use rustc_hash::FxHashMap;
 use std::cmp::Reverse;
 use std::collections::{BTreeSet, BinaryHeap};
 
-/// Something that leaves.
-enum Leaving {
+/// A row or deposed object that the plan removes.
+enum Removal {
     /// A row, as an index into the request's.
     Row(usize),
     /// A deposed object.
@@ -20,20 +20,21 @@ enum Leaving {
 }
 
 impl Draft<'_, '_> {
-    /// Adds the steps for all that leaves.
-    pub(crate) fn add_leaving(&mut self) {
+    /// Adds the steps that remove undeclared rows and deposed objects.
+    pub(crate) fn add_removals(&mut self) {
         let going = self.removal_order();
-        let leaving = self.leaving(going);
-        let freed = self.freed(leaving.iter().map(Leaving::row));
-        let before = self.before(&leaving);
-        let mut steps: Vec<Option<StepId>> = vec![None; leaving.len()];
-        // The stacks in which each waits for a step that comes after all deletions there, be it through other stacks.
-        let mut late: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); leaving.len()];
-        let mut leaving: Vec<Option<Leaving>> = leaving.into_iter().map(Some).collect();
-        for at in first_before(&before) {
-            let (step, row) = match leaving[at].take() {
-                Some(Leaving::Row(row)) => (self.removal(row), row),
-                Some(Leaving::Object(draft)) => {
+        let removals = self.removals(going);
+        let freed = self.cross_stack_referrers(removals.iter().map(Removal::row));
+        let before = self.predecessors(&removals);
+        let mut steps: Vec<Option<StepId>> = vec![None; removals.len()];
+        // For each removal, the stacks in which it is or waits for a cleanup-wave step, even through other
+        // stacks.
+        let mut late: Vec<BTreeSet<usize>> = vec![BTreeSet::new(); removals.len()];
+        let mut removals: Vec<Option<Removal>> = removals.into_iter().map(Some).collect();
+        for at in topological_order(&before) {
+            let (step, row) = match removals[at].take() {
+                Some(Removal::Row(row)) => (self.removal(row), row),
+                Some(Removal::Object(draft)) => {
                     let row = draft.row;
                     (Some(self.cleanup(*draft)), row)
                 }
@@ -47,6 +48,7 @@ impl Draft<'_, '_> {
                 behind.extend(&late[*on]);
                 step.after_steps.extend(steps[*on]);
             }
+            // A step cannot be in an earlier wave of its stack than a step that it waits for.
             if let Some(stack) = self.world.row_stacks[row] {
                 if behind.contains(&stack) {
                     step.wave = step.wave.max(CLEANUPS);
@@ -60,14 +62,14 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// All that leaves, in the order that it would have if nothing referred to anything.
-    fn leaving(&mut self, going: Vec<usize>) -> Vec<Leaving> {
-        // Found in dependency order; what refers to others goes first.
+    /// All removals, in the order that they would have without any references.
+    fn removals(&mut self, going: Vec<usize>) -> Vec<Removal> {
+        // Cleanups were queued in dependency order, so reversing them puts dependents first.
         let objects = std::mem::take(&mut self.cleanups)
             .into_iter()
             .rev()
-            .map(|draft| Leaving::Object(Box::new(draft)));
-        let rows = going.into_iter().map(Leaving::Row);
+            .map(|draft| Removal::Object(Box::new(draft)));
+        let rows = going.into_iter().map(Removal::Row);
         if self.world.request.kind == OperationKind::Delete {
             objects.chain(rows).collect()
         } else {
@@ -75,41 +77,42 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// What has to go before each: what refers to it.
-    fn before(&self, leaving: &[Leaving]) -> Vec<Vec<usize>> {
-        let mut before = vec![Vec::new(); leaving.len()];
-        let through = self.note_references(leaving, &mut before);
-        self.note_dependents(leaving, &mut before);
-        note_names(leaving, self.world.request.rows, &mut before);
-        note_targets(leaving, self.world.request.rows, &mut before);
-        note_where_possible(&through, &mut before);
+    /// For each removal, the removals that must precede it because they refer to it.
+    fn predecessors(&self, removals: &[Removal]) -> Vec<Vec<usize>> {
+        let mut before = vec![Vec::new(); removals.len()];
+        let through = self.order_by_references(removals, &mut before);
+        self.order_by_dependents(removals, &mut before);
+        order_by_sent_ids(removals, self.world.request.rows, &mut before);
+        order_by_targets(removals, self.world.request.rows, &mut before);
+        order_by_attachments(&through, &mut before);
         before
     }
 
-    /// By the ledger's references: a row goes before the rows that it refers to. It also goes before an old object of
-    /// such a row if it names that one, never having been pointed at the new one. Answers the rows that are only
-    /// reached through others, each with one that is to go before it.
-    fn note_references(&self, leaving: &[Leaving], before: &mut [Vec<usize>]) -> Vec<(usize, usize)> {
+    /// Orders by the ledger's references: a row is deleted before the rows that it refers to. It also
+    /// precedes a deposed object of such a row if it still mentions that object's id.
+    ///
+    /// Returns the `attachesTo` edges separately, as pairs of a removal and one that should precede it.
+    fn order_by_references(&self, removals: &[Removal], before: &mut [Vec<usize>]) -> Vec<(usize, usize)> {
         let mut reached = Vec::new();
         let rows = self.world.request.rows;
         let mut of_row: FxHashMap<usize, Vec<usize>> = FxHashMap::default();
-        for (at, one) in leaving.iter().enumerate() {
+        for (at, one) in removals.iter().enumerate() {
             of_row.entry(one.row()).or_default().push(at);
         }
-        for (at, one) in leaving.iter().enumerate() {
-            let Leaving::Row(referrer) = one else { continue };
+        for (at, one) in removals.iter().enumerate() {
+            let Removal::Row(referrer) = one else { continue };
             let named = rows[*referrer].references.iter().filter_map(|id| self.world.row_index.get(id));
             let others = named.filter(|row| *row != referrer).filter_map(|row| of_row.get(row)).flatten();
             let through = reached_through(self.world, *referrer);
             let mut sent = None;
             for other in others {
-                if matches!(leaving[*other], Leaving::Row(row) if through.contains(&row)) {
+                if matches!(removals[*other], Removal::Row(row) if through.contains(&row)) {
                     reached.push((at, *other));
                     continue;
                 }
-                let is_named = match &leaving[*other] {
-                    Leaving::Row(_) => true,
-                    Leaving::Object(draft) => deposed_id(draft, rows).is_some_and(|id| {
+                let is_named = match &removals[*other] {
+                    Removal::Row(_) => true,
+                    Removal::Object(draft) => deposed_id(draft, rows).is_some_and(|id| {
                         let sent = sent.get_or_insert_with(|| sent_by(&rows[*referrer]));
                         sent.iter().any(|sent| mentions(sent, id.as_str()))
                     }),
@@ -122,14 +125,14 @@ impl Draft<'_, '_> {
         reached
     }
 
-    /// By the declaration: the old objects of a resource's dependents go before its own.
-    fn note_dependents(&self, leaving: &[Leaving], before: &mut [Vec<usize>]) {
-        let node = |one: &Leaving| match one {
-            Leaving::Object(draft) => draft.node,
-            Leaving::Row(_) => None,
+    /// Orders by the declaration: the deposed objects of a resource's dependents are deleted before its own.
+    fn order_by_dependents(&self, removals: &[Removal], before: &mut [Vec<usize>]) {
+        let node = |one: &Removal| match one {
+            Removal::Object(draft) => draft.node,
+            Removal::Row(_) => None,
         };
         let mut of_node: FxHashMap<u32, Vec<usize>> = FxHashMap::default();
-        for (at, one) in leaving.iter().enumerate() {
+        for (at, one) in removals.iter().enumerate() {
             if let Some(node) = node(one) {
                 of_node.entry(node).or_default().push(at);
             }
@@ -138,14 +141,14 @@ impl Draft<'_, '_> {
             return;
         }
         let dependents = self.links.nodes.reversed();
-        for (at, one) in leaving.iter().enumerate() {
+        for (at, one) in removals.iter().enumerate() {
             let nodes = node(one).map_or(&[][..], |node| dependents.of(node as usize));
             before[at].extend(nodes.iter().filter_map(|node| of_node.get(node)).flatten());
         }
     }
 }
 
-impl Leaving {
+impl Removal {
     fn row(&self) -> usize {
         match self {
             Self::Row(row) => *row,
@@ -154,8 +157,9 @@ impl Leaving {
     }
 }
 
-/// What something is reached through goes before it, unless it has to go after it for another reason.
-fn note_where_possible(through: &[(usize, usize)], before: &mut [Vec<usize>]) {
+/// Adds the `attachesTo` edges, which delete an object after the one that it is reached through. Skips any
+/// edge that is on a cycle.
+fn order_by_attachments(through: &[(usize, usize)], before: &mut [Vec<usize>]) {
     if through.is_empty() {
         return;
     }
@@ -168,20 +172,20 @@ fn note_where_possible(through: &[(usize, usize)], before: &mut [Vec<usize>]) {
     }
 }
 
-/// By what was sent: an old object goes before what it names.
-fn note_names(leaving: &[Leaving], rows: &[Row], before: &mut [Vec<usize>]) {
+/// Orders by the sent properties: a deposed object is deleted before the objects whose ids it contains.
+fn order_by_sent_ids(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>]) {
     let mut of_id: FxHashMap<&str, Vec<usize>> = FxHashMap::default();
-    for (at, one) in leaving.iter().enumerate() {
+    for (at, one) in removals.iter().enumerate() {
         let id = match one {
-            Leaving::Row(row) => rows[*row].current.as_ref().map(|object| &object.native_id),
-            Leaving::Object(draft) => deposed_id(draft, rows),
+            Removal::Row(row) => rows[*row].current.as_ref().map(|object| &object.native_id),
+            Removal::Object(draft) => deposed_id(draft, rows),
         };
         if let Some(id) = id {
             of_id.entry(id.as_str()).or_default().push(at);
         }
     }
-    for (at, one) in leaving.iter().enumerate() {
-        let Leaving::Object(draft) = one else { continue };
+    for (at, one) in removals.iter().enumerate() {
+        let Removal::Object(draft) = one else { continue };
         let Some(sent) = &draft.before else { continue };
         for_each_text(&sent.comparable(), &mut |text| {
             for named in of_id.get(text).into_iter().flatten().filter(|named| **named != at) {
@@ -191,11 +195,11 @@ fn note_names(leaving: &[Leaving], rows: &[Row], before: &mut [Vec<usize>]) {
     }
 }
 
-/// What lives at a target goes before it: it is called with what the target says.
-fn note_targets(leaving: &[Leaving], rows: &[Row], before: &mut [Vec<usize>]) {
+/// Deletes objects before their target, whose configuration the calls need.
+fn order_by_targets(removals: &[Removal], rows: &[Row], before: &mut [Vec<usize>]) {
     let mut targets: FxHashMap<(&StackId, &str), usize> = FxHashMap::default();
-    for (at, one) in leaving.iter().enumerate() {
-        if let Leaving::Row(row) = one
+    for (at, one) in removals.iter().enumerate() {
+        if let Removal::Row(row) = one
             && rows[*row].type_name.as_str() == TARGET_TYPE
         {
             targets.insert((&rows[*row].stack, rows[*row].label.as_str()), at);
@@ -204,22 +208,22 @@ fn note_targets(leaving: &[Leaving], rows: &[Row], before: &mut [Vec<usize>]) {
     if targets.is_empty() {
         return;
     }
-    for (at, one) in leaving.iter().enumerate() {
+    for (at, one) in removals.iter().enumerate() {
         let row = &rows[one.row()];
         let of_row = || {
             let current = row.current.as_ref().map(|object| &object.target);
             current.into_iter().chain(row.intent.as_ref().map(|intent| &intent.target)).collect()
         };
         let lives_at: Vec<&TargetRev> = match one {
-            Leaving::Row(_) => of_row(),
-            Leaving::Object(draft) => vec![&draft.target],
+            Removal::Row(_) => of_row(),
+            Removal::Object(draft) => vec![&draft.target],
         };
         let on = lives_at.iter().filter_map(|target| targets.get(&(&row.stack, target.name.as_str())));
         on.filter(|target| **target != at).for_each(|target| before[*target].push(at));
     }
 }
 
-/// What a row's object was sent, and what an earlier call sent that may have made one.
+/// The properties sent for a row's object and by its open intent.
 fn sent_by(row: &Row) -> Vec<Json> {
     let current = row.current.as_ref().map(|object| &object.sent);
     let called = row.intent.as_ref().map(|intent| &intent.sent);
@@ -241,9 +245,9 @@ fn for_each_text(value: &Json, visit: &mut impl FnMut(&str)) {
     }
 }
 
-/// The numbers from 0, in order but for this: each comes after all in its list. Where they wait for each
-/// other in a circle, which only a damaged ledger holds, they keep their order.
-pub(super) fn first_before(before: &[Vec<usize>]) -> Vec<usize> {
+/// Sorts the indices topologically: each comes after those in its `before` list, and otherwise in ascending
+/// order. A cycle, which only a damaged ledger contains, is broken at the lowest remaining index.
+pub(super) fn topological_order(before: &[Vec<usize>]) -> Vec<usize> {
     let count = before.len();
     let mut waiting: Vec<usize> = before.iter().map(Vec::len).collect();
     let mut freed = vec![Vec::new(); count];
@@ -258,6 +262,7 @@ pub(super) fn first_before(before: &[Vec<usize>]) -> Vec<usize> {
     let mut order = Vec::with_capacity(count);
     let mut next = 0;
     while order.len() < count {
+        // If nothing is ready, the remaining indices contain a cycle.
         let Some(chosen) = ready.pop().map(|Reverse(at)| at as usize).or_else(|| {
             next += (next..count).take_while(|at| done[*at]).count();
             (next < count).then_some(next)

@@ -1,4 +1,4 @@
-//! A plan while it is being made.
+//! A plan under construction.
 
 use super::consult::Consultation;
 use super::links::Links;
@@ -18,20 +18,20 @@ pub(crate) struct PlannedOutcome {
     /// The resource's last step.
     pub(crate) step: StepId,
     pub(crate) identity: Identity,
-    /// Whether its properties stay as they are known.
+    /// Whether its properties keep their currently known values.
     pub(crate) settled: bool,
-    /// Whether it has an object now that another is certainly put in the place of.
+    /// Whether its existing object is certainly replaced.
     pub(crate) replaced: bool,
-    /// Whether its object goes before anything comes in its place.
+    /// Whether its object is deleted before the replacement is created.
     pub(crate) goes_first: bool,
 }
 
-/// What becomes of a resource's native id.
+/// The effect of the plan on a resource's native id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Identity {
     /// It stays: an update in place does not change it.
     Stays,
-    /// It may change: a replacement that is only discovered, or that has a condition.
+    /// It may change: the replacement is conditional, or is discovered only during an update.
     MayChange,
     /// It changes.
     Changes,
@@ -52,9 +52,8 @@ pub(crate) struct CleanupDraft {
     pub(crate) cause: Cause,
 }
 
-/// The plaintexts that a plan's inputs name: one slot per different secret, named after its digest, so
-/// that a slot of this plan and one that a row keeps from an earlier plan can't be mistaken for each
-/// other.
+/// The plaintexts of the secrets in a plan's inputs, one slot for each distinct secret. Slots are named after
+/// the digest, so that they cannot collide with those that a row keeps from an earlier plan.
 #[derive(Default)]
 pub(crate) struct Slots {
     pub(crate) secrets: SecretSlots,
@@ -69,7 +68,7 @@ impl Slots {
     }
 }
 
-/// A plan while it is being made.
+/// A plan under construction.
 pub(crate) struct Draft<'w, 'a> {
     pub(crate) world: &'w RequestIndex<'a>,
     pub(crate) links: &'w Links,
@@ -78,11 +77,11 @@ pub(crate) struct Draft<'w, 'a> {
     pub(crate) bases: Vec<BaseRow>,
     pub(crate) slots: Slots,
     pub(crate) found: &'w mut Diagnostics,
-    /// Per declared resource, once it is decided.
+    /// The outcome of each declared resource, once it is planned.
     pub(crate) planned_outcomes: Vec<Option<PlannedOutcome>>,
-    /// Whether any object so far goes before its replacement comes.
+    /// Whether any replacement so far is delete-first.
     pub(crate) any_goes_first: bool,
-    /// The step that settles each row's open intent.
+    /// The step that resolves each row's open intent.
     pub(crate) resolving: FxHashMap<usize, StepId>,
     /// The step that moves each row that moves.
     pub(crate) move_steps: FxHashMap<usize, StepId>,
@@ -127,7 +126,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         StepId(crate::graph::narrow(self.steps.len()))
     }
 
-    /// Adds a step, with what it rests on. Its id is given here.
+    /// Adds a step and assigns its id. The first step of a row also adds the row's base.
     pub(crate) fn push(&mut self, mut step: Step, row: Option<usize>) -> StepId {
         let id = self.next_id();
         step.id = id;
@@ -136,12 +135,12 @@ impl<'w, 'a> Draft<'w, 'a> {
         }
         step.after_steps.sort_unstable();
         step.after_steps.dedup();
-        // What follows an adoption rests on the same row to come.
+        // Consecutive steps of a new row, such as an adoption and its update, share one base.
         let follows = || self.steps.last().is_some_and(|before| before.row == step.row);
         if row.map_or_else(|| !follows(), |row| self.based.insert(row)) {
             let rows = self.world.request.rows;
-            let (stack, label) =
-                (row.map_or(&step.stack, |row| &rows[row].stack).clone(), step.label.clone());
+            let stack = row.map_or(&step.stack, |row| &rows[row].stack).clone();
+            let label = step.label.clone();
             let row = row.map(|row| (rows[row].id.clone(), rows[row].revision));
             let beside = if row.is_none() { self.world.rows_labelled(&stack, &label) } else { Vec::new() };
             self.bases.push(BaseRow { step: id, stack, label, row, beside });
@@ -161,7 +160,7 @@ impl<'w, 'a> Draft<'w, 'a> {
         }
     }
 
-    /// Pins the type of an object that only a row knows. Whether the catalog knows it.
+    /// Pins a type by name, for an object in a row. Returns whether the catalog has the type.
     pub(crate) fn pin_name(&mut self, name: &TypeName) -> bool {
         let Some(kind) = self.world.kind_of(name) else { return false };
         self.pin(kind);
@@ -186,7 +185,7 @@ impl<'w, 'a> Draft<'w, 'a> {
     }
 }
 
-/// A step about a row, with nothing in it yet.
+/// A step for a row, with all other fields empty.
 pub(crate) fn blank(
     stack: &StackId,
     label: &Label,

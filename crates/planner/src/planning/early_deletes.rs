@@ -5,7 +5,7 @@
 //! is in use. The ordering rules can conflict, so each wait has a [`Reason`]. If the waits form a cycle, one wait with
 //! the weakest reason in that cycle is dropped.
 
-use super::delete_order::first_before;
+use super::delete_order::topological_order;
 use super::edges::{Bond, bond};
 use super::request_index::RequestIndex;
 use crate::graph::Acyclic;
@@ -19,56 +19,63 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Why a step waits for another, the strongest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Reason {
-    /// It can't be done without the other.
+    /// It cannot run without the other step.
     Needs,
-    /// The other deletes what is part of its object, or lives there.
+    /// The other step deletes a child of its object, or an object on the target that it deletes.
     Contains,
-    /// The other deletes what names its object in a property that can't change.
-    NamedForGood,
-    /// The other makes what its replacement needs: nothing is deleted whose replacement can't be made anyway.
+    /// The other step deletes an object that refers to its object in a create-only property.
+    NamedImmutably,
+    /// The other step provides something that its replacement needs. Waiting avoids deleting an object whose
+    /// replacement cannot be created.
     Prepared,
-    /// The other deletes what names its object.
+    /// The other step deletes an object that refers to its object.
     Named,
-    /// The other changes what uses its object.
+    /// The other step changes an object that uses its object.
     Used,
-    /// As `Prepared`, of what goes because something else must.
-    Careful,
+    /// Like `Prepared`, for a delete that another delete-first replacement waits for.
+    PreparedIndirectly,
 }
 
 /// A step and one that it waits for, as indices.
 type Wait = (usize, usize);
 
-/// Moves deletions ahead of those of what they refer to, and warns of parts that can't go before their whole.
+/// Moves deletes ahead of the deletes of the objects that they refer to. Warns if a dependent cannot be
+/// deleted first.
 pub(crate) fn referrers_first(
     world: &RequestIndex<'_>,
     mut steps: Vec<Step>,
     bases: &mut [BaseRow],
     found: &mut Diagnostics,
 ) -> Vec<Step> {
-    if !steps.iter().any(makes_room) {
+    if !steps.iter().any(is_delete_first) {
         return steps;
     }
+    // Add the waits strongest first, so that a cycle loses its weakest one.
     let mut graph = Acyclic::new(steps.len());
     let mut blocked = BTreeSet::new();
     for (reason, waits) in (Waits { world, steps: &steps }).by_reason() {
         let refused = graph.extend(&waits);
-        if matches!(reason, Reason::Contains | Reason::NamedForGood) {
+        if matches!(reason, Reason::Contains | Reason::NamedImmutably) {
             blocked.extend(refused);
         }
     }
     graph.extend(&inherited(&steps, &graph));
+    // Every delete that the first wave waits for joins that wave, and keeps only the waits that were
+    // accepted.
     for at in in_first_wave(&steps, &graph) {
-        if is_leaving(&steps[at]) {
+        if is_removal(&steps[at]) {
             let after: BTreeSet<StepId> = graph.of(at).iter().map(|on| steps[*on].id).collect();
             (steps[at].wave, steps[at].after_steps) = (0, after.into_iter().collect());
         }
     }
-    found.extend(blocked.into_iter().filter_map(|(whole, part)| in_the_way(&steps[whole], &steps[part])));
-    let order = first_before(&steps.iter().map(|step| awaited(step).collect()).collect::<Vec<_>>());
+    found.extend(
+        blocked.into_iter().filter_map(|(whole, part)| blocked_deletion(&steps[whole], &steps[part])),
+    );
+    let order = topological_order(&steps.iter().map(|step| awaited(step).collect()).collect::<Vec<_>>());
     renumbered(steps, &order, bases)
 }
 
-/// Finds all that speaks for an order.
+/// Collects the waits between steps, with their reasons.
 struct Waits<'w, 'a> {
     world: &'w RequestIndex<'a>,
     steps: &'w [Step],
@@ -79,13 +86,13 @@ impl Waits<'_, '_> {
         let mut waits: BTreeMap<Reason, Vec<Wait>> = BTreeMap::new();
         let mut follows = vec![false; self.steps.len()];
         for (reason, (at, on)) in self.of_references() {
-            follows[on] |= makes_room(&self.steps[at]);
+            follows[on] |= is_delete_first(&self.steps[at]);
             waits.entry(reason).or_default().push((at, on));
         }
         for (at, step) in self.steps.iter().enumerate() {
             for on in awaited(step) {
                 let reason = match self.drafted(step, &self.steps[on]) {
-                    Reason::Prepared if follows[at] => Reason::Careful,
+                    Reason::Prepared if follows[at] => Reason::PreparedIndirectly,
                     reason => reason,
                 };
                 waits.entry(reason).or_default().push((at, on));
@@ -94,21 +101,22 @@ impl Waits<'_, '_> {
         waits
     }
 
-    /// Why a step was drafted to wait for another.
+    /// The reason for a wait that the draft already has.
     fn drafted(&self, step: &Step, on: &Step) -> Reason {
-        let is_its_place = on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace;
+        let is_on_its_target = on.type_name.as_str() == TARGET_TYPE && on.action != Action::Replace;
         if on.row == step.row || on.action == Action::Resolve {
             Reason::Needs
         } else if is_late(step) {
             if is_late(on) { self.bond(on, step) } else { Reason::Used }
-        } else if makes_room(step) && step.when == Condition::Always && !is_its_place {
+        } else if is_delete_first(step) && step.when == Condition::Always && !is_on_its_target {
             Reason::Prepared
         } else {
             Reason::Needs
         }
     }
 
-    /// By the ledger's references: a deletion waits for what is done to the rows that refer to its row.
+    /// The waits from the ledger's references: a delete waits for the steps of the rows that refer to its
+    /// row.
     fn of_references(&self) -> Vec<(Reason, Wait)> {
         let mut deletions: FxHashMap<&RowId, Vec<&Step>> = FxHashMap::default();
         for step in self.steps.iter().filter(|step| deletes(step) && !is_leftover(step)) {
@@ -129,27 +137,27 @@ impl Waits<'_, '_> {
         waits
     }
 
-    /// Why a deletion waits for a step of a row that refers to its own, if it does.
+    /// The reason, if any, why the delete `named` waits for a step of a row that refers to it.
     fn referred(&self, named: &Step, referrer: &Step) -> Option<Reason> {
         if is_late(named) && is_late(referrer) {
-            // They were drafted in their order, by the kinds of their references.
+            // The draft has already ordered these two, by the kinds of their references.
             return None;
         }
-        if may_stay(named) {
-            // Nothing goes early for a deletion that may never come.
+        if is_conditional_delete(named) {
+            // No delete is moved earlier for the sake of a conditional delete.
             return None;
         }
         if deletes(referrer) {
             let bond = self.bond(referrer, named);
             return (bond != Reason::Named || !is_leftover(referrer)).then_some(bond);
         }
-        let lets_go = is_late(named) || !referrer.references.contains(&named.row);
+        let drops_reference = is_late(named) || !referrer.references.contains(&named.row);
         let changes =
             matches!(referrer.action, Action::Update | Action::Replace) || referrer.move_source().is_some();
-        (lets_go && changes).then_some(Reason::Used)
+        (drops_reference && changes).then_some(Reason::Used)
     }
 
-    /// How closely the object that one step deletes is tied to that of another, which it refers to.
+    /// The reason that matches how tightly `referrer`'s object is bound to `named`'s.
     fn bond(&self, referrer: &Step, named: &Step) -> Reason {
         if named.type_name.as_str() == TARGET_TYPE {
             return Reason::Contains;
@@ -159,7 +167,7 @@ impl Waits<'_, '_> {
         let sent = current.map(|object| &object.sent).or(referrer.before.as_ref());
         match sent.zip(self.row(named)).map(|(sent, to)| bond(self.world, &referrer.type_name, sent, to)) {
             Some(Bond::Part) => Reason::Contains,
-            Some(Bond::Fixed) => Reason::NamedForGood,
+            Some(Bond::Fixed) => Reason::NamedImmutably,
             Some(Bond::Loose) | None => Reason::Named,
         }
     }
@@ -170,28 +178,28 @@ impl Waits<'_, '_> {
     }
 }
 
-/// What goes so that another object can waits for what the topmost such object waits for, so that nothing is deleted for a
-/// replacement that can't be made anyway.
+/// Extra waits for the deletes that precede a delete-first replacement. They inherit the waits of the topmost
+/// such replacement, so that nothing is deleted for a replacement that cannot be created.
 fn inherited(steps: &[Step], graph: &Acyclic) -> Vec<Wait> {
     let mut from_above: Vec<Option<BTreeSet<usize>>> = vec![None; steps.len()];
     let mut waits = Vec::new();
-    for at in first_before(graph.all()).into_iter().rev() {
+    for at in topological_order(graph.all()).into_iter().rev() {
         let needed = match from_above[at].take() {
             Some(needed) => {
                 waits.extend(needed.iter().map(|on| (at, *on)));
                 needed
             }
-            None if makes_room(&steps[at]) => awaited(&steps[at]).collect(),
+            None if is_delete_first(&steps[at]) => awaited(&steps[at]).collect(),
             None => continue,
         };
-        for below in graph.of(at).iter().filter(|on| is_leaving(&steps[**on])) {
+        for below in graph.of(at).iter().filter(|on| is_removal(&steps[**on])) {
             from_above[*below].get_or_insert_default().extend(&needed);
         }
     }
     waits
 }
 
-/// The steps of the first wave, and all that they wait for, however indirectly.
+/// The steps of the first wave, and every step that they wait for, directly or indirectly.
 fn in_first_wave(steps: &[Step], graph: &Acyclic) -> BTreeSet<usize> {
     let mut open: Vec<usize> = (0..steps.len()).filter(|at| !is_late(&steps[*at])).collect();
     let mut found: BTreeSet<usize> = open.iter().copied().collect();
@@ -201,9 +209,10 @@ fn in_first_wave(steps: &[Step], graph: &Acyclic) -> BTreeSet<usize> {
     found
 }
 
-/// The warning that a part is still there when its whole is deleted; none where that may not come about.
-fn in_the_way(whole: &Step, part: &Step) -> Option<Diagnostic> {
-    if is_late(whole) || may_stay(part) {
+/// The warning that `part` still exists when `whole` is deleted; `None` if `whole` is deleted late or the
+/// delete of `part` is conditional.
+fn blocked_deletion(whole: &Step, part: &Step) -> Option<Diagnostic> {
+    if is_late(whole) || is_conditional_delete(part) {
         return None;
     }
     let text = format!(
@@ -221,23 +230,23 @@ fn in_the_way(whole: &Step, part: &Step) -> Option<Diagnostic> {
     )
 }
 
-/// Whether a step deletes an object before its replacement comes.
-fn makes_room(step: &Step) -> bool {
+/// Whether a step is the delete of a delete-first replacement.
+fn is_delete_first(step: &Step) -> bool {
     step.action == Action::Delete { replacing: true }
 }
 
-/// Whether only the run knows if such a deletion comes about.
-fn may_stay(step: &Step) -> bool {
-    makes_room(step) && step.when != Condition::Always
+/// Whether a step is such a delete, and conditional.
+fn is_conditional_delete(step: &Step) -> bool {
+    is_delete_first(step) && step.when != Condition::Always
 }
 
-/// Whether a step is to come after all that is made and changed.
+/// Whether a step is in a wave after the creates and updates.
 fn is_late(step: &Step) -> bool {
     step.wave > 0
 }
 
-fn is_leaving(step: &Step) -> bool {
-    makes_room(step) || is_late(step)
+fn is_removal(step: &Step) -> bool {
+    is_delete_first(step) || is_late(step)
 }
 
 fn deletes(step: &Step) -> bool {
@@ -248,12 +257,13 @@ fn deletes(step: &Step) -> bool {
     }
 }
 
-/// Whether a step deletes what an earlier operation left: its row's references are those of another object.
+/// Whether a step deletes an object that an earlier operation deposed. The row's references then belong to
+/// another object.
 fn is_leftover(step: &Step) -> bool {
     matches!(step.action, Action::Cleanup { .. }) && step.when == Condition::Always
 }
 
-/// What a step waits for directly.
+/// The steps that a step waits for directly.
 fn awaited(step: &Step) -> impl Iterator<Item = usize> {
     step.after_steps.iter().chain(condition(&step.when)).map(|on| on.index())
 }

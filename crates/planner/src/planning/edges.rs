@@ -1,7 +1,7 @@
 //! The ordering rules of each edge kind, in addition to the rule that a referenced resource comes first.
 
 use super::links::for_each_ref;
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use crate::graph::narrow;
 use formwork_model::{
     EdgeKind, Expr, ExprLeaf, Json, ListParameter, Parent, Path, RefTarget, Row, Segment, Stored, StoredLeaf,
@@ -9,17 +9,17 @@ use formwork_model::{
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-/// The declared resources that are part of others, by the type of those.
+/// The declared resources that have a parent type, indexed by that type.
 pub(crate) struct Children<'w, 'a> {
     world: &'w RequestIndex<'a>,
     of_type: FxHashMap<TypeName, Vec<u32>>,
 }
 
 impl<'w, 'a> Children<'w, 'a> {
-    /// All of them, if any declared resource cares.
+    /// Builds the index. It stays empty unless some declared type has runtime dependencies.
     pub(crate) fn new(world: &'w RequestIndex<'a>) -> Self {
         let mut of_type: FxHashMap<TypeName, Vec<u32>> = FxHashMap::default();
-        if world.nodes.iter().any(|node| world.kind(node.kind).runs_with) {
+        if world.nodes.iter().any(|node| world.kind(node.kind).has_runtime_dependencies) {
             for at in 0..narrow(world.nodes.len()) {
                 if let Some(parent) = parent_of(world, at) {
                     of_type.entry(parent.type_name.clone()).or_default().push(at);
@@ -29,19 +29,21 @@ impl<'w, 'a> Children<'w, 'a> {
         Self { world, of_type }
     }
 
-    /// The declared resources that are part of what a resource uses while it runs.
+    /// The declared children of a resource's runtime dependencies.
     pub(crate) fn used_by(&self, node: u32) -> Vec<u32> {
         let world = self.world;
         let user = world.node(node);
         let entry = world.kind(user.kind);
-        let Some(schema) = entry.schema().filter(|_| entry.runs_with && !self.of_type.is_empty()) else {
+        let Some(schema) =
+            entry.schema().filter(|_| entry.has_runtime_dependencies && !self.of_type.is_empty())
+        else {
             return Vec::new();
         };
         let mut used = Vec::new();
         user.resource.properties.for_each_leaf(&mut |path, leaf| {
             if schema.edge_kind(path) == EdgeKind::RuntimeDependency {
                 for_each_ref(&Expr::Leaf(leaf.clone()), &mut |reference| {
-                    if let Found::Node(to) = world.find(user.stack, &reference.to) {
+                    if let Referent::Node(to) = world.find(user.stack, &reference.to) {
                         used.extend(self.of(to).filter(|child| *child != node));
                     }
                 });
@@ -50,7 +52,7 @@ impl<'w, 'a> Children<'w, 'a> {
         used
     }
 
-    /// The declared resources that are part of a resource.
+    /// The declared children of a resource.
     fn of(&self, parent: u32) -> impl Iterator<Item = u32> {
         let children = self.of_type.get(&self.world.node(parent).resource.type_name);
         let children = children.into_iter().flatten().copied();
@@ -58,12 +60,12 @@ impl<'w, 'a> Children<'w, 'a> {
     }
 }
 
-/// The type that a declared resource's type is part of.
+/// The parent type of a declared resource.
 fn parent_of<'w>(world: &'w RequestIndex<'_>, node: u32) -> Option<&'w Parent> {
     world.kind(world.node(node).kind).rules.as_deref()?.parent()
 }
 
-/// Whether a declared resource carries all that tells its parent apart, of this very resource.
+/// Whether `child` declares every value that identifies `parent` as its parent.
 fn is_part_of(world: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
     let Some(declared) = parent_of(world, child) else { return false };
     let carries = |mapping: &ListParameter| carries(world, child, parent, mapping);
@@ -71,13 +73,14 @@ fn is_part_of(world: &RequestIndex<'_>, child: u32, parent: u32) -> bool {
 }
 
 fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListParameter) -> bool {
-    let (part, whole) = (world.node(child), world.node(parent));
+    let part = world.node(child);
+    let whole = world.node(parent);
     let there = whole.resource.properties.at(&dotted(&mapping.parent_property));
     match part.resource.properties.at(&dotted(&mapping.parameter)) {
         Some(Expr::Leaf(ExprLeaf::Ref(reference))) => match world.find(part.stack, &reference.to) {
-            Found::Node(to) if to == parent => true,
-            Found::Node(to) if world.node(to).resource.type_name == whole.resource.type_name => false,
-            // Both are part of the same third one.
+            Referent::Node(to) if to == parent => true,
+            Referent::Node(to) if world.node(to).resource.type_name == whole.resource.type_name => false,
+            // Both refer to the same value of a third resource.
             found => matches!(there, Some(Expr::Leaf(ExprLeaf::Ref(other)))
                 if other.path == reference.path && world.find(whole.stack, &other.to) == found),
         },
@@ -92,12 +95,12 @@ fn carries(world: &RequestIndex<'_>, child: u32, parent: u32, mapping: &ListPara
     }
 }
 
-/// The path of a property that is named with dots.
+/// Parses a dotted property name into a path.
 pub(super) fn dotted(name: &str) -> Path {
     name.split('.').map(|name| Segment::Key(name.into())).collect()
 }
 
-/// The rows that a row refers to only in order to be reached through them: they go first.
+/// The rows that a row refers to only by `attachesTo` edges. They are deleted before it.
 pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let mut through = FxHashSet::default();
     let Some(object) = &world.request.rows[row].current else { return through };
@@ -108,11 +111,12 @@ pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet
     let Some(stack) = world.row_stacks[row] else { return through };
     let references = &world.request.rows[row].references;
     let referred: Vec<usize> = references.iter().filter_map(|id| world.row_index.get(id)).copied().collect();
-    let (mut others, mut runs_on) = (FxHashSet::default(), FxHashSet::default());
+    let mut others = FxHashSet::default();
+    let mut runs_on = FxHashSet::default();
     object.sent.for_each_leaf(&mut |path: &Path, leaf: &StoredLeaf| {
         let StoredLeaf::Resolved { reference, sent } = leaf else { return };
-        // A row that has another label since is still known by its object.
-        let named = || referred.iter().copied().find(|row| is_of(&world.request.rows[*row], sent));
+        // A row that has been renamed since is still found by its object's id.
+        let named = || referred.iter().copied().find(|row| is_id_of(&world.request.rows[*row], sent));
         let Some(to) = world.find_row(stack, &reference.to).or_else(named) else { return };
         let kind = schema.edge_kind(path);
         let set = if kind == EdgeKind::AttachesTo { &mut through } else { &mut others };
@@ -126,9 +130,10 @@ pub(crate) fn reached_through(world: &RequestIndex<'_>, row: usize) -> FxHashSet
     through
 }
 
-/// Whether a row is part of another: whether it was given all that tells that one apart.
+/// Whether a row is a child of `whole`: it was sent every value that identifies that parent.
 fn is_child(world: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
-    let (part, whole) = (&world.request.rows[row], &world.request.rows[whole]);
+    let part = &world.request.rows[row];
+    let whole = &world.request.rows[whole];
     let kind = world.kind_of(&part.type_name).map(|kind| world.kind(kind));
     let Some(parent) = kind.and_then(|kind| kind.rules.as_deref()?.parent()) else { return false };
     if parent.type_name != whole.type_name || !part.references.contains(&whole.id) {
@@ -138,29 +143,29 @@ fn is_child(world: &RequestIndex<'_>, row: usize, whole: usize) -> bool {
     let carries = |mapping: &ListParameter| {
         let Some(given) = object.sent.at(&dotted(&mapping.parameter)) else { return false };
         let there = within.echo.at(&dotted(&mapping.parent_property));
-        is_of(whole, &given.comparable())
+        is_id_of(whole, &given.comparable())
             || there.is_some_and(|there| same(&there.comparable(), &given.comparable()))
     };
     !parent.list_parameters.is_empty() && parent.list_parameters.iter().all(carries)
 }
 
 /// Whether a value is the id of a row's object.
-fn is_of(row: &Row, value: &Json) -> bool {
+fn is_id_of(row: &Row, value: &Json) -> bool {
     row.current.as_ref().is_some_and(|object| Some(object.native_id.as_str()) == value.as_str())
 }
 
 /// How closely an object is tied to one that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Bond {
-    /// It is part of it.
+    /// It is a child of the other object.
     Part,
-    /// It names it in a property that can't change.
+    /// It refers to the other object in a create-only property.
     Fixed,
-    /// It could let go.
+    /// An update could remove the reference.
     Loose,
 }
 
-/// The bond of an object of a type, by what it was sent, to the object of a row that it refers to.
+/// The bond from an object to the row `to`, judged by the object's type and sent properties.
 pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored, to: &Row) -> Bond {
     let Some(rules) = world.kind_of(type_name).and_then(|kind| world.kind(kind).rules.as_deref()) else {
         return Bond::Loose;
@@ -177,10 +182,11 @@ pub(super) fn bond(world: &RequestIndex<'_>, type_name: &TypeName, sent: &Stored
     }
 }
 
-/// The rows whose objects that of a row can't let go of, however indirectly.
+/// The rows that a row is bound to by parent or create-only references, directly or indirectly.
 pub(super) fn held_by(world: &RequestIndex<'_>, row: usize) -> FxHashSet<usize> {
     let rows = world.request.rows;
-    let (mut held, mut open) = (FxHashSet::default(), vec![row]);
+    let mut held = FxHashSet::default();
+    let mut open = vec![row];
     while let Some(at) = open.pop() {
         let Some(object) = &rows[at].current else { continue };
         let named = rows[at].references.iter().filter_map(|id| world.row_index.get(id));

@@ -1,14 +1,15 @@
-//! Secrets where what a resource is known by goes: ids and labels are kept, listed and shown in the clear.
+//! Rejects secrets in identifying properties, because ids and labels are stored, listed and shown in
+//! plaintext.
 
 use super::case::Case;
 use super::draft::Draft;
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member};
 use crate::secrecy::Secrecy;
 use formwork_model::{Diagnostic, DiagnosticCode, Path, Planned, PlannedLeaf, Ref, RefPath, Segment, Stored};
 
 impl RequestIndex<'_> {
-    /// The rules for which values of a resource are secret, given what was sent last.
+    /// The rules for which values of a resource are secret, given the properties that were last sent.
     pub(crate) fn secrecy<'s>(&'s self, case: &Case<'s, '_>, previous: Option<&'s Stored>) -> Secrecy<'s> {
         let identity = self.kind(case.node.kind).rules.as_ref().map_or(&[][..], |rules| rules.identity());
         Secrecy { schema: case.schema, identity, stored: previous.map(|sent| (sent, self.request.key)) }
@@ -16,7 +17,7 @@ impl RequestIndex<'_> {
 }
 
 impl<'a> Draft<'_, 'a> {
-    /// Refuses a secret in a property that the provider makes the id of.
+    /// Rejects a secret in a property from which the provider derives the object's id.
     pub(crate) fn refuse_secret_identity(&mut self, case: &Case<'_, 'a>, bag: &Bag<'_>) {
         let Some(rules) = &self.world.kind(case.node.kind).rules else { return };
         let resource = case.resource();
@@ -26,7 +27,7 @@ impl<'a> Draft<'_, 'a> {
             }
             let full = resource.properties_path.join(path);
             let known = |found: &Diagnostic| found.code == DiagnosticCode::ExposedCredential;
-            // A declaration may be looked at more than once.
+            // A declaration may be resolved more than once; report the error only once.
             if self.found.errors().any(|found| known(found) && found.path == full) {
                 continue;
             }
@@ -41,22 +42,22 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// Whether a value is a secret, or is made of one.
+    /// Whether a value contains a secret or is derived from one.
     fn is_secret(&self, case: &Case<'_, 'a>, value: &Planned) -> bool {
         let mut found = false;
         value.for_each_leaf(&mut |_, leaf| {
             found |= match leaf {
                 PlannedLeaf::Secret(_) | PlannedLeaf::Kept(_) => true,
                 PlannedLeaf::Unknown { from, secret } => {
-                    *secret || from.iter().any(|reference| self.is_to_secret(case, reference))
+                    *secret || from.iter().any(|reference| self.refers_to_secret(case, reference))
                 }
             };
         });
         found
     }
 
-    /// Whether a reference is to what its type says is secret.
-    fn is_to_secret(&self, case: &Case<'_, 'a>, reference: &Ref) -> bool {
+    /// Whether a reference points to a value that its type marks as secret.
+    fn refers_to_secret(&self, case: &Case<'_, 'a>, reference: &Ref) -> bool {
         let path = match &reference.path {
             RefPath::Property(path) => path.clone(),
             RefPath::Output(name) => Path::root().key(name.clone()),
@@ -64,12 +65,12 @@ impl<'a> Draft<'_, 'a> {
         };
         let Some(Segment::Key(name)) = path.segments().first() else { return false };
         let rules = match self.world.find(case.node.stack, &reference.to) {
-            Found::Node(node) => self.world.kind(self.world.node(node).kind).rules.clone(),
-            Found::Row(row) => {
+            Referent::Node(node) => self.world.kind(self.world.node(node).kind).rules.clone(),
+            Referent::Row(row) => {
                 let object = self.world.row_object(row);
                 object.and_then(|(object, _)| self.world.request.catalog.get(&object.type_name))
             }
-            Found::Nothing | Found::Several => None,
+            Referent::Nothing | Referent::Several => None,
         };
         rules.is_some_and(|rules| {
             let secrecy = Secrecy { schema: rules.schema(), identity: rules.identity(), stored: None };
@@ -78,7 +79,7 @@ impl<'a> Draft<'_, 'a> {
     }
 }
 
-/// What is declared at a place, around it or within it.
+/// The declared value at `path`, or the closest enclosing value that is not an object with leaves.
 fn declared_at<'b>(bag: &'b Bag<'_>, path: &Path) -> Option<&'b Planned> {
     let (Segment::Key(first), rest) = path.segments().split_first()? else { return None };
     let (_, member) = bag.0.iter().find(|(name, _)| **name == **first)?;

@@ -1,8 +1,8 @@
-//! What a step will send: the declaration with references bound to rows and secrets in slots.
+//! Builds a step's inputs: the declaration with references bound to rows and secrets in slots.
 
 use super::draft::Slots;
-use super::request_index::{Found, RequestIndex};
-use super::resolve::{Keeping, subtree};
+use super::request_index::{Referent, RequestIndex};
+use super::resolve::{SecretSource, subtree};
 use crate::change::Lifted;
 use crate::secrecy::Secrecy;
 use formwork_model::{
@@ -23,16 +23,16 @@ impl Lifted for InputLeaf {
     }
 }
 
-/// Binds what is declared in one stack.
+/// Converts the expressions of one stack to inputs.
 pub(crate) struct Binder<'r, 'a> {
     pub(crate) world: &'r RequestIndex<'a>,
     pub(crate) stack: usize,
     pub(crate) slots: &'r mut Slots,
-    /// What was sent last, for values that are kept.
+    /// The properties that were last sent, for values that are kept.
     pub(crate) previous: Option<&'a Stored>,
-    /// Who can still give those that are secret.
-    pub(crate) keeping: Keeping,
-    /// Which properties are secret by their place; none for outputs and metadata.
+    /// The source of kept values that are secret.
+    pub(crate) keeping: SecretSource,
+    /// The rules for which paths are secret; `None` for outputs and metadata.
     pub(crate) secrecy: Option<Secrecy<'r>>,
 }
 
@@ -114,13 +114,13 @@ impl Binder<'_, '_> {
         (self.slots.keep(digest, || Secret::new(value.clone())), digest)
     }
 
-    /// A reference, bound to the row that will answer it: always, even where its value is known, so
-    /// that the run uses what is true then.
+    /// Binds a reference to its row. This is done even if the value is known, so that the step uses the value
+    /// at run time.
     fn bound(&self, reference: &Ref) -> Option<BoundRef> {
         let row = match self.world.find(self.stack, &reference.to) {
-            Found::Node(node) => self.world.node(node).name.clone(),
-            Found::Row(row) => RowRef::Existing(self.world.request.rows[row].id.clone()),
-            Found::Nothing | Found::Several => return None,
+            Referent::Node(node) => self.world.node(node).name.clone(),
+            Referent::Row(row) => RowRef::Existing(self.world.request.rows[row].id.clone()),
+            Referent::Nothing | Referent::Several => return None,
         };
         Some(BoundRef { row, reference: reference.clone().into() })
     }

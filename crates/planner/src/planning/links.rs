@@ -1,9 +1,9 @@
 //! The dependencies between the resources of a request, by reference and by name.
 
 use super::edges::Children;
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use crate::graph::{
-    Csr, MOST_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
+    Csr, MAX_SUGGESTIONS, dependency_cycle, kahn, narrow, self_reference, shortest_cycle, unknown_reference,
 };
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Part, Path, Ref, RefTarget};
 
@@ -49,7 +49,7 @@ fn path_of_ref(expr: &Expr, wanted: &dyn Fn(&Ref) -> bool) -> Option<Path> {
 }
 
 impl Links {
-    /// The dependencies of a request, or what is wrong with them.
+    /// Builds the graph and reports invalid references. Returns `None` if there is a cycle.
     pub(crate) fn new(world: &RequestIndex<'_>, found: &mut Diagnostics) -> Option<Self> {
         let mut linker = Linker {
             world,
@@ -63,7 +63,7 @@ impl Links {
         for node in 0..narrow(world.nodes.len()) {
             linker.node(node);
             for used in children.used_by(node) {
-                linker.link(node, Found::Node(used));
+                linker.link(node, Referent::Node(used));
             }
         }
         let nodes = Csr::new(world.nodes.len(), &linker.nodes);
@@ -81,10 +81,10 @@ impl Links {
     }
 }
 
-/// Where a dependency between two declared resources is declared.
+/// The path at which one resource declares its dependency on another.
 fn dependency_path(world: &RequestIndex<'_>, from: u32, to: u32) -> Option<Path> {
     let node = world.node(from);
-    let is_it = |reference: &Ref| world.find(node.stack, &reference.to) == Found::Node(to);
+    let is_it = |reference: &Ref| world.find(node.stack, &reference.to) == Referent::Node(to);
     if let Some(path) = path_of_ref(&node.resource.properties, &is_it) {
         return Some(node.resource.properties_path.join(&path));
     }
@@ -100,7 +100,7 @@ struct Linker<'w, 'a> {
     found: &'w mut Diagnostics,
     nodes: Vec<(u32, u32)>,
     rows: Vec<(u32, u32)>,
-    /// The last resource that depends on each, plus one: an edge is kept once.
+    /// For each node or row, the last resource that was linked to it, plus one. This deduplicates edges.
     node_stamp: Vec<u32>,
     row_stamp: Vec<u32>,
 }
@@ -121,10 +121,11 @@ impl Linker<'_, '_> {
                 self.report(from, target.as_str(), &node.resource.path.key("target"), found);
             }
         }
+        // A resource that is derived from its row also keeps the row's references.
         if let Some(row) = node.row.filter(|_| node.resource.handling.follows.is_some()) {
             for reference in &world.request.rows[row].references {
                 if let Some(row) = world.row_index.get(reference).copied() {
-                    self.link(from, world.row_nodes[row].map_or(Found::Row(row), Found::Node));
+                    self.link(from, world.row_nodes[row].map_or(Referent::Row(row), Referent::Node));
                 }
             }
         }
@@ -136,41 +137,41 @@ impl Linker<'_, '_> {
         }
     }
 
-    /// Adds an edge; false if there is nothing to add it to.
-    fn link(&mut self, from: u32, found: Found) -> bool {
+    /// Adds an edge. Returns `false` if the referent is missing, ambiguous or the resource itself.
+    fn link(&mut self, from: u32, found: Referent) -> bool {
         match found {
-            Found::Node(to) if to == from => false,
-            Found::Node(to) => {
+            Referent::Node(to) if to == from => false,
+            Referent::Node(to) => {
                 if std::mem::replace(&mut self.node_stamp[to as usize], from + 1) != from + 1 {
                     self.nodes.push((from, to));
                 }
                 true
             }
-            Found::Row(row) => {
+            Referent::Row(row) => {
                 if std::mem::replace(&mut self.row_stamp[row], from + 1) != from + 1 {
                     self.rows.push((from, narrow(row)));
                 }
                 true
             }
-            Found::Nothing | Found::Several => false,
+            Referent::Nothing | Referent::Several => false,
         }
     }
 
-    fn report_reference(&mut self, from: u32, reference: &Ref, found: Found) {
+    fn report_reference(&mut self, from: u32, reference: &Ref, found: Referent) {
         let resource = self.world.node(from).resource;
         let below = path_of_ref(&resource.properties, &|other| other == reference).unwrap_or_default();
         let path = resource.properties_path.join(&below);
         self.report(from, &target_text(&reference.to), &path, found);
     }
 
-    fn report(&mut self, from: u32, to: &str, path: &Path, found: Found) {
+    fn report(&mut self, from: u32, to: &str, path: &Path, found: Referent) {
         let node = self.world.node(from);
         let source = &self.world.request.desired.source_map;
         self.found.push(match found {
-            Found::Node(_) => self_reference(&node.resource.label, path, source),
-            Found::Several => several(to, path).at(source.place(path)),
-            Found::Nothing | Found::Row(_) => {
-                let suggest = self.found.error_count() < MOST_SUGGESTIONS;
+            Referent::Node(_) => self_reference(&node.resource.label, path, source),
+            Referent::Several => several(to, path).at(source.place(path)),
+            Referent::Nothing | Referent::Row(_) => {
+                let suggest = self.found.error_count() < MAX_SUGGESTIONS;
                 let nodes = self.world.nodes.iter().filter(|other| suggest && other.stack == node.stack);
                 let labels = nodes.map(|other| other.resource.label.as_str());
                 unknown_reference(to, labels, path, source)
@@ -185,7 +186,7 @@ pub(crate) fn several(to: &str, path: &Path) -> Diagnostic {
     Diagnostic::error(DiagnosticCode::AmbiguousName, path.clone(), message).hint("name the type as well")
 }
 
-/// What a reference points to, as the author wrote it.
+/// Formats a reference's target as the author wrote it.
 pub(crate) fn target_text(target: &RefTarget) -> String {
     match target {
         RefTarget::Resource { stack: None, label, .. } => label.to_string(),

@@ -1,18 +1,18 @@
-//! From a request to a plan.
+//! Builds a plan from a request.
 
 use super::draft::{Draft, Slots};
 use super::early_deletes::referrers_first;
 use super::inputs::Binder;
 use super::links::{Links, for_each_ref, several, target_text};
 use super::move_step::source_stacks;
-use super::request_index::{Found, RequestIndex};
-use super::resolve::Keeping;
+use super::request_index::{Referent, RequestIndex};
+use super::resolve::SecretSource;
 use crate::graph::unknown_reference;
 use crate::{Opinions, PlanOutput, PlanRequest, Question};
 use formwork_model::{Diagnostics, Expr, Inputs, PLAN_FORMAT, Path, Plan, PlannedStack};
 use indexmap::IndexMap;
 
-/// Makes the plan, and adds the questions that `opinions` does not answer.
+/// Builds the plan, and appends the questions that `opinions` does not answer.
 pub(crate) fn make(
     request: &PlanRequest<'_>,
     opinions: &Opinions,
@@ -25,14 +25,14 @@ pub(crate) fn make(
     let Some(links) = links.filter(|_| !found.has_errors()) else { return Err(found) };
     let mut draft = Draft::new(&world, &links, opinions, &mut found);
     draft.add_resolves();
-    draft.add_undeclared_leftovers();
+    draft.queue_undeclared_cleanups();
     for node in &links.order {
         draft.declare(*node);
     }
     questions.append(&mut draft.consultation.questions);
     draft.report_opinions();
-    draft.clear_the_way();
-    draft.add_leaving();
+    draft.delete_unresolved_children();
+    draft.add_removals();
     draft.warn_of_renames();
     draft.warn_of_unused_aliases();
     draft.warn_of_other_addresses();
@@ -54,13 +54,19 @@ pub(crate) fn make(
     Ok(PlanOutput { plan, secrets: slots.secrets, warnings: found })
 }
 
-/// The stacks in id order, with what is to be shown once all is done.
+/// The stacks in id order, with their outputs and metadata.
 fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedStack> {
     let mut stacks: Vec<PlannedStack> = Vec::with_capacity(world.request.desired.stacks.len());
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
         let mut bind = |expr: &Expr| -> Inputs {
-            let mut binder =
-                Binder { world, stack: at, slots, previous: None, keeping: Keeping::Nobody, secrecy: None };
+            let mut binder = Binder {
+                world,
+                stack: at,
+                slots,
+                previous: None,
+                keeping: SecretSource::Lost,
+                secrecy: None,
+            };
             binder.bind(expr)
         };
         let outputs: IndexMap<_, _> =
@@ -79,7 +85,7 @@ fn planned_stacks(world: &RequestIndex<'_>, slots: &mut Slots) -> Vec<PlannedSta
     stacks
 }
 
-/// Reports references in outputs and metadata to what does not exist.
+/// Reports unknown or ambiguous references in outputs and metadata.
 fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
     let source = &world.request.desired.source_map;
     for (at, stack) in world.request.desired.stacks.iter().enumerate() {
@@ -89,9 +95,9 @@ fn report_outputs(world: &RequestIndex<'_>, found: &mut Diagnostics) {
             for_each_ref(expr, &mut |reference| {
                 let to = target_text(&reference.to);
                 match world.find(at, &reference.to) {
-                    Found::Node(_) | Found::Row(_) => {}
-                    Found::Several => found.push(several(&to, &path).at(source.place(&path))),
-                    Found::Nothing => {
+                    Referent::Node(_) | Referent::Row(_) => {}
+                    Referent::Several => found.push(several(&to, &path).at(source.place(&path))),
+                    Referent::Nothing => {
                         let nodes = world.nodes.iter().filter(|node| node.stack == at);
                         let labels = nodes.map(|node| node.resource.label.as_str());
                         found.push(unknown_reference(&to, labels, &path, source));

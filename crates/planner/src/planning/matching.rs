@@ -6,7 +6,7 @@
 //! 2. It declares the id of the row's object, or the properties that are unique for its type.
 //! 3. It has the row's label, and no property that is fixed at creation differs.
 //!
-//! Only an alias takes a row that would otherwise stay. A rule that fits several rows takes none.
+//! Only an alias can claim a row that would otherwise stay. A rule that matches several rows claims none.
 
 use super::request_index::RequestIndex;
 use crate::graph::narrow;
@@ -18,38 +18,39 @@ use formwork_model::{
 };
 use rustc_hash::FxHashMap;
 
-/// What to assume of a change of target that nobody has checked.
+/// The assumption about a change of target that the caller has not checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unchecked {
     Possible,
     Impossible,
 }
 
-/// A declared value, as far as the ledger can tell it.
-enum Value {
+/// A declared value, resolved from the ledger alone.
+enum MatchValue {
     Known(Json),
     /// It comes from a resource that has no object, or whose row is not found yet.
     New,
-    /// It cannot be compared, as a secret cannot.
+    /// It cannot be compared, for example because it is secret.
     Hidden,
 }
 
-/// What a row can be found by.
+/// A key by which a row can be looked up.
 #[derive(PartialEq, Eq, Hash)]
-enum Key {
+enum RowKey {
     Label(String),
     Id(String),
     Unique(String),
 }
 
 /// The rows that a declaration may take over without an alias that names their stack.
-type Candidates = FxHashMap<(TypeName, Key), Vec<usize>>;
+type Candidates = FxHashMap<(TypeName, RowKey), Vec<usize>>;
 
 /// See [`crate::possible_moves`].
 pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
     let world = RequestIndex::assuming(request, Unchecked::Possible, &mut Diagnostics::default());
     let moves = world.nodes.iter().filter_map(|node| {
-        let (at, resource) = (node.row?, node.resource);
+        let at = node.row?;
+        let resource = node.resource;
         let row = &request.rows[at];
         let moved = world.moved.contains(&at) || row.label != resource.label;
         moved.then(|| Move {
@@ -63,22 +64,24 @@ pub(crate) fn possible_moves(request: &PlanRequest<'_>) -> Vec<Move> {
 }
 
 impl<'a> RequestIndex<'a> {
-    /// Gives moved resources their rows, once all others have theirs, and notes which rows change stack or target.
+    /// Matches moved resources with their rows, and records which rows change stack or target. Runs after all
+    /// other resources are matched.
     pub(super) fn match_moves(&mut self) {
         let mut open: Vec<usize> = (0..self.nodes.len()).filter(|node| self.lacks_row(*node)).collect();
         if !open.is_empty() {
             let candidates = self.candidates();
-            open.retain(|node| !self.take(*node, self.by_alias(*node, &candidates)));
-            // A resource's id may refer to another resource that moves.
+            open.retain(|node| !self.claim(*node, self.by_alias(*node, &candidates)));
+            // Repeat until nothing changes: a resource's id may refer to another resource that moves.
             let mut before = usize::MAX;
             while open.len() < before && !candidates.is_empty() {
                 before = open.len();
-                open.retain(|node| !self.take(*node, self.by_identity(*node, &candidates)));
+                open.retain(|node| !self.claim(*node, self.by_identity(*node, &candidates)));
             }
         }
         for node in 0..self.nodes.len() {
             let Some(at) = self.nodes[node].row else { continue };
-            let (row, stack) = (&self.request.rows[at], self.nodes[node].stack);
+            let row = &self.request.rows[at];
+            let stack = self.nodes[node].stack;
             let changes_target = !self.is_on_target(node, row) && self.fits(node, at);
             if changes_target || row.stack != self.stack(stack).id {
                 self.moved.insert(at);
@@ -97,7 +100,8 @@ impl<'a> RequestIndex<'a> {
             .filter(|_| !self.is_on_target(node, &self.request.rows[row]))
     }
 
-    /// A template's resources are identified by their logical ids alone.
+    /// Whether a resource needs a moved row. A template's resources never do: only their logical ids identify
+    /// them.
     fn lacks_row(&self, node: usize) -> bool {
         let node = &self.nodes[node];
         !node.row.is_some_and(|row| self.request.rows[row].is_live())
@@ -106,7 +110,7 @@ impl<'a> RequestIndex<'a> {
             && node.resource.type_name.as_str() != TARGET_TYPE
     }
 
-    fn take(&mut self, node: usize, row: Option<usize>) -> bool {
+    fn claim(&mut self, node: usize, row: Option<usize>) -> bool {
         let Some(row) = row else { return false };
         if let Some(tombstone) = self.nodes[node].row.replace(row) {
             self.row_nodes[tombstone] = None;
@@ -123,8 +127,8 @@ impl<'a> RequestIndex<'a> {
             let Some(sent) = sent(row).filter(|_| is_given_away && self.row_nodes[at].is_none()) else {
                 continue;
             };
-            let mut keys = vec![Key::Label(row.label.to_string())];
-            keys.extend(row.current.as_ref().map(|object| Key::Id(object.native_id.to_string())));
+            let mut keys = vec![RowKey::Label(row.label.to_string())];
+            keys.extend(row.current.as_ref().map(|object| RowKey::Id(object.native_id.to_string())));
             if let Some(rules) = self.request.catalog.get(&row.type_name) {
                 let value = |path: &Path| Some(sent.at(path).map_or(Json::Null, |it| it.comparable()));
                 keys.extend(unique_key(&*rules, value));
@@ -137,51 +141,56 @@ impl<'a> RequestIndex<'a> {
     }
 
     fn by_alias(&self, node: usize, candidates: &Candidates) -> Option<usize> {
-        let (stack, resource) = (self.nodes[node].stack, self.nodes[node].resource);
+        let stack = self.nodes[node].stack;
+        let resource = self.nodes[node].resource;
         let alias = resource.alias.as_ref()?.as_str();
         let qualified = alias.match_indices('/').filter_map(|(at, _)| {
             let key = StackKey::new(self.request.desired.project.clone(), &alias[..at]);
             Some((self.stack_named(&key)?, &alias[at + 1..]))
         });
         let mut named = std::iter::once((stack, alias)).chain(qualified);
-        let named = named.find_map(|(stack, label)| self.only(node, self.rows_named(stack, label)));
-        named
-            .or_else(|| self.only(node, found(candidates, &resource.type_name, Key::Label(alias.to_owned()))))
+        let named = named.find_map(|(stack, label)| self.only_match(node, self.rows_named(stack, label)));
+        named.or_else(|| {
+            self.only_match(node, lookup(candidates, &resource.type_name, RowKey::Label(alias.to_owned())))
+        })
     }
 
     fn by_identity(&self, node: usize, candidates: &Candidates) -> Option<usize> {
         let resource = self.nodes[node].resource;
         let rules = self.kind(self.nodes[node].kind).rules.as_deref()?;
-        let find = |key| found(candidates, &resource.type_name, key);
+        let find = |key| lookup(candidates, &resource.type_name, key);
         if let Some(id) = &resource.import {
-            return self.only(node, find(Key::Id(id.to_string())));
+            return self.only_match(node, find(RowKey::Id(id.to_string())));
         }
         let declared = |path: &Path| match self.declared(node, path) {
-            Value::Known(value) => Some(value),
-            Value::New | Value::Hidden => None,
+            MatchValue::Known(value) => Some(value),
+            MatchValue::New | MatchValue::Hidden => None,
         };
-        let id = |path: &Path| Some(Key::Id(declared(path)?.as_str()?.to_owned()));
+        let id = |path: &Path| Some(RowKey::Id(declared(path)?.as_str()?.to_owned()));
         let chosen_id = match &rules.capabilities().lookup {
             LookupRule::ByNativeId(path) => id(path),
             _ => None,
         };
         let mut certain = unique_key(rules, declared).into_iter().chain(chosen_id);
-        certain.find_map(|key| self.only(node, find(key))).or_else(|| {
-            // An identifier may be unique only within a parent, and a label says nothing of the object.
-            let label = Key::Label(resource.label.to_string());
+        certain.find_map(|key| self.only_match(node, find(key))).or_else(|| {
+            // These keys are weaker: an identifier may be unique only within a parent, and a label does not
+            // identify an object.
+            let label = RowKey::Label(resource.label.to_string());
             let mut likely = rules.identity().first().and_then(id).into_iter().chain([label]);
-            likely.find_map(|key| self.only(node, find(key).filter(|row| self.agrees(node, rules, *row))))
+            likely
+                .find_map(|key| self.only_match(node, find(key).filter(|row| self.agrees(node, rules, *row))))
         })
     }
 
-    /// The only one of these rows that a resource can take. One on its own target comes before others.
-    fn only(&self, node: usize, rows: impl Iterator<Item = usize>) -> Option<usize> {
+    /// The only one of these rows that a resource can claim. A row on its own target is preferred.
+    fn only_match(&self, node: usize, rows: impl Iterator<Item = usize>) -> Option<usize> {
         let free = rows.filter(|row| self.row_nodes[*row].is_none() && self.fits(node, *row));
         let (here, elsewhere): (Vec<usize>, Vec<usize>) =
             free.partition(|row| self.is_on_target(node, &self.request.rows[*row]));
         match (here.as_slice(), elsewhere.as_slice()) {
             ([only], _) | ([], [only]) => Some(*only),
-            // Checking them one by one leaves those that are in the same place.
+            // Pick one that is unchecked, so that the caller's checks narrow them down to those in the same
+            // scope.
             ([], several) => several.iter().copied().find(|row| self.reachable(node, *row).is_none()),
             _ => None,
         }
@@ -189,7 +198,8 @@ impl<'a> RequestIndex<'a> {
 
     /// Whether a row has an object of a resource's type that the resource's target reaches.
     fn fits(&self, node: usize, at: usize) -> bool {
-        let (resource, row) = (self.nodes[node].resource, &self.request.rows[at]);
+        let resource = self.nodes[node].resource;
+        let row = &self.request.rows[at];
         let is_typed = |name: &TypeName| *name == resource.type_name;
         if sent(row).is_none() || !is_typed(&row.type_name) || !row.objects().all(|(name, _)| is_typed(name))
         {
@@ -199,7 +209,7 @@ impl<'a> RequestIndex<'a> {
             return true;
         }
         let Some(old) = row.target().filter(|old| !old.as_str().is_empty()) else { return false };
-        let cannot_be_resolved = row.intent.is_some() && self.is_given_up(old);
+        let cannot_be_resolved = row.intent.is_some() && self.is_reaped_target(old);
         resource.target.is_some()
             && !cannot_be_resolved
             && self.reachable(node, at).unwrap_or(self.unchecked == Unchecked::Possible)
@@ -214,62 +224,64 @@ impl<'a> RequestIndex<'a> {
         super::request_index::matches_target(row, self.nodes[node].resource)
     }
 
-    /// Whether nothing that identifies an object, or is fixed when it is created, shows that it is another one. Only
-    /// scalars can: collections have equal values in several spellings.
+    /// Whether a row could be the declared object: no identifying or create-only property differs. Only
+    /// scalars are compared, because equal collections can be written in several ways.
     fn agrees(&self, node: usize, rules: &dyn TypeRules, row: usize) -> bool {
         let Some(sent) = sent(&self.request.rows[row]) else { return false };
         let fixed = rules.schema().properties.iter().filter(|(_, property)| property.hint.create_only);
         let mut paths = fixed.map(|(name, _)| Path::of([name])).chain(unique_paths(rules).iter().cloned());
         let is_scalar = |value: &Json| !(value.is_null() || value.is_array() || value.is_object());
         paths.all(|path| match (self.declared(node, &path), sent.at(&path).and_then(in_clear)) {
-            (Value::New, _) => false,
-            (Value::Known(now), Some(before)) if is_scalar(&now) && is_scalar(&before) => same(&now, &before),
+            (MatchValue::New, _) => false,
+            (MatchValue::Known(now), Some(before)) if is_scalar(&now) && is_scalar(&before) => {
+                same(&now, &before)
+            }
             _ => true,
         })
     }
 
     /// The declared value at a path; null if there is none.
-    fn declared(&self, node: usize, path: &Path) -> Value {
+    fn declared(&self, node: usize, path: &Path) -> MatchValue {
         let node = &self.nodes[node];
         match node.resource.properties.at(path) {
-            None => Value::Known(Json::Null),
-            Some(Expr::Plain(value)) => Value::Known(value),
+            None => MatchValue::Known(Json::Null),
+            Some(Expr::Plain(value)) => MatchValue::Known(value),
             Some(Expr::Leaf(ExprLeaf::Ref(reference))) => self.referred(node.stack, &reference),
             Some(Expr::Leaf(ExprLeaf::Template(parts))) => {
                 let mut text = String::new();
                 for part in &parts {
                     match part {
                         Part::Text(literal) => text.push_str(literal),
-                        Part::Secret(_) => return Value::Hidden,
+                        Part::Secret(_) => return MatchValue::Hidden,
                         Part::Ref(reference) => match self.referred(node.stack, reference) {
-                            Value::Known(value) => text.push_str(&as_text(&value)),
+                            MatchValue::Known(value) => text.push_str(&as_text(&value)),
                             other => return other,
                         },
                     }
                 }
-                Value::Known(text.into())
+                MatchValue::Known(text.into())
             }
-            Some(_) => Value::Hidden,
+            Some(_) => MatchValue::Hidden,
         }
     }
 
-    fn referred(&self, stack: usize, reference: &Ref) -> Value {
+    fn referred(&self, stack: usize, reference: &Ref) -> MatchValue {
         let Some(row) = self.row_of(self.find(stack, &reference.to)).filter(|row| row.is_live()) else {
-            return Value::New;
+            return MatchValue::New;
         };
-        referred_value(row, reference).map_or(Value::Hidden, Value::Known)
+        referred_value(row, reference).map_or(MatchValue::Hidden, MatchValue::Known)
     }
 }
 
-fn found<'c>(
+fn lookup<'c>(
     candidates: &'c Candidates,
     type_name: &TypeName,
-    key: Key,
+    key: RowKey,
 ) -> impl Iterator<Item = usize> + use<'c> {
     candidates.get(&(type_name.clone(), key)).into_iter().flatten().copied()
 }
 
-/// What was sent for a row's object, or by the create that may have made one.
+/// The properties sent for a row's object, or by the create that may have made one.
 fn sent(row: &Row) -> Option<&Stored> {
     row.current.as_ref().map(|object| &object.sent).or(row.intent.as_ref().map(|intent| &intent.sent))
 }
@@ -284,8 +296,8 @@ fn unique_paths(rules: &dyn TypeRules) -> &[Path] {
 }
 
 /// The key of an object with these values; none if one is not known or none is set.
-fn unique_key(rules: &dyn TypeRules, value: impl Fn(&Path) -> Option<Json>) -> Option<Key> {
+fn unique_key(rules: &dyn TypeRules, value: impl Fn(&Path) -> Option<Json>) -> Option<RowKey> {
     let values: Vec<Json> = unique_paths(rules).iter().map(value).collect::<Option<_>>()?;
     let is_set = values.iter().any(|value| !value.is_null());
-    is_set.then(|| Key::Unique(Json::Array(values).to_string()))
+    is_set.then(|| RowKey::Unique(Json::Array(values).to_string()))
 }

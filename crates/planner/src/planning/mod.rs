@@ -1,5 +1,5 @@
-//! Making a plan: the request indexed once, the graph over it, then one pass in dependency order
-//! that decides each resource knowing what becomes of those it refers to.
+//! Builds a plan: indexes the request, builds the dependency graph, then plans each resource in dependency
+//! order, so that the outcomes of its dependencies are known.
 
 mod adopt;
 mod amend;

@@ -3,7 +3,7 @@
 use super::case::Case;
 use super::cause::about;
 use super::draft::{Draft, Identity};
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use formwork_model::{
     Action, BaseRow, Diagnostic, DiagnosticCode, ErrorCode, Patch, PlannedStack, Row, RowRef, StackKey, Step,
     TARGET_TYPE, TargetName, TargetRev,
@@ -11,20 +11,21 @@ use formwork_model::{
 use indexmap::IndexMap;
 
 impl Draft<'_, '_> {
-    /// Adds the move of a declared resource, if it moves. It renames the row too.
+    /// Adds the step that moves and renames a resource's row. Returns `false` if the resource does not move.
     pub(crate) fn add_move(&mut self, case: &Case<'_, '_>) -> bool {
         let world = self.world;
         let Some(at) = case.node.row.filter(|at| world.moved.contains(at)) else { return false };
-        let (row, resource) = (&world.request.rows[at], case.resource());
+        let row = &world.request.rows[at];
+        let resource = case.resource();
         let stacks =
             (stack_key(world, row).map_or("", |key| &*key.name), &*world.stack(case.node.stack).key.name);
         let old_target = row.target().map_or("", TargetName::as_str);
         let targets = (old_target, world.new_target(at).map_or(old_target, TargetName::as_str));
 
         let mut step = self.step(case, Action::Rename { from: row.label.clone() });
-        // Waiting for what the resource refers to could close a cycle with a replacement that deletes first.
+        // Waiting for the resource's dependencies could close a cycle with a delete-first replacement.
         step.after_steps = self.resolving.get(&at).copied().into_iter().collect();
-        if let Some(Found::Node(target)) =
+        if let Some(Referent::Node(target)) =
             world.new_target(at).map(|it| world.find_target(case.node.stack, it))
         {
             step.after_steps
@@ -39,19 +40,20 @@ impl Draft<'_, '_> {
             .map(|(what, (old, _))| format!("{what} `{old}`"))
             .collect();
         step.cause = about(world, resource, &format!("moves from {}", from.join(", ")));
-        let (stack, label) = (step.stack.clone(), step.label.clone());
-        let id = self.settle(case, step, Identity::Stays, true);
+        let stack = step.stack.clone();
+        let label = step.label.clone();
+        let id = self.push_with_outcome(case, step, Identity::Stays, true);
         self.move_steps.insert(at, id);
         if stack != row.stack {
-            // Nobody may take the label in the new stack between the plan and its start.
+            // This base rejects the plan if the label is taken in the new stack before the plan starts.
             let beside = world.rows_labelled(&stack, &label);
             self.bases.push(BaseRow { step: id, stack, label, row: None, beside });
         }
         true
     }
 
-    /// Warns where objects are taken to be at another address as well. A copy of a place may report the scope of its
-    /// original, and then the objects at the old address are left behind.
+    /// Warns if objects are assumed to exist at a target's new address. A copy of a server may report the
+    /// scope of its original, and then the objects at the old address are orphaned.
     pub(crate) fn warn_of_other_addresses(&mut self) {
         let world = self.world;
         for ((old, new), keys) in &world.request.moves.other_addresses {
@@ -101,7 +103,7 @@ impl Draft<'_, '_> {
             .filter(|id| !world.row_index.get(id).is_some_and(|at| is_old(&world.request.rows[*at])));
         let mut after: Vec<RowRef> = kept.cloned().map(RowRef::Existing).collect();
         let target = match world.find_target(stack, new) {
-            Found::Node(node) => Some(world.node(node).name.clone()),
+            Referent::Node(node) => Some(world.node(node).name.clone()),
             found => world.row_of(found).map(|row| RowRef::Existing(row.id.clone())),
         };
         after.extend(target.filter(|target| !after.contains(target)));
@@ -123,7 +125,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// The stacks that are not declared and that rows move out of. The operation must hold them too.
+/// The undeclared stacks that rows move out of. The operation must lock them too.
 pub(crate) fn source_stacks(world: &RequestIndex<'_>) -> Vec<PlannedStack> {
     let mut moved: Vec<usize> = world.moved.iter().copied().collect();
     moved.sort_unstable();

@@ -1,4 +1,4 @@
-//! What a new object would need and that there is none of: previous values, and properties that are required.
+//! Rejects a new object that lacks a previous value or a required property.
 
 use super::case::Case;
 use super::cause::declaration_place;
@@ -13,13 +13,13 @@ use formwork_model::{
 impl<'a> Draft<'_, 'a> {
     /// Rejects a new object that needs a previous secret whose plaintext is not stored. This fails at plan time rather
     /// than during the apply. Other fields that were never stored are dropped.
-    pub(crate) fn refuse_lacking(&mut self, case: &Case<'_, 'a>, previous: Option<&'a Stored>) {
+    pub(crate) fn refuse_missing_previous(&mut self, case: &Case<'_, 'a>, previous: Option<&'a Stored>) {
         if self.world.request.incomplete {
             return;
         }
         let resource = case.resource();
         for (path, secret) in lacking(&resource.properties, case.schema, previous) {
-            let error = lacks(resource, &path, secret);
+            let error = missing_previous_error(resource, &path, secret);
             let place = self.world.request.desired.source_map.place(&error.path);
             self.found.push(error.at(place));
         }
@@ -54,8 +54,8 @@ impl Draft<'_, '_> {
     }
 }
 
-/// Where a previous value is kept that there is none of, and a new object needs it: in a property
-/// that must not be seen, or as one that is required. With whether it is secret.
+/// The paths that keep a previous value although there is none, and that a new object needs because they are
+/// secret or required. Each comes with whether it is secret.
 fn lacking(properties: &Expr, schema: &Schema, previous: Option<&Stored>) -> Vec<(Path, bool)> {
     let mut lacking = Vec::new();
     properties.for_each_leaf(&mut |path, leaf| {
@@ -71,7 +71,7 @@ fn lacking(properties: &Expr, schema: &Schema, previous: Option<&Stored>) -> Vec
     lacking
 }
 
-fn lacks(resource: &ResourceDesired, path: &Path, secret: bool) -> Diagnostic {
+fn missing_previous_error(resource: &ResourceDesired, path: &Path, secret: bool) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let what = format!("`{}.{path}` keeps its previous value", resource.label);
     let (code, message) = if secret {

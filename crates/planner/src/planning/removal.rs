@@ -12,13 +12,13 @@ use formwork_model::{
 use rustc_hash::FxHashMap;
 
 impl Draft<'_, '_> {
-    /// Adds a step for every row whose earlier effect has no known outcome: the plan begins with
-    /// them, and each holds up only the steps of its own row and what depends on those.
+    /// Adds a `Resolve` step for every row with an open intent. These steps come first, and each blocks only
+    /// its own row's steps and their dependents.
     pub(crate) fn add_resolves(&mut self) {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
             let (Some(intent), Some(_)) = (&row.intent, self.world.row_stacks[at]) else { continue };
-            if self.world.is_given_up(&intent.target.name) {
+            if self.world.is_reaped_target(&intent.target.name) {
                 continue;
             }
             self.pin_name(&intent.type_name);
@@ -38,8 +38,8 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// Finds the deposed objects of rows that are not declared.
-    pub(crate) fn add_undeclared_leftovers(&mut self) {
+    /// Queues the cleanup of the deposed objects of undeclared rows.
+    pub(crate) fn queue_undeclared_cleanups(&mut self) {
         let rows = self.world.request.rows;
         for (at, row) in rows.iter().enumerate() {
             if self.world.row_stacks[at].is_none() || self.world.row_nodes[at].is_some() {
@@ -59,13 +59,13 @@ impl Draft<'_, '_> {
         }
     }
 
-    /// The rows to go, in reverse order of declaration.
+    /// The rows to remove, in reverse order of declaration.
     pub(crate) fn removal_order(&self) -> Vec<usize> {
         let world = self.world;
         let rows = world.request.rows;
         let mut going: Vec<usize> = (0..rows.len())
             .filter(|at| world.row_nodes[*at].is_none())
-            .filter(|at| world.row_stacks[*at].is_some() && world.goes(*at))
+            .filter(|at| world.row_stacks[*at].is_some() && world.is_removed(*at))
             .filter(|at| rows[*at].current.is_some() || rows[*at].intent.is_some())
             .collect();
         let key =
@@ -74,9 +74,12 @@ impl Draft<'_, '_> {
         going
     }
 
-    /// The declared resources of other stacks that referred to a row before: it, or what it had, goes after they were
-    /// changed. Within a stack the wave says so.
-    pub(crate) fn freed(&self, rows: impl Iterator<Item = usize>) -> FxHashMap<usize, Vec<StepId>> {
+    /// For each of these rows, the steps of declared resources in other stacks that referred to it. The row's
+    /// objects are deleted after those steps. Within a stack, the waves give this order.
+    pub(crate) fn cross_stack_referrers(
+        &self,
+        rows: impl Iterator<Item = usize>,
+    ) -> FxHashMap<usize, Vec<StepId>> {
         let world = self.world;
         let going: FxHashMap<_, _> = rows.map(|at| (&world.request.rows[at].id, at)).collect();
         let mut freed: FxHashMap<usize, Vec<StepId>> = FxHashMap::default();
@@ -95,16 +98,16 @@ impl Draft<'_, '_> {
         freed
     }
 
-    /// The step for one row that is to go; none if that is refused.
+    /// The step that removes one row; `None` if the row is protected.
     pub(crate) fn removal(&mut self, at: usize) -> Option<Step> {
         let row = &self.world.request.rows[at];
         let seen = self.world.seen[at];
-        if let Some(target) = row.target().filter(|target| self.world.is_given_up(target)) {
+        if let Some(target) = row.target().filter(|target| self.world.is_reaped_target(target)) {
             let why = format!("is at the reaped target `{target}`: if it is still there, it stays");
             return Some(self.forget(row, &row.type_name, DeletionPolicy::Retain, &why));
         }
         let Some(object) = &row.current else {
-            return row.intent.as_ref().and_then(|intent| self.unfinished(row, intent));
+            return row.intent.as_ref().and_then(|intent| self.remove_unresolved(row, intent));
         };
         if self.world.abilities(&object.type_name).data_source {
             return Some(self.forget(row, &object.type_name, DeletionPolicy::Retain, "is a data source"));
@@ -146,7 +149,7 @@ impl Draft<'_, '_> {
             _ => None,
         };
         let mut step =
-            self.going(row, &object.type_name, &object.target, Action::Delete { replacing: false });
+            self.removal_step(row, &object.type_name, &object.target, Action::Delete { replacing: false });
         step.before = Some(observed.unwrap_or(&object.sent).clone());
         if row.intent.is_some() {
             step.patch = Patch::AtRuntime;
@@ -162,8 +165,9 @@ impl Draft<'_, '_> {
         step
     }
 
-    /// A row whose object may exist: resolved first, then deleted if it does.
-    fn unfinished(&mut self, row: &Row, intent: &OpenIntent) -> Option<Step> {
+    /// Removes a row whose create has an unknown outcome. The intent is resolved first, and the object
+    /// deleted if it exists.
+    fn remove_unresolved(&mut self, row: &Row, intent: &OpenIntent) -> Option<Step> {
         match intent.deletion_policy {
             DeletionPolicy::Retain => {
                 return Some(self.forget(row, &intent.type_name, DeletionPolicy::Retain, "is retained"));
@@ -176,7 +180,7 @@ impl Draft<'_, '_> {
         }
         self.pin_name(&intent.type_name);
         let mut step =
-            self.going(row, &intent.type_name, &intent.target, Action::Delete { replacing: false });
+            self.removal_step(row, &intent.type_name, &intent.target, Action::Delete { replacing: false });
         step.before = Some(intent.sent.clone());
         step.patch = Patch::AtRuntime;
         step.cause = self.removal_cause(row);
@@ -186,7 +190,7 @@ impl Draft<'_, '_> {
     fn forget(&mut self, row: &Row, type_name: &TypeName, policy: DeletionPolicy, why: &str) -> Step {
         self.pin_name(type_name);
         let target = row.current.as_ref().map(|object| object.target.clone()).unwrap_or_default();
-        let mut step = self.going(row, type_name, &target, Action::Forget);
+        let mut step = self.removal_step(row, type_name, &target, Action::Forget);
         step.deletion_policy = policy;
         step.before = row.current.as_ref().map(|object| object.sent.clone());
         step.cause = self.removal_cause(row);
@@ -194,8 +198,9 @@ impl Draft<'_, '_> {
         step
     }
 
-    fn going(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
-        let (type_name, target) = (type_name.clone(), target.clone());
+    fn removal_step(&self, row: &Row, type_name: &TypeName, target: &TargetRev, action: Action) -> Step {
+        let type_name = type_name.clone();
+        let target = target.clone();
         let mut step = blank(&row.stack, &row.label, existing(row), type_name, target, action);
         step.wave = if self.world.request.kind == OperationKind::Delete { 0 } else { DELETES };
         step.position = row.position;
@@ -230,8 +235,7 @@ impl Draft<'_, '_> {
     }
 }
 
-/// The cleanup of the object that a row has, should it turn out that an earlier operation had made
-/// another one in its place.
+/// The cleanup of a row's current object, in case an unresolved create turns out to have replaced it.
 fn replaced_before(row: &Row, at: usize, object: &Object, resolve: StepId) -> CleanupDraft {
     let text = format!("an earlier operation may have replaced `{}`", row.label);
     CleanupDraft {

@@ -1,4 +1,4 @@
-//! Resources that go and whose name another one is to have: most likely they were renamed.
+//! Warns of likely renames, where the plan deletes one resource and creates another with the same name.
 
 use super::cause::declaration_place;
 use super::draft::Draft;
@@ -7,17 +7,18 @@ use formwork_model::{
 };
 use rustc_hash::FxHashMap;
 
-/// What a row stands for, as far as a new one can take its place: the type, the target, and the identifier's value.
-type Known<'s> = (&'s str, &'s str, String);
+/// The values by which a new object would collide with an old one: the type, the target and the identifier.
+type IdentityKey<'s> = (&'s str, &'s str, String);
 
 impl Draft<'_, '_> {
-    /// Warns of creates that a provider is likely to refuse, since what has their name goes only afterwards.
+    /// Warns of creates that a provider is likely to reject, because the object with the same name is deleted
+    /// only afterwards.
     pub(crate) fn warn_of_renames(&mut self) {
-        let going: FxHashMap<Known<'_>, &Step> = self
+        let going: FxHashMap<IdentityKey<'_>, &Step> = self
             .steps
             .iter()
             .filter(|step| step.action == Action::Delete { replacing: false })
-            .filter_map(|step| Some((self.known_by(step, self.sent(step)?)?, step)))
+            .filter_map(|step| Some((self.identity_key(step, self.sent(step)?)?, step)))
             .collect();
         if going.is_empty() {
             return;
@@ -26,12 +27,13 @@ impl Draft<'_, '_> {
         let renamed: Vec<(StepId, StepId)> = made
             .filter_map(|step| {
                 let after = step.after.as_ref()?;
-                let gone = going.get(&self.known_by(step, after)?)?;
+                let gone = going.get(&self.identity_key(step, after)?)?;
                 self.agrees(step, after, self.sent(gone)?).then_some((step.id, gone.id))
             })
             .collect();
         for (made, gone) in renamed {
-            let (made, gone) = (&self.steps[made.index()], &self.steps[gone.index()]);
+            let made = &self.steps[made.index()];
+            let gone = &self.steps[gone.index()];
             let message = format!(
                 "`{}` is created with the same name as `{}`, which is only deleted afterwards: most \
                  providers reject that",
@@ -79,25 +81,25 @@ impl Draft<'_, '_> {
         row.current.as_ref().map(|object| &object.sent)
     }
 
-    /// What a declaration, or an object, is known by; nothing where that is not known yet, or a secret.
-    fn known_by<'s, L: Clone>(&self, step: &'s Step, value: &Tree<L>) -> Option<Known<'s>> {
+    /// The identity of a declaration or an object; `None` if its identifier is unknown or secret.
+    fn identity_key<'s, L: Clone>(&self, step: &'s Step, value: &Tree<L>) -> Option<IdentityKey<'s>> {
         let rules = self.world.request.catalog.get(&step.type_name)?;
-        let identifier = clear(value, rules.identity().first()?)?;
+        let identifier = plaintext_at(value, rules.identity().first()?)?;
         Some((step.type_name.as_str(), step.target.name.as_str(), identifier))
     }
 
-    /// Whether nothing else that both are known by differs.
+    /// Whether all identifying properties that are known on both sides are equal.
     fn agrees<L: Clone, M: Clone>(&self, step: &Step, one: &Tree<L>, other: &Tree<M>) -> bool {
         let Some(rules) = self.world.request.catalog.get(&step.type_name) else { return false };
-        rules.identity().iter().all(|path| match (clear(one, path), clear(other, path)) {
+        rules.identity().iter().all(|path| match (plaintext_at(one, path), plaintext_at(other, path)) {
             (Some(one), Some(other)) => one == other,
             _ => true,
         })
     }
 }
 
-/// A value in the clear, as text.
-fn clear<L: Clone>(value: &Tree<L>, path: &Path) -> Option<String> {
+/// The value at `path` as a JSON string, unless it is null, unknown or secret.
+fn plaintext_at<L: Clone>(value: &Tree<L>, path: &Path) -> Option<String> {
     match value.at(path)? {
         Tree::Plain(Json::Null) => None,
         Tree::Plain(value) => Some(value.to_string()),

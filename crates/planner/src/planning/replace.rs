@@ -1,4 +1,4 @@
-//! Replacing an object: a new one first and the old one deleted at the end, or the other way round.
+//! Plans the replacement of an object, either create-first with a final cleanup, or delete-first.
 
 use super::case::Case;
 use super::cause::{declaration_place, link};
@@ -7,8 +7,8 @@ use super::declare::{Change, disposal, existing, kept_paths, settled_patch};
 use super::draft::{CleanupDraft, Draft, Identity, PlannedOutcome, blank};
 use super::edges::held_by;
 use super::links::for_each_ref;
-use super::request_index::Found;
-use super::resolve::{Keeping, unavailable};
+use super::request_index::Referent;
+use super::resolve::{SecretSource, unavailable};
 use crate::change::Verdict;
 use formwork_model::{
     Action, Cause, CauseLink, Certainty, Condition, DeletionPolicy, Diagnostic, DiagnosticCode, Guard,
@@ -18,8 +18,8 @@ use formwork_model::{
 use rustc_hash::FxHashSet;
 
 impl<'a> Draft<'_, 'a> {
-    /// Replaces an object of another type, or at another place, than declared.
-    pub(crate) fn move_object(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
+    /// Replaces an object whose type or target changes, or whose target is replaced.
+    pub(crate) fn replace_moved(&mut self, case: &Case<'_, 'a>, row: &'a Row, object: &'a Object) {
         let resource = case.resource();
         let label = &resource.label;
         let retyped = object.type_name != resource.type_name;
@@ -31,16 +31,22 @@ impl<'a> Draft<'_, 'a> {
         } else {
             format!("`{label}` moves from target `{}` to `{target}`", object.target.name)
         };
-        // The properties of another type are nobody's previous values.
+        // Properties of another type cannot serve as previous values.
         let previous = (!retyped).then_some(&object.sent);
-        self.refuse_lacking(case, previous);
-        let (bag, inputs) = self.resolved(case, previous, Keeping::Anew);
+        self.refuse_missing_previous(case, previous);
+        let (bag, inputs) = self.resolved(case, previous, SecretSource::MustSend);
         let change = Change { row, object, bag, inputs };
         self.replace(case, change, Vec::new(), Condition::Always, Some(text));
     }
 
-    /// Replaces an object some of whose properties can't change in place, whatever its type says.
-    pub(crate) fn become_another(&mut self, case: &Case<'_, 'a>, change: Change<'a>, verdict: Verdict) {
+    /// Replaces an object because the front end marked some properties as immutable, whatever the type's
+    /// hints are.
+    pub(crate) fn replace_for_fixed_paths(
+        &mut self,
+        case: &Case<'_, 'a>,
+        change: Change<'a>,
+        verdict: Verdict,
+    ) {
         let mut patch = match verdict {
             Verdict::NoOp | Verdict::Record => Vec::new(),
             Verdict::Update { patch }
@@ -79,32 +85,35 @@ impl<'a> Draft<'_, 'a> {
         }
         self.refuse_incomplete(case);
         for path in kept_paths(&change.bag) {
-            // Where only the provider's copy is left, a new object cannot have it.
+            // Only the provider has a kept secret's plaintext, so it cannot be sent for a new object.
             self.found.push(unavailable(self.world, resource, &path));
         }
         self.locate(resource, &mut patch);
         let cause = self.replace_cause(case, &patch, &when, why);
-        let (row, object) = (change.row, change.object);
+        let row = change.row;
+        let object = change.object;
         let deleted = self
             .deletes_first(case, object, &patch)
             .then(|| self.delete_replaced(case, row, object, when.clone(), cause.clone(), &[]));
         let mut step = self.step(case, Action::Replace);
-        // After the deletion the row has no object, in a generation that only the run knows.
+        // After the delete the row has no object, and its generation is known only at run time.
         step.guard = if deleted.is_some() { Guard::None } else { case.unchanged(row, object) };
         step.after_steps.extend(deleted);
         let conditional = when != Condition::Always;
         step.when = when;
         step.cause = cause;
-        let gives_way = deleted.is_none()
+        // An explicit create-first replacement falls back to delete-first if the new object collides with the
+        // old one.
+        let has_fallback = deleted.is_none()
             && resource.handling.order == Some(ReplaceOrder::CreateFirst)
             && !takes_another_id(case, &patch);
         step.patch = settled_patch(case, patch);
         change.fill(case, &mut step);
-        let otherwise = gives_way.then(|| step.clone());
+        let fallback = has_fallback.then(|| step.clone());
         let identity = if conditional { Identity::MayChange } else { Identity::Changes };
-        let step = self.settle(case, step, identity, false);
-        if let Some(otherwise) = otherwise {
-            self.otherwise(case, (row, object), otherwise, (step, identity));
+        let step = self.push_with_outcome(case, step, identity, false);
+        if let Some(fallback) = fallback {
+            self.add_collision_fallback(case, (row, object), fallback, (step, identity));
         }
         if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
             planned_outcome.goes_first = deleted.is_some();
@@ -115,22 +124,23 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// Refuses to let a resource follow that nobody declares here if its row does not say how it is made of what is
-    /// replaced: within a text, only the text is kept.
-    pub(crate) fn refuse_unsaid(&mut self, case: &Case<'_, '_>) {
+    /// Rejects an undeclared dependent of a replaced resource if its row does not show where the reference is
+    /// used. For a reference inside a string, only the resulting string is stored.
+    pub(crate) fn refuse_embedded_references(&mut self, case: &Case<'_, '_>) {
         let resource = case.resource();
         let Some(follows) = case.row.filter(|_| resource.handling.follows.is_some()) else { return };
-        let mut said = Vec::new();
+        let mut referents = Vec::new();
         for_each_ref(&resource.properties, &mut |reference| {
-            said.push(self.world.find(case.node.stack, &reference.to));
+            referents.push(self.world.find(case.node.stack, &reference.to));
         });
-        said.extend(resource.target.as_ref().map(|target| self.world.find_target(case.node.stack, target)));
-        let unsaid = self.links.nodes.of(case.index as usize).iter().filter(|on| {
+        referents
+            .extend(resource.target.as_ref().map(|target| self.world.find_target(case.node.stack, target)));
+        let embedded = self.links.nodes.of(case.index as usize).iter().filter(|on| {
             let changes = self.planned_outcomes[**on as usize]
                 .is_some_and(|planned_outcome| planned_outcome.identity != Identity::Stays);
-            changes && !said.contains(&Found::Node(**on))
+            changes && !referents.contains(&Referent::Node(**on))
         });
-        let found: Vec<Diagnostic> = unsaid.map(|on| {
+        let found: Vec<Diagnostic> = embedded.map(|on| {
             let on = &self.world.node(*on).resource.label;
             let stack = &self.world.stack(case.node.stack).key.name;
             let text = format!(
@@ -146,8 +156,9 @@ impl<'a> Draft<'_, 'a> {
         }
     }
 
-    /// What is done where the new object can't come before the old one goes, since the provider says that it exists.
-    fn otherwise(
+    /// Adds the steps that run if the create `first` collides with the old object: a delete, then the create
+    /// again.
+    fn add_collision_fallback(
         &mut self,
         case: &Case<'_, 'a>,
         (row, object): (&'a Row, &'a Object),
@@ -161,24 +172,24 @@ impl<'a> Draft<'_, 'a> {
         let deleted = self.delete_replaced(case, row, object, when.clone(), cause, &[first]);
         again.after_steps.extend([first, deleted]);
         (again.when, again.guard) = (when, Guard::None);
-        self.settle(case, again, identity, false);
+        self.push_with_outcome(case, again, identity, false);
         if let Some(planned_outcome) = self.planned_outcomes[case.index as usize].as_mut() {
             planned_outcome.replaced = self.steps[first.index()].when == Condition::Always;
         }
     }
 
-    /// What an earlier create of unknown outcome may have made goes before the object that it is in, where that goes
-    /// before its replacement: a provider keeps what something is in.
-    pub(crate) fn clear_the_way(&mut self) {
+    /// Deletes objects that an unresolved create may have left inside a parent that is replaced delete-first.
+    /// A provider does not delete a parent that still has children.
+    pub(crate) fn delete_unresolved_children(&mut self) {
         if self.resolving.is_empty() {
             return;
         }
         for index in &self.links.order {
-            self.delete_what_is_found(*index);
+            self.delete_unresolved_child(*index);
         }
     }
 
-    fn delete_what_is_found(&mut self, index: u32) {
+    fn delete_unresolved_child(&mut self, index: u32) {
         let world = self.world;
         let node = world.node(index);
         let (Some(at), Some(planned_outcome)) = (node.row, self.planned_outcomes[index as usize]) else {
@@ -194,7 +205,8 @@ impl<'a> Draft<'_, 'a> {
         }
         let label = world.row_index.get(named).map_or(&row.label, |at| &world.request.rows[*at].label);
         let text = format!("`{}` may have been made in `{label}`, which is replaced", row.label);
-        let (type_name, target) = (intent.type_name.clone(), intent.target.clone());
+        let type_name = intent.type_name.clone();
+        let target = intent.target.clone();
         let action = Action::Delete { replacing: true };
         let mut step = blank(&row.stack, &row.label, existing(row), type_name, target, action);
         step.patch = Patch::AtRuntime;
@@ -210,7 +222,7 @@ impl<'a> Draft<'_, 'a> {
             Some(PlannedOutcome { goes_first: true, replaced: true, ..planned_outcome });
     }
 
-    /// Whether the object of a row certainly goes before its replacement comes.
+    /// Whether a row's object is certainly replaced delete-first.
     fn goes_first(&self, row: &RowId) -> bool {
         let node = self.world.row_index.get(row).and_then(|at| self.world.row_nodes[*at]);
         let planned_outcome = node.and_then(|node| self.planned_outcomes[node as usize]);
@@ -262,7 +274,8 @@ impl<'a> Draft<'_, 'a> {
     ) -> StepId {
         let stack = &self.world.stack(case.node.stack).id;
         let action = Action::Delete { replacing: true };
-        let (type_name, target) = (object.type_name.clone(), object.target.clone());
+        let type_name = object.type_name.clone();
+        let target = object.target.clone();
         let mut step = blank(stack, &row.label, existing(row), type_name, target, action);
         step.guard = case.unchanged(row, object);
         step.when = when;
@@ -306,9 +319,11 @@ impl<'a> Draft<'_, 'a> {
         });
     }
 
-    /// Whether the old object goes before the new one comes. Never where it is to be kept. An object
-    /// that failed half-way may hold a unique name and nothing depends on it, so it goes first unless
-    /// its type says otherwise. What refers for good to an object that goes first goes before that.
+    /// Whether a replacement deletes the old object before it creates the new one.
+    ///
+    /// It never does if the old object must be retained. A tainted object may hold a unique name and has no
+    /// dependents, so it is deleted first unless its type specifies otherwise. So is an object whose
+    /// create-only property refers to one that is deleted first.
     pub(crate) fn deletes_first(&self, case: &Case<'_, '_>, object: &Object, patch: &[PatchOp]) -> bool {
         if case.resource().deletion_policy != DeletionPolicy::Delete
             || object.type_name != case.resource().type_name
@@ -323,22 +338,24 @@ impl<'a> Draft<'_, 'a> {
             !handling.fixed.is_empty()
         } || self.recreated_parent(case).is_some();
         let stays = case.node.row.is_none_or(|at| self.world.new_target(at).is_none());
-        if is_forced || stays && self.world.becomes_another(case.node.stack, &object.target.name) {
+        if is_forced || stays && self.world.is_target_replaced(case.node.stack, &object.target.name) {
             return true;
         }
         match (&case.capabilities.on_immutable, handling.order) {
             (ImmutableRule::Refuse { .. }, _) => case.certainty() == Certainty::Tainted,
             (_, Some(ReplaceOrder::DeleteFirst)) | (ImmutableRule::ReplaceDeleteFirst, None) => true,
             (_, Some(ReplaceOrder::CreateFirst)) | (ImmutableRule::Replace, None) => {
-                self.refers_for_good(case, patch, |planned_outcome| planned_outcome.goes_first)
-                    || handling.order.is_some() && self.any_goes_first && self.blocks_what_it_awaits(case)
+                self.has_create_only_ref(case, patch, |planned_outcome| planned_outcome.goes_first)
+                    || handling.order.is_some()
+                        && self.any_goes_first
+                        && self.create_first_would_deadlock(case)
             }
         }
     }
 
-    /// Whether the old object can't let go of one that goes first, and the new one waits for what comes in that one's
-    /// place, both however indirectly. Then the new one can't come first.
-    fn blocks_what_it_awaits(&self, case: &Case<'_, '_>) -> bool {
+    /// Whether the old object is bound to one that is replaced delete-first, while the new object depends on
+    /// that replacement, either directly or indirectly. Create-first would then deadlock.
+    fn create_first_would_deadlock(&self, case: &Case<'_, '_>) -> bool {
         let held = case.node.row.into_iter().flat_map(|row| held_by(self.world, row));
         let goes_first = |node: &u32| {
             self.planned_outcomes[*node as usize].is_some_and(|planned_outcome| planned_outcome.goes_first)
@@ -348,7 +365,8 @@ impl<'a> Draft<'_, 'a> {
         if blocked.is_empty() {
             return false;
         }
-        let (mut seen, mut open) = (FxHashSet::default(), vec![case.index]);
+        let mut seen = FxHashSet::default();
+        let mut open = vec![case.index];
         while let Some(node) = open.pop() {
             open.extend(self.links.nodes.of(node as usize).iter().filter(|on| seen.insert(**on)));
         }
@@ -356,7 +374,7 @@ impl<'a> Draft<'_, 'a> {
     }
 }
 
-/// Whether the caller chooses the id, and chooses another. What is there already then is somebody else's object, and
+/// Whether the declaration chooses the id, and changes it. A collision is then with an unrelated object, so
 /// deleting the old one would only lose it.
 fn takes_another_id(case: &Case<'_, '_>, patch: &[PatchOp]) -> bool {
     let LookupRule::ByNativeId(path) = &case.capabilities.lookup else { return false };

@@ -18,41 +18,41 @@ pub(crate) struct Node<'a> {
     /// Index of its stack in the request.
     pub(crate) stack: usize,
     pub(crate) resource: &'a ResourceDesired,
-    /// Its place within its stack.
+    /// Its position within its stack.
     pub(crate) position: u32,
     /// Index of its type.
     pub(crate) kind: usize,
-    /// The optional calls that its type answers.
+    /// The optional calls that its type supports.
     pub(crate) abilities: TypeAbilities,
     /// Index of its row in the request.
     pub(crate) row: Option<usize>,
-    /// What the plan calls its row.
+    /// The plan's reference to its row.
     pub(crate) name: RowRef,
 }
 
-/// What was seen of a row's object.
+/// The result of reading a row's object.
 #[derive(Clone, Copy)]
 pub(crate) enum Seen<'a> {
-    /// Nobody looked, or at another object.
-    Not,
-    /// It is there.
+    /// It was not read, or the observation is of another object.
+    NotRead,
+    /// It exists, with these properties.
     Present(&'a Stored),
     /// It is gone.
     Gone,
-    /// It could not be read, and why.
+    /// The read failed with this message.
     Failed(&'a str),
 }
 
-/// A type by its index.
+/// A resource type, with facts that are computed once for all its resources.
 pub(crate) struct TypeEntry {
     pub(crate) name: TypeName,
     /// `None`: the catalog does not know it.
     pub(crate) rules: Option<Arc<dyn TypeRules>>,
-    /// Whether any of its properties must not be seen: looked up once, not once per resource.
+    /// Whether it has a write-only or opaque key, at any depth.
     pub(crate) has_private: bool,
-    /// Whether any reference of it is to something that it uses while it runs; likewise once.
-    pub(crate) runs_with: bool,
-    /// Whether any reference of it is to something that it is reached through; likewise once.
+    /// Whether it has a runtime dependency edge.
+    pub(crate) has_runtime_dependencies: bool,
+    /// Whether it has an `attachesTo` edge.
     pub(crate) attaches: bool,
 }
 
@@ -70,9 +70,9 @@ impl TypeEntry {
     }
 }
 
-/// What a name refers to.
+/// The result of looking up a name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub(crate) enum Referent {
     /// A declared resource.
     Node(u32),
     /// A row that is not declared and stays.
@@ -108,8 +108,8 @@ pub(crate) struct RequestIndex<'a> {
     stack_ids: FxHashMap<&'a StackId, usize>,
 }
 
-/// For each stack and label, the indices that have it, in order: a map to the first, a list to the
-/// next.
+/// A multimap from stack and label to indices, in order. `first` holds the head of each chain, and `next` the
+/// links.
 #[derive(Default)]
 struct Chains<'a> {
     first: FxHashMap<(usize, &'a str), u32>,
@@ -213,7 +213,7 @@ impl<'a> RequestIndex<'a> {
         self.name_rows();
     }
 
-    /// The names that the plan has for all rows; new ones are counted.
+    /// Assigns each node its row reference. New rows are numbered in order.
     fn name_rows(&mut self) {
         let mut new = 0;
         for node in &mut self.nodes {
@@ -226,8 +226,7 @@ impl<'a> RequestIndex<'a> {
         }
     }
 
-    /// The row of a declared resource: a live one rather than a tombstone, and none that another
-    /// declaration has already.
+    /// Finds the unclaimed row of a declared resource, preferring a live row to a tombstone.
     fn match_row(&self, stack: usize, matching: Matching, resource: &ResourceDesired) -> Option<usize> {
         let candidates = self.row_labels.of(stack, resource.label.as_str());
         let mut fitting = candidates.filter(|at| {
@@ -240,7 +239,7 @@ impl<'a> RequestIndex<'a> {
         Some(fitting.find(|at| self.request.rows[*at].is_live()).unwrap_or(first))
     }
 
-    /// The rows of a label in a stack, whatever they are, in the order of their ids.
+    /// The sorted ids of all rows with a label in a stack, whatever their type or status.
     pub(crate) fn rows_labelled(&self, stack: &StackId, label: &Label) -> Vec<RowId> {
         let stack = self.stack_ids.get(stack).into_iter();
         let rows = stack.flat_map(|stack| self.row_labels.of(*stack, label.as_str()));
@@ -259,17 +258,18 @@ impl<'a> RequestIndex<'a> {
         self.row_labels.of(stack, label)
     }
 
-    /// The row of what a name refers to.
-    pub(crate) fn row_of(&self, found: Found) -> Option<&'a Row> {
+    /// The row of a referent.
+    pub(crate) fn row_of(&self, found: Referent) -> Option<&'a Row> {
         let row = match found {
-            Found::Node(node) => self.node(node).row?,
-            Found::Row(row) => row,
-            Found::Nothing | Found::Several => return None,
+            Referent::Node(node) => self.node(node).row?,
+            Referent::Row(row) => row,
+            Referent::Nothing | Referent::Several => return None,
         };
         Some(&self.request.rows[row])
     }
 
-    /// Gives declared resources that have no live row the one of their alias, once all others have theirs.
+    /// Matches resources that have no live row with the row of their alias. Runs after all others are matched
+    /// by label.
     fn match_aliases(&mut self) {
         let is_live = |row: usize| self.request.rows[row].is_live();
         for node in 0..self.nodes.len() {
@@ -296,7 +296,7 @@ impl<'a> RequestIndex<'a> {
         }
     }
 
-    /// Types that only rows know; they may still have to be called to delete something.
+    /// Indexes the types that occur only in rows, because deleting their objects still needs them.
     fn add_types(&mut self) {
         let rows = self.request.rows;
         for row in rows {
@@ -325,8 +325,15 @@ impl<'a> RequestIndex<'a> {
                 })
             });
         let has_edges = |kind| rules.as_ref().is_some_and(|rules| rules.schema().has_edges(kind));
-        let (runs_with, attaches) = (has_edges(EdgeKind::RuntimeDependency), has_edges(EdgeKind::AttachesTo));
-        self.types.push(TypeEntry { name: name.clone(), rules, has_private, runs_with, attaches });
+        let has_runtime_dependencies = has_edges(EdgeKind::RuntimeDependency);
+        let attaches = has_edges(EdgeKind::AttachesTo);
+        self.types.push(TypeEntry {
+            name: name.clone(),
+            rules,
+            has_private,
+            has_runtime_dependencies,
+            attaches,
+        });
         self.type_index.insert(name.clone(), at);
         at
     }
@@ -336,12 +343,13 @@ impl<'a> RequestIndex<'a> {
         if unknown.peek().is_none() {
             return;
         }
-        let (names, mut suggest) = (self.request.catalog.names(), Suggest::default());
+        let names = self.request.catalog.names();
+        let mut suggest = Suggest::default();
         let mut missed = BTreeSet::new();
         for node in unknown {
             let name = &node.resource.type_name;
             let why = UnknownType::of(name, &names);
-            // All types of a plugin that is not there are one mistake.
+            // A missing plugin is reported once, not for each of its types.
             if let UnknownType::NoPlugin(namespace) = &why
                 && !missed.insert((*namespace).to_owned())
             {
@@ -358,7 +366,7 @@ impl<'a> RequestIndex<'a> {
         &self.nodes[node as usize]
     }
 
-    /// The object of a row, and what was last answered or seen of it.
+    /// A row's object with its latest properties: the observed ones, or else the provider's last response.
     pub(crate) fn row_object(&self, row: usize) -> Option<(&'a Object, &'a Stored)> {
         let object = self.request.rows[row].current.as_ref()?;
         let answered = match self.seen[row] {
@@ -378,7 +386,7 @@ impl<'a> RequestIndex<'a> {
         })
     }
 
-    /// The row of a resource as it will stand once it has the object that it imports.
+    /// The row of a resource as it will be after its import.
     fn import_of(&self, resource: &ResourceDesired) -> Option<&'a Row> {
         match self.request.imports.get(&ImportKey::of(resource)?)? {
             Import::Free(row) | Import::AsItIs(row) => Some(row),
@@ -406,47 +414,47 @@ impl<'a> RequestIndex<'a> {
         self.kind_of(name).map(|kind| self.types[kind].abilities()).unwrap_or_default()
     }
 
-    /// Whether rows of this stack that are not declared go; never those of a stack that is only referred to.
+    /// Whether this stack's undeclared rows are removed. Never true for a stack that is only referred to.
     pub(crate) fn removes(&self, stack: usize) -> bool {
         self.request.desired.stacks.get(stack).is_some_and(|stack| stack.mode == Mode::Reconcile)
     }
 
-    /// Whether a row that is not declared goes.
-    pub(crate) fn goes(&self, row: usize) -> bool {
+    /// Whether an undeclared row is removed.
+    pub(crate) fn is_removed(&self, row: usize) -> bool {
         self.request.going.contains(&self.request.rows[row].id)
             || self.row_stacks[row].is_some_and(|stack| self.removes(stack))
     }
 
-    /// Whether a target that is named in a stack becomes another one: what lives there goes before that.
-    pub(crate) fn becomes_another(&self, stack: usize, target: &TargetName) -> bool {
-        let Found::Node(node) = self.find_target(stack, target) else { return false };
+    /// Whether the plan replaces a target that is named in `stack`. The objects on it are deleted first.
+    pub(crate) fn is_target_replaced(&self, stack: usize, target: &TargetName) -> bool {
+        let Referent::Node(node) = self.find_target(stack, target) else { return false };
         let node = self.node(node);
         !node.resource.handling.fixed.is_empty()
             && node.row.is_some_and(|row| self.request.rows[row].current.is_some())
     }
 
-    /// Whether a target of the project is reaped and not declared again: nothing there is called.
-    pub(crate) fn is_given_up(&self, target: &TargetName) -> bool {
+    /// Whether a project's target is reaped and not declared again. No calls are made to such a target.
+    pub(crate) fn is_reaped_target(&self, target: &TargetName) -> bool {
         let Some(targets) = self.stack_index.get(&self.targets) else { return false };
         let mut rows = self.row_labels.of(*targets, target.as_str());
         rows.any(|at| self.row_nodes[at].is_none() && self.request.rows[at].is_reaped())
     }
 
-    /// What a reference that stands in `stack` refers to.
-    pub(crate) fn find(&self, stack: usize, target: &RefTarget) -> Found {
+    /// Looks up a reference that occurs in `stack`.
+    pub(crate) fn find(&self, stack: usize, target: &RefTarget) -> Referent {
         let (other, type_name, label) = match target {
             RefTarget::Resource { stack, type_name, label } => (stack, type_name, label),
             RefTarget::Target(target) => return self.find_target(stack, target),
-            RefTarget::Stack(_) | RefTarget::Policy(_) => return Found::Nothing,
+            RefTarget::Stack(_) | RefTarget::Policy(_) => return Referent::Nothing,
         };
         let stack = match other {
             None => Some(stack),
             Some(key) => self.stack_index.get(key).copied(),
         };
-        stack.map_or(Found::Nothing, |stack| self.find_label(stack, label, type_name.as_ref()))
+        stack.map_or(Referent::Nothing, |stack| self.find_label(stack, label, type_name.as_ref()))
     }
 
-    /// The row that a reference which stands in `stack` meant when it was sent, whatever becomes of it.
+    /// The live row that a stored reference in `stack` points to, even if the plan removes it.
     pub(crate) fn find_row(&self, stack: usize, target: &RefTarget) -> Option<usize> {
         let RefTarget::Resource { stack: other, type_name, label } = target else { return None };
         let stack = other.as_ref().map_or(Some(stack), |key| self.stack_index.get(key).copied())?;
@@ -456,36 +464,37 @@ impl<'a> RequestIndex<'a> {
     }
 
     /// The target of this name: the stack's own, or the project's.
-    pub(crate) fn find_target(&self, stack: usize, target: &TargetName) -> Found {
-        let (label, kind) = (target.as_str().into(), TARGET_TYPE.into());
+    pub(crate) fn find_target(&self, stack: usize, target: &TargetName) -> Referent {
+        let label = target.as_str().into();
+        let kind = TARGET_TYPE.into();
         match (self.find_label(stack, &label, Some(&kind)), self.stack_index.get(&self.targets)) {
-            (Found::Nothing, Some(targets)) => self.find_label(*targets, &label, Some(&kind)),
+            (Referent::Nothing, Some(targets)) => self.find_label(*targets, &label, Some(&kind)),
             (found, _) => found,
         }
     }
 
-    /// What a label means in a stack: a declared resource, or a row that stays undeclared.
-    pub(crate) fn find_label(&self, stack: usize, label: &Label, type_name: Option<&TypeName>) -> Found {
+    /// Looks up a label in a stack: a declared resource, or else an undeclared row that stays.
+    pub(crate) fn find_label(&self, stack: usize, label: &Label, type_name: Option<&TypeName>) -> Referent {
         let fits = |name: &TypeName| type_name.is_none_or(|wanted| wanted == name);
         let mut nodes = self.labels.of(stack, label.as_str());
         let mut nodes = nodes.by_ref().filter(|at| fits(&self.nodes[*at].resource.type_name));
         match (nodes.next(), nodes.next()) {
-            (Some(only), None) => return Found::Node(narrow(only)),
-            (Some(_), Some(_)) => return Found::Several,
+            (Some(only), None) => return Referent::Node(narrow(only)),
+            (Some(_), Some(_)) => return Referent::Several,
             _ => {}
         }
         if self.removes(stack) {
-            return Found::Nothing;
+            return Referent::Nothing;
         }
         let mut rows = self.row_labels.of(stack, label.as_str()).filter(|at| {
             let row = &self.request.rows[*at];
             row.current.is_some() && fits(&row.type_name) && !self.request.going.contains(&row.id)
         });
         match (rows.next(), rows.next()) {
-            // Declared under another label now.
-            (Some(only), None) => self.row_nodes[only].map_or(Found::Row(only), Found::Node),
-            (Some(_), Some(_)) => Found::Several,
-            _ => Found::Nothing,
+            // The row may be declared under a new label.
+            (Some(only), None) => self.row_nodes[only].map_or(Referent::Row(only), Referent::Node),
+            (Some(_), Some(_)) => Referent::Several,
+            _ => Referent::Nothing,
         }
     }
 }
@@ -503,15 +512,15 @@ fn matches(matching: Matching, row: &Row, resource: &ResourceDesired) -> bool {
     }
 }
 
-/// Whether a row lives where a resource is declared. A tombstone lives nowhere, so it fits any.
+/// Whether a row is on a resource's declared target. A tombstone has no target, so it matches any.
 pub(super) fn matches_target(row: &Row, resource: &ResourceDesired) -> bool {
     let declared = resource.target.as_ref().map_or("", TargetName::as_str);
     row.target().is_none_or(|target| target.as_str() == declared)
 }
 
-/// What was seen of each row. An observation of another object than the row's is of no use.
+/// The observation of each row. One of an object other than the row's current one is ignored.
 fn seen<'a>(request: &'a PlanRequest<'a>, row_index: &FxHashMap<&'a RowId, usize>) -> Vec<Seen<'a>> {
-    let mut seen = vec![Seen::Not; request.rows.len()];
+    let mut seen = vec![Seen::NotRead; request.rows.len()];
     for (id, observation) in request.observations {
         let Some(&at) = row_index.get(id) else { continue };
         let current = request.rows[at].current.as_ref().map(|object| &object.native_id);
@@ -521,13 +530,13 @@ fn seen<'a>(request: &'a PlanRequest<'a>, row_index: &FxHashMap<&'a RowId, usize
             }
             Observation::Gone { native_id, .. } if current == Some(native_id) => Seen::Gone,
             Observation::Failed { message, .. } => Seen::Failed(message),
-            _ => Seen::Not,
+            _ => Seen::NotRead,
         };
     }
     seen
 }
 
-/// Whether nothing of a row is left at a provider and that is as it should be.
+/// Whether a row was deleted and has nothing left at a provider.
 pub(crate) fn is_tombstone(row: &Row) -> bool {
     row.status == RowStatus::Deleted && !row.is_live()
 }

@@ -3,11 +3,11 @@
 use super::case::Case;
 use super::declare::Change;
 use super::draft::Draft;
-use super::resolve::Keeping;
+use super::resolve::SecretSource;
 use crate::change::{Subject, Verdict, judge};
 use formwork_model::{Condition, Object, Path, PlanOverrides, Row};
 
-/// Has a resource replaced in the next plan: its whole object counts as something that cannot change in place.
+/// Requests that the next plan replaces a resource, by marking its whole object as immutable.
 pub fn request_replacement(handling: &mut PlanOverrides) {
     handling.fixed = vec![Path::root()];
 }
@@ -18,7 +18,8 @@ pub(crate) fn is_requested(handling: &PlanOverrides) -> bool {
 }
 
 impl<'a> Draft<'_, 'a> {
-    /// Replaces an object even if it is as declared. `why` continues a sentence that begins with its label.
+    /// Replaces an object even if it matches its declaration. `why` continues a sentence that begins with its
+    /// label.
     pub(crate) fn replace_regardless(
         &mut self,
         case: &Case<'_, 'a>,
@@ -26,8 +27,8 @@ impl<'a> Draft<'_, 'a> {
         object: &'a Object,
         why: &str,
     ) {
-        self.refuse_lacking(case, Some(&object.sent));
-        let (bag, inputs) = self.resolved(case, Some(&object.sent), Keeping::Anew);
+        self.refuse_missing_previous(case, Some(&object.sent));
+        let (bag, inputs) = self.resolved(case, Some(&object.sent), SecretSource::MustSend);
         let subject = Subject {
             schema: case.schema,
             capabilities: case.capabilities,

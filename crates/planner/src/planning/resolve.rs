@@ -1,4 +1,4 @@
-//! What a declaration is known to say before the plan runs.
+//! Resolves a declaration's values as far as they are known at plan time.
 
 mod foreseen;
 
@@ -6,7 +6,7 @@ pub(crate) use foreseen::Sources;
 
 use super::consult::Values;
 use super::draft::{Identity, PlannedOutcome};
-use super::request_index::{Found, RequestIndex};
+use super::request_index::{Referent, RequestIndex};
 use crate::change::{Bag, Member, View, hint};
 use crate::opinion::{Opinion, Piece};
 use crate::secrecy::Secrecy;
@@ -19,19 +19,19 @@ use indexmap::IndexMap;
 use rustc_hash::FxHashMap;
 use std::borrow::Cow;
 
-/// Who can still give a secret of which only a digest is kept.
+/// The source of a secret that the ledger stores only as a digest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Keeping {
+pub(crate) enum SecretSource {
     /// The provider: it keeps its own copy.
     Provider,
-    /// Nobody, which only matters if it must be sent.
-    Nobody,
-    /// Nobody, and it must be sent: what is written once is written anew.
-    Anew,
+    /// There is none, which matters only if the secret must be sent.
+    Lost,
+    /// There is none and the secret must be sent, so a write-once value is replaced by the declared one.
+    MustSend,
 }
 
-impl Keeping {
-    /// Whether a value that was sent can't be had again.
+impl SecretSource {
+    /// Whether a value that was sent cannot be recovered.
     pub(crate) fn is_lost(self, value: &Stored) -> bool {
         self != Self::Provider && is_hidden(value)
     }
@@ -47,32 +47,32 @@ fn is_hidden(value: &Stored) -> bool {
     }
 }
 
-/// What a reference is known to be.
-pub(crate) enum Known {
+/// The value of a reference at plan time.
+pub(crate) enum RefValue {
     Value(Json),
     /// A secret, by its digest only.
     Secret(Digest),
-    /// Not before the plan runs.
-    Not,
+    /// Unknown until the plan runs.
+    Unknown,
 }
 
 /// Resolves the declaration of one resource.
 pub(crate) struct Resolver<'r, 'a> {
     pub(crate) world: &'r RequestIndex<'a>,
     pub(crate) planned_outcomes: &'r [Option<PlannedOutcome>],
-    /// What providers foresee of the resources before this one.
+    /// Providers' opinions on the resources that were planned before this one.
     pub(crate) foreseen: &'r FxHashMap<u32, &'r Opinion>,
     pub(crate) values: Values,
-    /// Where to note what each secret is made of, for a question to the provider.
+    /// If set, collects the pieces of each secret, for a question to the provider.
     pub(crate) sources: Option<&'r Sources>,
     pub(crate) stack: usize,
     pub(crate) resource: &'a ResourceDesired,
     pub(crate) secrecy: Secrecy<'r>,
-    /// Whether the schema has any property that must not be seen.
+    /// Whether the schema has a write-only or opaque key.
     pub(crate) has_private: bool,
-    /// What was sent last, for values that are kept.
+    /// The properties that were last sent, for values that are kept.
     pub(crate) previous: Option<&'a Stored>,
-    pub(crate) keeping: Keeping,
+    pub(crate) keeping: SecretSource,
     pub(crate) found: &'r mut Diagnostics,
 }
 
@@ -96,7 +96,7 @@ impl<'a> Resolver<'_, 'a> {
                 });
                 Bag(resolved.collect())
             }
-            // The whole bag is one expression: what a front end does not write, but may.
+            // All properties are one expression. No front end produces this, but the model allows it.
             whole => {
                 let resolved = self.value(whole, &mut Path::root());
                 let members = resolved.and_then(|value| value.members()).unwrap_or_default();
@@ -108,13 +108,13 @@ impl<'a> Resolver<'_, 'a> {
         }
     }
 
-    /// A literal property: borrowed, unless it must not be seen.
+    /// A literal property: borrowed, unless it contains secrets.
     fn literal(&self, name: &str, value: &'a Json) -> Member<'a> {
         let split = self.has_private.then(|| self.split(value, &Path::of([name]))).flatten();
         split.map_or(Member::Json(value), |split| Member::Planned(Cow::Owned(split)))
     }
 
-    /// A literal with the secrets that its place implies; `None` if it has none.
+    /// Replaces the secrets that the schema implies in a literal with digests; `None` if it has none.
     fn split(&self, value: &Json, path: &Path) -> Option<Planned> {
         self.secrecy.split(value, path, |secret| self.secret_leaf(secret))
     }
@@ -169,7 +169,9 @@ impl<'a> Resolver<'_, 'a> {
                 Some(kept(&previous))
             }
             ExprLeaf::Once(value) => match self.previous_at(path) {
-                Some(previous) if self.keeping != Keeping::Anew || !self.keeping.is_lost(&previous) => {
+                Some(previous)
+                    if self.keeping != SecretSource::MustSend || !self.keeping.is_lost(&previous) =>
+                {
                     Some(kept(&previous))
                 }
                 _ => self.value(value, path),
@@ -187,17 +189,17 @@ impl<'a> Resolver<'_, 'a> {
             .or_else(|| self.null_output(reference))
             .or_else(|| self.as_sent(reference, path))
         {
-            Known::Value(value) if path.segments().len() + depth(&value) > INPUT_DEPTH => {
+            RefValue::Value(value) if path.segments().len() + depth(&value) > INPUT_DEPTH => {
                 self.found.push(self.too_deep(reference, path));
                 Planned::default()
             }
-            Known::Value(value) if is_secret(Some(&value)) => self.secret(&value),
-            Known::Value(value) => Planned::Plain(value),
-            Known::Secret(digest) => {
+            RefValue::Value(value) if is_secret(Some(&value)) => self.secret(&value),
+            RefValue::Value(value) => Planned::Plain(value),
+            RefValue::Secret(digest) => {
                 self.note_source(digest, || Some(vec![self.lent(reference)?]));
                 Planned::Leaf(PlannedLeaf::Secret(digest))
             }
-            Known::Not => {
+            RefValue::Unknown => {
                 Planned::Leaf(PlannedLeaf::Unknown { from: vec![reference.clone()], secret: is_secret(None) })
             }
         }
@@ -217,8 +219,10 @@ impl<'a> Resolver<'_, 'a> {
 
     fn template(&mut self, parts: &'a [Part], path: &Path) -> Planned {
         let key = self.world.request.key;
-        let (mut text, mut pieces) = (String::new(), Vec::new());
-        let (mut secret, mut hidden) = (false, false);
+        let mut text = String::new();
+        let mut pieces = Vec::new();
+        let mut secret = false;
+        let mut hidden = false;
         let mut from: Vec<Ref> = Vec::new();
         for part in parts {
             match part {
@@ -234,16 +238,16 @@ impl<'a> Resolver<'_, 'a> {
                 Part::Ref(reference) => {
                     secret |= reference.visibility == Visibility::Opaque;
                     match self.known(reference) {
-                        Known::Value(value) => {
+                        RefValue::Value(value) => {
                             text.push_str(&as_text(&value));
                             pieces.push(TextPiece::Text(as_text(&value)));
                         }
-                        Known::Secret(digest) => {
+                        RefValue::Secret(digest) => {
                             hidden = true;
                             pieces.push(TextPiece::Secret(digest));
                         }
-                        Known::Not if from.contains(reference) => {}
-                        Known::Not => from.push(reference.clone()),
+                        RefValue::Unknown if from.contains(reference) => {}
+                        RefValue::Unknown => from.push(reference.clone()),
                     }
                 }
             }
@@ -252,6 +256,7 @@ impl<'a> Resolver<'_, 'a> {
             let secret = secret || hidden || self.secrecy.hides_template(path, None);
             return Planned::Leaf(PlannedLeaf::Unknown { from, secret });
         }
+        // A referenced secret is known only by its digest, so the string's digest is derived from its pieces.
         if hidden {
             let digest = digest_of_text(key, pieces);
             self.note_source(digest, || self.text_pieces(parts));
@@ -262,13 +267,13 @@ impl<'a> Resolver<'_, 'a> {
         if secret { self.secret(&value) } else { Planned::Plain(value) }
     }
 
-    /// What a reference is known to be before the plan runs.
-    fn known(&self, reference: &Ref) -> Known {
+    /// Resolves a reference as far as is possible at plan time.
+    fn known(&self, reference: &Ref) -> RefValue {
         let (there, identity, settled) = match self.world.find(self.stack, &reference.to) {
-            Found::Node(node) => match self.outcome(node) {
+            Referent::Node(node) => match self.outcome(node) {
                 Some(mut planned_outcome) => {
                     match self.foresee(node, reference) {
-                        foreseen::Foreseen::Known(known) => return known,
+                        foreseen::Foreseen::Value(known) => return known,
                         foreseen::Foreseen::Unchanged => planned_outcome.settled = true,
                         foreseen::Foreseen::Nothing => {}
                     }
@@ -276,12 +281,12 @@ impl<'a> Resolver<'_, 'a> {
                         planned_outcome.identity == Identity::Stays && self.is_fixed(node, &reference.path);
                     (self.world.object_of(node), planned_outcome.identity, planned_outcome.settled || fixed)
                 }
-                None => return Known::Not,
+                None => return RefValue::Unknown,
             },
-            Found::Row(row) => (self.world.row_object(row), Identity::Stays, true),
-            Found::Nothing | Found::Several => return Known::Not,
+            Referent::Row(row) => (self.world.row_object(row), Identity::Stays, true),
+            Referent::Nothing | Referent::Several => return RefValue::Unknown,
         };
-        let Some((object, answered)) = there else { return Known::Not };
+        let Some((object, answered)) = there else { return RefValue::Unknown };
         let part = match &reference.path {
             RefPath::NativeId if identity == Identity::Stays => {
                 return select(Json::from(object.native_id.as_str()), reference.json.as_ref());
@@ -292,30 +297,30 @@ impl<'a> Resolver<'_, 'a> {
         };
         match part {
             Some(View::Json(value)) => select(value.clone(), reference.json.as_ref()),
-            Some(View::Digest(digest)) => match self.as_it_was_given(reference, object, digest) {
+            Some(View::Digest(digest)) => match self.sent_in_plaintext(reference, object, digest) {
                 Some(given) => select(given, reference.json.as_ref()),
-                None => Known::Secret(self.part(digest, reference)),
+                None => RefValue::Secret(self.part(digest, reference)),
             },
             None if settled => self.held_by_provider(reference, object),
-            _ => Known::Not,
+            _ => RefValue::Unknown,
         }
     }
 
-    /// What an answer hides since it is a secret elsewhere, where the object was given it in the clear.
-    fn as_it_was_given(&self, reference: &Ref, object: &Object, shown: Digest) -> Option<Json> {
+    /// The sent plaintext of a value that the response shows only as a digest, because it equals a secret
+    /// elsewhere.
+    fn sent_in_plaintext(&self, reference: &Ref, object: &Object, shown: Digest) -> Option<Json> {
         let RefPath::Property(path) = &reference.path else { return None };
         let given = subtree(&object.sent, path.segments()).filter(|given| !is_hidden(given))?;
         let given = given.comparable();
         (digest_of(self.world.request.key, &given) == shown).then_some(given)
     }
 
-    /// Whether an object has what a reference asks for from the beginning to its end, so that no update changes it: what
-    /// can't change in place, and what it is identified by.
+    /// Whether no update can change the referenced value, because it is create-only or is the object's id.
     fn is_fixed(&self, node: u32, asked: &RefPath) -> bool {
         self.is_declared_fixed(node, asked) || self.identifies(node, asked)
     }
 
-    /// Whether what a reference asks for is the id that the provider knows the object by.
+    /// Whether the referenced value equals the object's native id.
     fn identifies(&self, node: u32, asked: &RefPath) -> bool {
         let Some((object, answered)) = self.world.object_of(node) else { return false };
         let value = match asked {
@@ -339,13 +344,14 @@ impl<'a> Resolver<'_, 'a> {
         self.world.kind(kind).schema().is_some_and(|schema| hint(schema, name).create_only)
     }
 
-    /// A property that the object's answer lacks: a write-only one as it was sent, or a secret that its provider holds.
-    fn held_by_provider(&self, reference: &Ref, object: &Object) -> Known {
+    /// Resolves a property that the response lacks: a write-only one to its sent value, and a secret that
+    /// only the provider holds to a marker digest.
+    fn held_by_provider(&self, reference: &Ref, object: &Object) -> RefValue {
         if object.target == TargetRev::default() {
-            return Known::Not;
+            return RefValue::Unknown;
         }
         let path = match &reference.path {
-            RefPath::NativeId => return Known::Not,
+            RefPath::NativeId => return RefValue::Unknown,
             RefPath::Property(path) => path.clone(),
             RefPath::Output(name) => Path::root().key(name.clone()),
         };
@@ -355,41 +361,41 @@ impl<'a> Resolver<'_, 'a> {
                 Some(Stored::Plain(sent) | Stored::Leaf(StoredLeaf::Resolved { sent, .. })) => {
                     return select(sent, reference.json.as_ref());
                 }
-                _ => return Known::Not,
+                _ => return RefValue::Unknown,
             }
         }
         let request = self.world.request;
         let row = self.world.row_of(self.world.find(self.stack, &reference.to));
         let mark = row.and_then(|row| row.secret_mark(request.key, &path));
-        Known::Secret(self.part(mark.unwrap_or_else(|| object.secret_mark(request.key, &path)), reference))
+        RefValue::Secret(self.part(mark.unwrap_or_else(|| object.secret_mark(request.key, &path)), reference))
     }
 
-    /// What the part of a secret that a reference asks for compares as.
+    /// The digest for the part of a secret that a reference selects.
     fn part(&self, whole: Digest, reference: &Ref) -> Digest {
         let part = reference.json.as_ref();
         part.map_or(whole, |part| digest_of_part(self.world.request.key, whole, part))
     }
 
-    /// A property that the ledger does not hold, of a resource to which nothing happens, resolves to
-    /// what it resolved to when it was sent.
-    fn as_sent(&self, reference: &Ref, path: &Path) -> Known {
+    /// Resolves a reference to its previously sent value, if its resource is unchanged and the ledger lacks
+    /// the property.
+    fn as_sent(&self, reference: &Ref, path: &Path) -> RefValue {
         let settled = match self.world.find(self.stack, &reference.to) {
-            Found::Node(node) => self.outcome(node).is_some_and(|planned_outcome| planned_outcome.settled),
-            Found::Row(_) => true,
-            Found::Nothing | Found::Several => false,
+            Referent::Node(node) => self.outcome(node).is_some_and(|planned_outcome| planned_outcome.settled),
+            Referent::Row(_) => true,
+            Referent::Nothing | Referent::Several => false,
         };
         if !settled || reference.path == RefPath::NativeId {
-            return Known::Not;
+            return RefValue::Unknown;
         }
         match self.previous_at(path) {
             Some(Stored::Leaf(StoredLeaf::Resolved { reference: before, sent })) if *before == *reference => {
-                Known::Value(sent)
+                RefValue::Value(sent)
             }
-            _ => Known::Not,
+            _ => RefValue::Unknown,
         }
     }
 
-    /// What was sent at a path last.
+    /// The value that was last sent at a path.
     fn previous_at(&self, path: &Path) -> Option<Stored> {
         subtree(self.previous?, path.segments())
     }
@@ -412,13 +418,13 @@ fn kept(value: &Stored) -> Planned {
     }
 }
 
-impl Known {
+impl RefValue {
     fn or_else(self, other: impl FnOnce() -> Self) -> Self {
-        if matches!(self, Self::Not) { other() } else { self }
+        if matches!(self, Self::Unknown) { other() } else { self }
     }
 }
 
-/// The error for a kept value that must be sent and that nobody holds in the clear.
+/// The error for a kept value that must be sent but whose plaintext is unavailable.
 pub(crate) fn unavailable(world: &RequestIndex<'_>, resource: &ResourceDesired, path: &Path) -> Diagnostic {
     let full = resource.properties_path.join(path);
     let message = format!(
@@ -452,11 +458,12 @@ fn descend<'v>(view: View<'v, StoredLeaf>, segments: &[Segment]) -> Option<View<
     })
 }
 
-fn select(value: Json, part: Option<&Path>) -> Known {
-    select_part(value, part).map_or(Known::Not, Known::Value)
+fn select(value: Json, part: Option<&Path>) -> RefValue {
+    select_part(value, part).map_or(RefValue::Unknown, RefValue::Value)
 }
 
-/// A value, or a part of it where it is itself JSON, as text or as data.
+/// Selects a part of a value, which may be JSON data or a string of JSON. Without `part`, returns the whole
+/// value.
 pub(crate) fn select_part(value: Json, part: Option<&Path>) -> Option<Json> {
     let Some(part) = part else { return Some(value) };
     let whole = match &value {

@@ -7,7 +7,7 @@ use formwork_model::{
 };
 use indexmap::IndexMap;
 
-/// A row and where it is to go.
+/// A row and its destination.
 #[derive(Clone, Copy, Debug)]
 pub struct RowMove<'a> {
     /// The row. It has no open intent.
@@ -18,7 +18,7 @@ pub struct RowMove<'a> {
     pub to: (&'a StackId, &'a StackKey),
     /// Its new label.
     pub label: &'a Label,
-    /// The rows of the new stack. None that is live has the row's type and the new label.
+    /// The rows of the new stack. No live one has both the row's type and the new label.
     pub neighbours: &'a [Row],
 }
 
@@ -46,7 +46,7 @@ pub fn plan_move(request: &RowMove<'_>, catalog: &dyn Catalog) -> Plan {
         row,
         beside,
     };
-    // Nobody may change the row, or take the new label, between the plan and its start.
+    // These bases reject the plan if the row changes, or the new label is taken, before the plan starts.
     let mut beside: Vec<RowId> =
         neighbours.iter().filter(|it| it.label == *label).map(|it| it.id.clone()).collect();
     beside.sort_unstable();

@@ -1,5 +1,5 @@
-//! The change rule as one table: what is desired, was sent, was answered and is seen, and what
-//! follows. `same` as the echo stands for "answered as sent".
+//! The change rule as a table of desired, sent, echoed and observed values with the expected verdict. An echo
+//! of `same` means that the provider returned the sent value.
 
 use crate::common;
 

@@ -1,4 +1,4 @@
-//! The plan checker refuses what a plan must not be: each test breaks one promise of a sound plan.
+//! The plan checker rejects invalid plans. Each test breaks one invariant of a valid plan.
 
 use crate::common;
 
@@ -9,8 +9,7 @@ use formwork_model::{
 use formwork_planner::{PlanFault, check};
 use serde_json::json;
 
-/// A plan with a creation, a reference to it, a replacement either way round, a deletion and the
-/// cleanup.
+/// A plan with a create, a reference to it, a replacement in each order, a delete and a cleanup.
 fn sound() -> Plan {
     let written: Written = serde_json::from_value(json!({
         "about": "", "kind": "update",
@@ -132,7 +131,7 @@ fn inputs_refer_to_what_is_there_by_then() {
     let found = faults(|plan| {
         let at = index(plan, "user", "update");
         plan.steps[0].inputs = plan.steps[at].inputs.clone();
-        // Nothing is about the new row before step 0 itself.
+        // No step provides the new row before step 0 itself.
         plan.steps[0].row = RowRef::New(0);
     });
     assert_eq!(found, [PlanFault::Unbound { step: StepId(0) }]);

@@ -24,7 +24,7 @@ fn summary(plan: &Plan) -> Vec<String> {
     plan.steps.iter().map(|step| format!("{} {}", step.action.name(), step.label)).collect()
 }
 
-/// The step that does this to that resource.
+/// The step that `what` describes, by action and label.
 fn find(plan: &Plan, what: &str) -> StepId {
     let at = summary(plan).iter().position(|step| step == what);
     StepId(
@@ -33,7 +33,7 @@ fn find(plan: &Plan, what: &str) -> StepId {
     )
 }
 
-/// Whether one step must have succeeded before another, through any number of others or by its wave.
+/// Whether `step` waits for `on`: directly, through other steps, or by its wave.
 fn waits(plan: &Plan, step: StepId, on: StepId) -> bool {
     let (later, earlier) = (&plan.steps[step.index()], &plan.steps[on.index()]);
     let by_wave = later.stack == earlier.stack && earlier.wave < later.wave;
@@ -46,7 +46,7 @@ fn assert_order(plan: &Plan, first: &str, then: &str) {
     assert!(waits(plan, then, first) && !waits(plan, first, then), "{:?}", plan.steps);
 }
 
-/// `user` refers to `doc` by one of its properties; both go.
+/// A plan that deletes both `user` and `doc`, which `user` refers to in one of its properties.
 fn both_go(properties: &Json) -> Plan {
     plan(json!({"about": "", "kind": "update", "ownership": "full", "rows": [
         {"label": "doc", "native_id": "doc-1", "sent": {"name": "d"}},
@@ -86,7 +86,7 @@ fn what_is_reached_through_another_is_created_after_it() {
     assert_order(&found, "create doc", "create user");
 }
 
-/// A user that runs with a document, and parts of that one and of another.
+/// A user with a runtime dependency on a document, and children of that document and of another.
 fn running(kind: &str, of: &Json) -> Plan {
     plan(json!({"about": "", "kind": kind, "resources": [
         {"label": "user", "type": "user", "properties": {"with": {"$ref": "doc"}}},
@@ -172,7 +172,8 @@ fn dependents_of_a_replaced_resource_follow_transitively() {
     assert_order(&found, "cleanup b", "cleanup a");
 }
 
-/// `whole` is replaced in some order, and `gone`, which is part of it, is no longer declared; with more of both.
+/// Replaces `whole` in the given order, while its child `gone` is no longer declared. Takes extra resources
+/// and rows.
 fn replacing(order: &str, resources: &[Json], rows: &[Json]) -> PlanOutput {
     let declared = [json!({"label": "whole", "order": order, "properties": {"fixed": 2, "must": 1}})];
     let there = [

@@ -309,7 +309,7 @@ fn drift_within_is_shown_but_for_what_nobody_declared_or_can_see() {
     assert!(changed(declared(), declared(), spec(json!({"bag": [{"mode": "y"}]}))));
 }
 
-/// Any value of objects, arrays and numbers, with keys that hints speak of among others.
+/// Any value of objects, arrays and numbers, in which some keys have hints.
 fn value() -> impl Strategy<Value = Json> {
     let number = (0_u8..3).prop_map(Json::from);
     number.prop_recursive(4, 40, 4, |inner| {
@@ -322,7 +322,7 @@ fn value() -> impl Strategy<Value = Json> {
     })
 }
 
-/// The same value as far as hints care: what has no order is turned round, members as well.
+/// An equal value under the hints: unordered arrays and object members are reversed.
 fn turned(value: &Json, ordered: bool) -> Json {
     match value {
         Json::Array(items) => {
@@ -331,7 +331,7 @@ fn turned(value: &Json, ordered: bool) -> Json {
         }
         Json::Object(members) => {
             let turned = members.iter().rev().map(|(key, value)| match key.as_str() {
-                // What tells entities apart is one value.
+                // An entity's key is compared as one value, so it stays unchanged.
                 "id" => (key.clone(), value.clone()),
                 name => (key.clone(), turned(value, name == "list")),
             });
@@ -341,7 +341,7 @@ fn turned(value: &Json, ordered: bool) -> Json {
     }
 }
 
-/// Without what the provider may choose.
+/// The value without the keys that have provider defaults.
 fn without_defaults(spec: &Json) -> Json {
     let mut spec = spec.clone();
     let Some(members) = spec.as_object_mut() else { return spec };
@@ -373,7 +373,7 @@ proptest! {
     }
 }
 
-/// What makes a declaration, which was applied as it is, say what is seen.
+/// The edits that make an applied declaration match the observed value.
 fn amendments(declared: &Json, seen: &Json) -> Vec<Amendment> {
     let rules = TestCatalog::new().rules("deep");
     let object = deep("", declared.clone(), declared.clone(), "").object();

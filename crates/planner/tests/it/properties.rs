@@ -1,4 +1,4 @@
-//! What holds for every plan, over random declarations and what applying them leaves.
+//! Properties of every plan, tested on random declarations and on the rows that applying them leaves.
 
 use crate::common;
 
@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use serde_json::json;
 use std::collections::BTreeMap;
 
-/// A random resource: its type, its values, and what it refers to (lower numbers only).
+/// A random resource: its type, its values, and its references (to lower numbers only).
 #[derive(Clone, Debug)]
 struct Random {
     type_name: &'static str,
@@ -79,7 +79,7 @@ fn planned(request: &Request) -> PlanOutput {
     }
 }
 
-/// The plan for `next` on top of what applying `before` leaves.
+/// The plan for `next` after `before` has been applied.
 fn on_top(before: &[Random], next: &[Random]) -> (Request, PlanOutput) {
     let first = request(&resources(before));
     let made = planned(&first);
@@ -93,7 +93,7 @@ fn bytes(plan: &Plan) -> Vec<u8> {
     serde_json::to_vec(plan).expect("a plan serialises")
 }
 
-/// What a plan says, whatever the order and numbering of its steps.
+/// A plan's content, independent of the order and numbering of its steps.
 fn shape(plan: &Plan) -> BTreeMap<String, Vec<String>> {
     let name = |step: &Step| format!("{} {}", step.label, step.action.name());
     let mut shape: BTreeMap<String, Vec<String>> = BTreeMap::new();

@@ -1,4 +1,4 @@
-//! Requests of more than one stack, and ledgers that are not as they should be.
+//! Requests with several stacks, and damaged ledgers.
 
 use crate::common;
 
@@ -98,7 +98,7 @@ fn rows_of_other_stacks_are_left_alone() {
     assert_eq!(plan(&request).steps, []);
 }
 
-/// INV-18: only a damaged ledger holds a circle; it can still be torn down.
+/// INV-18: only a damaged ledger contains a cycle, and it can still be destroyed.
 #[test]
 fn rows_that_refer_to_each_other_in_a_circle_can_be_deleted() {
     let mut request = request(json!({"about": "", "kind": "delete"}));

@@ -1,29 +1,30 @@
-//! References to resources whose providers have a say, and the sources of the secrets in a question.
+//! Resolves references from providers' opinions, and records the sources of the secrets in a question.
 
-use super::{Known, Resolver, descend, select, subtree};
+use super::{RefValue, Resolver, descend, select, subtree};
 use crate::change::View;
 use crate::opinion::{Lender, Piece, data_id, is_null_output, is_within, overlap};
 use crate::planning::consult::Values;
 use crate::planning::draft::{Identity, PlannedOutcome};
-use crate::planning::request_index::Found;
+use crate::planning::request_index::Referent;
 use formwork_model::{Digest, Json, Part, Path, Ref, RefPath, Secret, Stored, StoredLeaf};
 use std::cell::RefCell;
 
-/// What each secret of a declaration is made of.
+/// The pieces of each secret in a declaration.
 pub(crate) type Sources = RefCell<Vec<(Digest, Vec<Piece>)>>;
 
-/// What a provider's answer says of a reference.
+/// A provider's prediction for the value of a reference.
 pub(super) enum Foreseen {
-    /// Its value afterwards, or that nobody knows it yet.
-    Known(Known),
+    /// Its value after the step, which may be unknown.
+    Value(RefValue),
     /// The update leaves it as it is.
     Unchanged,
-    /// There is no such answer.
+    /// No opinion covers it.
     Nothing,
 }
 
 impl Resolver<'_, '_> {
-    /// What becomes of a declared resource, as far as this resolver takes it into account.
+    /// The planned outcome of a declared resource. With [`Values::Present`], the resource is treated as
+    /// unchanged.
     pub(super) fn outcome(&self, node: u32) -> Option<PlannedOutcome> {
         let outcome = self.planned_outcomes[node as usize]?;
         Some(match self.values {
@@ -37,13 +38,13 @@ impl Resolver<'_, '_> {
         let json = reference.json.as_ref();
         if let Some(values) = &opinion.values {
             let Some(path) = property(reference) else {
-                return Foreseen::Known(select(data_id(values).as_str().into(), json));
+                return Foreseen::Value(select(data_id(values).as_str().into(), json));
             };
-            return Foreseen::Known(match descend(View::of(values), path.segments()) {
+            return Foreseen::Value(match descend(View::of(values), path.segments()) {
                 Some(View::Json(value)) => select(value.clone(), json),
-                Some(View::Digest(digest)) => Known::Secret(self.part(digest, reference)),
+                Some(View::Digest(digest)) => RefValue::Secret(self.part(digest, reference)),
                 None if self.is_inside_stored_secret(node, values, &path) => return Foreseen::Unchanged,
-                _ => Known::Not,
+                _ => RefValue::Unknown,
             });
         }
         let stays = self.planned_outcomes[node as usize].is_some_and(|it| it.identity == Identity::Stays);
@@ -55,12 +56,13 @@ impl Resolver<'_, '_> {
         };
         let after = change.after.as_ref().filter(|_| !change.unknown && is_within(&path, &change.path));
         let rest: Path = path.segments().iter().skip(change.path.segments().len()).cloned().collect();
-        Foreseen::Known(
-            after.and_then(|after| rest.get(after)).map_or(Known::Not, |it| select(it.clone(), json)),
+        Foreseen::Value(
+            after.and_then(|after| rest.get(after)).map_or(RefValue::Unknown, |it| select(it.clone(), json)),
         )
     }
 
-    /// Whether a path leads into a secret of a data source, such as a sensitive map, whose values are as they are stored.
+    /// Whether a path leads into a secret of a data source, such as a sensitive map, and the stored values
+    /// are current.
     fn is_inside_stored_secret(&self, node: u32, values: &Stored, path: &Path) -> bool {
         let segments = path.segments();
         let is_secret =
@@ -69,9 +71,12 @@ impl Resolver<'_, '_> {
             && self.world.object_of(node).is_some_and(|(object, _)| object.native_id == data_id(values))
     }
 
-    /// Null, if that is why the answer of a resource to which nothing happens lacks a value.
-    pub(super) fn null_output(&self, reference: &Ref) -> Known {
-        let Found::Node(node) = self.world.find(self.stack, &reference.to) else { return Known::Not };
+    /// Null, if the reference names an output of an unchanged resource that its provider omitted because it
+    /// is null.
+    pub(super) fn null_output(&self, reference: &Ref) -> RefValue {
+        let Referent::Node(node) = self.world.find(self.stack, &reference.to) else {
+            return RefValue::Unknown;
+        };
         let stays = self.outcome(node).is_some_and(|it| it.settled)
             || matches!(self.foresee(node, reference), Foreseen::Unchanged);
         let read = self.foreseen.get(&node).and_then(|opinion| opinion.values.as_ref());
@@ -82,7 +87,7 @@ impl Resolver<'_, '_> {
             rules.zip(read.map(|values| (&nothing, values)).or(stored)).is_some_and(|(rules, values)| {
                 is_null_output((rules.schema(), rules.capabilities(), rules.abilities()), values, reference)
             });
-        if is_null { Known::Value(Json::Null) } else { Known::Not }
+        if is_null { RefValue::Value(Json::Null) } else { RefValue::Unknown }
     }
 
     pub(super) fn note_source(&self, digest: Digest, pieces: impl FnOnce() -> Option<Vec<Piece>>) {
@@ -93,29 +98,30 @@ impl Resolver<'_, '_> {
         }
     }
 
-    /// The pieces of a text with other resources' secrets in it.
+    /// The pieces of a string that contains other resources' secrets.
     pub(super) fn text_pieces(&self, parts: &[Part]) -> Option<Vec<Piece>> {
         let value = |value: Json| Some(Piece::Value(Secret::new(value)));
         let pieces = parts.iter().map(|part| match part {
             Part::Text(text) => value(Json::from(&**text)),
             Part::Secret(secret) => Some(Piece::Value(secret.clone())),
             Part::Ref(reference) => match self.known(reference) {
-                Known::Value(known) => value(known),
-                Known::Secret(_) => self.lent(reference),
-                Known::Not => None,
+                RefValue::Value(known) => value(known),
+                RefValue::Secret(_) => self.lent(reference),
+                RefValue::Unknown => None,
             },
         });
-        // The empty piece makes it a text even if it has only one part.
+        // The empty piece makes the result a string even if it has only one part.
         pieces.chain([value(Json::from(""))]).collect()
     }
 
     /// The secret of another resource that a reference names.
     pub(super) fn lent(&self, reference: &Ref) -> Option<Piece> {
-        let (world, path) = (self.world, property(reference)?);
+        let world = self.world;
+        let path = property(reference)?;
         let found = world.find(self.stack, &reference.to);
         let row = world.row_of(found);
         let (stack, label, object, read) = match found {
-            Found::Node(index) => {
+            Referent::Node(index) => {
                 let node = world.node(index);
                 let values = self.foreseen.get(&index).and_then(|opinion| opinion.values.as_ref());
                 let read = values.map(|values| (node.resource, data_id(values)));

@@ -1,4 +1,4 @@
-//! The types of the tests, one per way a backend can be.
+//! The test types, one for each kind of provider behaviour.
 
 use formwork_model::{
     Catalog, Concurrency, EdgeKind, FieldHint, ImmutableRule, IndexBy, Kind, ListParameter, LookupRule,
@@ -46,7 +46,7 @@ impl Catalog for TestCatalog {
     }
 }
 
-/// Capabilities of an ordinary type: readable, replaced where it must be.
+/// The capabilities of an ordinary type: readable, and replaced when a create-only property changes.
 pub fn ordinary() -> TypeCapabilities {
     TypeCapabilities {
         read: true,
@@ -78,7 +78,7 @@ fn collection(method: UpdateMethod) -> PropertySchema {
     property
 }
 
-/// A type that says how what is within its properties is treated, as those of plugins do.
+/// A schema with nested hints, as plugin types have.
 fn deep() -> Schema {
     let hint = |set: &dyn Fn(&mut FieldHint)| {
         let mut hint = NestedKey::plain().hint.clone();
@@ -116,7 +116,7 @@ fn deep() -> Schema {
     Schema { type_name: "deep".into(), doc: "A test type.".into(), properties }
 }
 
-/// A part of a `doc`, whose name it carries.
+/// A child of a `doc`, which has the parent's name as a property.
 fn part() -> Arc<Rules> {
     let mapping = ListParameter { parent_property: "name".into(), parameter: "of".into() };
     let parent = Parent { type_name: "doc".into(), list_parameters: vec![mapping] };
@@ -132,7 +132,7 @@ fn part() -> Arc<Rules> {
     })
 }
 
-/// A type whose objects are known by what stands in two places.
+/// A type whose objects are identified by two properties.
 fn known() -> Arc<Rules> {
     let properties = ["name", "meta", "value"].map(|name| (name.into(), any())).into_iter().collect();
     let schema = Schema { type_name: "known".into(), doc: "A test type.".into(), properties };

@@ -1,4 +1,4 @@
-//! A model of applying a plan: what the ledger holds once every step has succeeded.
+//! A model of applying a plan, which computes the ledger's rows after every step has succeeded.
 
 use super::{Request, key};
 use formwork_model::{
@@ -33,7 +33,7 @@ pub fn apply(rows: &[Row], plan: &Plan, secrets: &SecretSlots) -> Vec<Row> {
     rows
 }
 
-/// The next request of the same declaration, on what a plan left; everything observed as it is.
+/// The next request with the same declaration, on the rows that a plan left and without drift.
 pub fn follow_up(request: &Request, rows: Vec<Row>) -> Request {
     let observations = rows.iter().filter_map(|row| {
         let object = row.current.as_ref()?;
@@ -117,12 +117,12 @@ impl Model<'_> {
         row.revision += 1;
     }
 
-    /// Whether a step's condition holds: whether what would be sent is not what was sent.
+    /// Whether a step's condition holds, such as that its inputs differ from the last sent ones.
     fn holds(&self, step: &Step, id: &RowId) -> bool {
         match &step.when {
             Condition::Always => true,
             Condition::Replaced(on) => self.replaced.contains(on),
-            // Nothing is there that a new object could be in the way of.
+            // In this model a new object never collides with an old one.
             Condition::Collided(_) => false,
             Condition::RefChanged(_) => {
                 let replacing = self.plan.steps[step.id.index()..].iter();

@@ -1,4 +1,4 @@
-//! What the planner's tests share: a small notation for requests, a catalog, and plans as text.
+//! Shared test support: a small notation for requests, a catalog, and plans as text.
 #![allow(dead_code, unreachable_pub, missing_docs, reason = "each test file uses a part of it")]
 
 pub mod catalog;

@@ -1,6 +1,6 @@
-//! Requests written as JSON. An object with one of these members stands for a special value:
-//! `$ref`, `$prop`, `$sub`, `$secret`, `$keep`, `$once` in declarations; `$resolved`, `$digest`,
-//! `$sealed` in what is stored; `$unknown`, `$digest` in what is planned.
+//! Requests written as JSON. An object with one of these members represents a special value: `$ref`, `$prop`,
+//! `$sub`, `$secret`, `$keep` and `$once` in declarations; `$resolved`, `$digest` and `$sealed` in stored
+//! values; `$unknown` and `$digest` in planned values.
 
 use super::{Request, key};
 use formwork_model::{
@@ -19,7 +19,7 @@ use std::sync::Arc;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Written {
-    /// What the golden file is about.
+    /// A description of the test case.
     pub about: String,
     pub kind: OperationKind,
     #[serde(default)]
@@ -45,7 +45,7 @@ pub struct Written {
     /// Whether values may still be missing.
     #[serde(default)]
     pub incomplete: bool,
-    /// The rows that go though their stack keeps what it does not declare.
+    /// The rows to remove even though their stack keeps undeclared rows.
     #[serde(default)]
     pub going: Vec<String>,
 }
@@ -67,10 +67,10 @@ pub struct WrittenResource {
     import: Option<String>,
     alias: Option<String>,
     order: Option<ReplaceOrder>,
-    /// Properties that changed and can't change in place here.
+    /// Changed properties that the front end marks as immutable.
     #[serde(default)]
     fixed: Vec<String>,
-    /// Whether it is taken from the row of its label.
+    /// Whether the resource is derived from the row with its label.
     #[serde(default)]
     follows: bool,
 }
@@ -84,7 +84,7 @@ pub struct WrittenRow {
     native_id: Option<String>,
     #[serde(default)]
     sent: Json,
-    /// As sent, unless given.
+    /// Defaults to the sent properties.
     echo: Option<Json>,
     #[serde(default)]
     certainty: Certainty,
@@ -106,7 +106,7 @@ fn doc() -> String {
 }
 
 impl Written {
-    /// The request that is written.
+    /// Builds the request.
     pub fn request(&self) -> Request {
         let rows: Vec<Row> = self.rows.iter().zip(0..).map(|(row, at)| row.row(at)).collect();
         let observations = rows.iter().filter_map(|row| {
@@ -269,7 +269,7 @@ impl WrittenRow {
     }
 }
 
-/// The special value that an object stands for: its one member that begins with `$`.
+/// The special value that an object represents: its one member whose name begins with `$`.
 fn special(value: &Json) -> Option<(&str, &Json)> {
     let members = value.as_object()?;
     let (name, argument) = members.iter().next()?;

@@ -7,7 +7,7 @@ use formwork_model::{
 use formwork_planner::PlanOutput;
 use std::fmt::Write as _;
 
-/// What planning said, in full.
+/// The full result of planning, as text.
 pub fn outcome(result: &Result<PlanOutput, Diagnostics>) -> String {
     let mut out = String::new();
     match result {

@@ -1,5 +1,5 @@
-//! Rows of the table that is the change rule: what is desired, was sent, was answered and is seen, and
-//! what follows. `same` as the echo stands for "answered as sent".
+//! Rows of the change rule's table: desired, sent, echoed and observed values with the expected verdict. An
+//! echo of `same` means that the provider returned the sent value.
 
 use super::catalog::TestCatalog;
 use super::notation::{planned, stored};
@@ -108,7 +108,7 @@ pub fn in_short(verdict: &Verdict) -> String {
     }
 }
 
-/// Compares what follows with what is written.
+/// Checks each row's verdict against the expected one.
 pub fn check_table<'r>(table: impl IntoIterator<Item = &'r Row>) {
     let wrong: Vec<String> = (table.into_iter())
         .filter_map(|row| {
