@@ -1,4 +1,4 @@
-//! What follows from an answer.
+//! Handles a provider's answer to a call or a poll.
 
 use crate::durable_state::{End, Key, Phase};
 use crate::live::State;
@@ -9,12 +9,13 @@ use formwork_model::{
     OperationErrorCode as Code, Outcome, Step, Stored, Timestamp, TypeCapabilities, WireCode,
 };
 
-/// The failure code with which a poll says that its call took effect, but that the object did not become ready.
+/// The failure code with which a poll reports that its call took effect, but the object did not become ready.
 pub const NOT_READY: &str = "NOT_READY";
 
 impl Operation {
-    /// An answer is judged by how far its step is: the answer of an earlier attempt still counts if
-    /// it says that the effect happened, and nothing counts once the step is over.
+    /// Handles an answer according to its step's phase. An earlier attempt's answer counts only if it reports
+    /// success. Answers to a finished step are ignored, except for a success that resolves an unknown
+    /// outcome.
     pub(crate) fn on_answer(&mut self, now: Timestamp, call: CallId, answer: Answer) {
         let key = Key::of(call.step, call.kind);
         let Some(track) = self.facts.track(key) else { return };
@@ -25,9 +26,10 @@ impl Operation {
         match &track.phase {
             Phase::Settled(ending) if ending.how == End::Unknown => self.succeeded_late(now, key, answer),
             Phase::Waiting | Phase::Settled(_) => {}
-            // The later call of a delete is still under way, and would remove what comes after.
+            // The later delete call is still in flight, and could remove an object that a following step
+            // creates.
             Phase::Calling | Phase::Accepted { .. } if late && deletes(call.kind) => {}
-            // The call was answered already.
+            // A duplicate: the call was already answered, and its object is being looked up.
             Phase::Calling if !late && self.is_checking(key) => {}
             Phase::Calling if !late => self.conclude(now, key, answer),
             Phase::Accepted { .. } if !late => self.on_status(now, key, answer),
@@ -45,14 +47,14 @@ impl Operation {
         classify(self.kind(key), self.follows_unknown(key), answer, capabilities)
     }
 
-    /// Whether the current attempt follows one whose outcome was unknown. Nothing is known of the attempts of an
-    /// earlier operation but their number.
+    /// Whether the current attempt follows one whose outcome was unknown. For an earlier operation, only the
+    /// number of attempts is known.
     fn follows_unknown(&self, key: Key) -> bool {
         let doubted = self.resolves(key) || self.facts.track(key).is_some_and(|track| track.doubts > 0);
         doubted && self.intent(key).is_some_and(|intent| intent.attempt > 1)
     }
 
-    /// Whether a step settles the call of an earlier operation.
+    /// Whether a step resolves the call of an earlier operation.
     pub(crate) fn resolves(&self, key: Key) -> bool {
         self.step(key.step).is_some_and(|step| step.action == Action::Resolve)
     }
@@ -63,17 +65,17 @@ impl Operation {
         called.or_else(|| self.pinned(&self.step(key.step)?.type_name)).map(|pinned| &pinned.capabilities)
     }
 
-    /// Takes the answer of the current attempt.
+    /// Handles the answer of the current attempt.
     fn conclude(&mut self, now: Timestamp, key: Key, answer: Answer) {
-        let answer = self.plain(key, answer);
+        let answer = self.normalize_id(key, answer);
         match self.class(key, &answer) {
             Class::Done => self.succeed(now, key, answer),
             Class::Poll => self.accept(now, key, answer),
             Class::Partial(native_id) => self.partial(now, key, native_id, failure_of(answer)),
-            Class::NotMade { .. } if self.gives_way(key, &answer) => {
+            Class::NotMade { .. } if self.has_collision_fallback(key, &answer) => {
                 self.settle(now, key, Outcome::Collided { failure: failure_of(answer) });
             }
-            // It answers the only attempt that could have made anything.
+            // No earlier attempt can have created the existing object, so it is not ours.
             Class::NotMade { .. } if code_of(&answer) == Some(Code::AlreadyExists) => {
                 let failed = Outcome::Failed { failure: failure_of(answer) };
                 self.settle(now, key, if self.resolves(key) { Outcome::NoOp } else { failed });
@@ -91,7 +93,7 @@ impl Operation {
                 let certain = code_of(&answer) == Some(Code::InvalidRequest);
                 self.not_made(now, key, false, certain, failure_of(answer));
             }
-            // Without a token or a lookup, nothing can prove that the object in the way is ours.
+            // Without a token or a lookup, nothing can prove that the existing object is ours.
             Class::Ambiguous
                 if code_of(&answer) == Some(Code::AlreadyExists)
                     && self.intent(key).is_some_and(|intent| intent.lookup == Lookup::None) =>
@@ -108,22 +110,21 @@ impl Operation {
         }
     }
 
-    /// Whether a replacement was refused because what it would make is there already, and the plan says what is done
-    /// then.
-    fn gives_way(&self, key: Key, answer: &Answer) -> bool {
+    /// Whether a replacement failed with `ALREADY_EXISTS`, and the plan has a fallback step for that.
+    fn has_collision_fallback(&self, key: Key, answer: &Answer) -> bool {
         let in_doubt = self.facts.track(key).is_some_and(|track| track.in_doubt);
-        let otherwise = |step: &Step| step.when == Condition::Collided(key.step);
-        code_of(answer) == Some(Code::AlreadyExists) && !in_doubt && self.plan.steps.iter().any(otherwise)
+        let is_fallback = |step: &Step| step.when == Condition::Collided(key.step);
+        code_of(answer) == Some(Code::AlreadyExists) && !in_doubt && self.plan.steps.iter().any(is_fallback)
     }
 
-    /// Whether an answer to an update says that its object is gone. Where the type can be read, a
-    /// look tells more: what was not found might be something that the update refers to.
+    /// Whether an update's answer proves that its object is gone. A readable type is left to a read, because
+    /// `NOT_FOUND` may concern something that the update refers to.
     fn is_proof_of_absence(&self, key: Key, answer: &Answer) -> bool {
         let blind = self.called_capabilities(key).is_some_and(|capabilities| !capabilities.read);
         blind && self.kind(key) == IntentKind::Update && code_of(answer) == Some(Code::NotFound)
     }
 
-    /// The failure of an update whose object is gone; its code tells `fold` so.
+    /// The failure of an update whose object is gone. `fold` recognises it by its code.
     fn vanished(&self, key: Key, failure: Failure) -> Failure {
         let label = self.step(key.step).map_or("", |step| step.label.as_str());
         let message = format!(
@@ -133,9 +134,9 @@ impl Operation {
         Failure { code: Code::NotFound.as_str().to_owned(), message, meta: failure.meta }
     }
 
-    /// A failed update that names its own object, or a create that was named before, in plain
-    /// terms.
-    fn plain(&self, key: Key, answer: Answer) -> Answer {
+    /// Normalises an answer's native id. A failed update that names its own object left nothing behind, and a
+    /// success without an id gets the one from the intent.
+    fn normalize_id(&self, key: Key, answer: Answer) -> Answer {
         let known = self.intent(key).and_then(|intent| intent.native_id.clone());
         match answer {
             Answer::Failure { code, failure, native_id: Some(named) }
@@ -150,8 +151,8 @@ impl Operation {
         }
     }
 
-    /// Takes the answer of a poll: a poll that came to nothing is repeated, anything else is
-    /// classified as the call's.
+    /// Handles the answer of a poll. An inconclusive poll is repeated; any other answer is treated as the
+    /// call's.
     fn on_status(&mut self, now: Timestamp, key: Key, answer: Answer) {
         let kind = self.kind(key);
         let outages = self.poll_outages.remove(&key).unwrap_or(0) + 1;
@@ -180,7 +181,7 @@ impl Operation {
             {
                 match self.intent(key).and_then(|intent| intent.native_id.clone()) {
                     Some(named) => self.partial(now, key, named, failure),
-                    // The provider accepted the create, and now cannot tell what became of it.
+                    // The provider accepted the create, but cannot report its outcome.
                     None if matches!(
                         code,
                         Code::NotFound | Code::ServiceUnavailable | Code::NotStabilized
@@ -212,17 +213,17 @@ impl Operation {
         };
         self.record(now, Entry::Accepted { attempt, request_id, native_id, poll_at, deadline });
         let note = self.notes.get(&key).cloned();
-        self.tell_waiting(now, key, None, note.as_deref().unwrap_or("in progress at the provider"));
+        self.emit_waiting(now, key, None, note.as_deref().unwrap_or("in progress at the provider"));
         self.poll_later(now, key);
     }
 
-    /// Shows what an unfinished call waits for, each time that changes.
+    /// Reports the provider's progress note for an unfinished call, each time it changes.
     pub(crate) fn on_note(&mut self, now: Timestamp, call: CallId, note: &str) {
         let key = Key::of(call.step, call.kind);
         let Some(track) = self.facts.track(key).filter(|track| track.attempt == call.attempt) else { return };
         let is_accepted = matches!(track.phase, Phase::Accepted { .. });
         if self.notes.insert(key, note.to_owned()).is_none_or(|before| before != note) && is_accepted {
-            self.tell_waiting(now, key, None, note);
+            self.emit_waiting(now, key, None, note);
         }
     }
 
@@ -240,7 +241,9 @@ impl Operation {
     pub(crate) fn poll(&mut self, now: Timestamp, key: Key) {
         let Some(track) = self.facts.track(key) else { return };
         let Phase::Accepted { request_id, deadline, .. } = &track.phase else { return };
-        let (request_id, deadline, attempt) = (request_id.clone(), *deadline, track.attempt);
+        let request_id = request_id.clone();
+        let deadline = *deadline;
+        let attempt = track.attempt;
         if now >= deadline {
             self.take_live(key);
             let failure = Failure::new(WireCode::RequestTimeout, "The provider did not finish in time.");
@@ -261,10 +264,10 @@ impl Operation {
         self.out.then.push(act);
     }
 
-    /// Takes an answer that comes too late to be waited for, but says that the effect happened.
+    /// Handles an answer that arrives after the step stopped waiting for it. Only a success counts.
     fn succeeded_late(&mut self, now: Timestamp, key: Key, answer: Answer) {
         if self.intent(key).is_some() && self.class(key, &answer) == Class::Done {
-            let answer = self.plain(key, answer);
+            let answer = self.normalize_id(key, answer);
             self.succeed(now, key, answer);
         }
     }
@@ -309,8 +312,8 @@ impl Operation {
         self.settle(now, key, Outcome::Present { object: Box::new(object), deposes });
     }
 
-    /// Whether a step's object takes the place of another. A create on a row that has an object was
-    /// planned, and guarded, because that one is gone.
+    /// Whether a step's object replaces the row's current one. A create never does: it is planned, and
+    /// guarded, only if the row's object is gone.
     pub(crate) fn replaces(&self, key: Key, native_id: &NativeId) -> bool {
         let before = self.row_of(key.step).and_then(|row| row.current.as_ref());
         let replaces = self.step(key.step).is_some_and(|step| step.action != Action::Create);
@@ -323,9 +326,10 @@ impl Operation {
         self.settle(now, key, Outcome::Partial { object: Box::new(object), failure });
     }
 
-    /// The call had no effect, which says nothing of an earlier attempt whose outcome is not known.
-    /// `certain`: the request itself was refused; a provider that knows its token would have told
-    /// of what came of it before.
+    /// Handles a call that had no effect. An earlier attempt with an unknown outcome may still have had one.
+    ///
+    /// `certain` means that the request itself was rejected as invalid. For a create with a token this covers
+    /// earlier attempts too, because the provider would otherwise have returned their result.
     pub(crate) fn not_made(
         &mut self,
         now: Timestamp,
@@ -364,7 +368,7 @@ fn deletes(kind: IntentKind) -> bool {
     matches!(kind, IntentKind::Delete | IntentKind::Cleanup | IntentKind::Undo)
 }
 
-/// The object that an intent made.
+/// The object that results from an intent's call.
 pub(crate) fn object_of(
     intent: &OpenIntent,
     native_id: NativeId,
@@ -391,7 +395,7 @@ fn code_of(answer: &Answer) -> Option<Code> {
     }
 }
 
-/// What to show a person of an answer that is no success.
+/// The failure to report for an unsuccessful answer.
 fn failure_of(answer: Answer) -> Failure {
     match answer {
         Answer::Failure { failure, .. } | Answer::Lost { failure, .. } => failure,

@@ -1,4 +1,4 @@
-//! What an operation wants: records to be made durable, and then actions to be started.
+//! The output of an operation: records to commit, and actions to start afterwards.
 
 use crate::CallId;
 use formwork_model::{
@@ -10,63 +10,63 @@ use std::collections::BTreeMap;
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-/// What follows from one or more inputs. The records, rows and events belong into one unit of the
-/// store; the actions may start once it is durable.
+/// The result of one or more inputs. The entries, rows and events must be committed in one transaction, and
+/// the actions may start only after that.
 #[derive(Debug, Default)]
 #[must_use = "a batch that is dropped loses facts"]
 pub struct Batch {
-    /// Facts.
+    /// The new journal entries.
     pub entries: Vec<JournalEntry>,
-    /// Rows as the facts leave them.
+    /// The changed rows, with the entries applied.
     pub rows: Vec<Row>,
-    /// What people see.
+    /// The progress events for users.
     pub events: Vec<Event>,
     then: Vec<Act>,
-    /// Where in `rows` each row is; filled by the first [`merge`](Self::merge).
-    places: FxHashMap<RowId, usize>,
+    /// The index of each row in `rows`; filled by the first [`merge`](Self::merge).
+    row_indices: FxHashMap<RowId, usize>,
 }
 
-/// What to start. Each carries all that its execution needs.
+/// An action for the driver to start. Each carries all the data that it needs.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Act {
-    /// Ask the provider to do something.
+    /// Call the provider to create, update or delete an object.
     Call(Box<Call>),
-    /// Ask how an unfinished call goes.
+    /// Poll the status of an unfinished call.
     Poll {
-        /// Which call.
+        /// The call to poll.
         call: CallId,
         /// The type.
         type_name: TypeName,
-        /// Where.
+        /// The target.
         target: TargetRev,
-        /// What to ask with.
+        /// The provider's id for the request.
         request_id: String,
-        /// The object that the call is about, if it is known.
+        /// The call's object, if it is known.
         native_id: Option<NativeId>,
-        /// When to give up on the answer.
+        /// The time at which to stop waiting for the answer.
         deadline: Timestamp,
     },
     /// Read an object.
     Read(ReadCall),
     /// Ask the provider what an update would change, or read a data source.
     Ask(Box<crate::AskCall>),
-    /// Look for an object whose create has no known outcome.
+    /// Look up the object of a create whose outcome is unknown.
     Find(Box<LookupCall>),
-    /// Tell when a call may be made.
+    /// Request a permit to make a call.
     RequestPermit {
-        /// For which step.
+        /// The step.
         step: StepId,
         /// Forward or undo.
         kind: IntentKind,
-        /// For which type.
+        /// The type to call.
         type_name: TypeName,
     },
-    /// Tell when this moment has come.
+    /// Start a timer.
     SetTimer(Timer),
-    /// Stop waiting for a call that can be given up.
+    /// Stop waiting for a call.
     CancelCall(CallId),
-    /// The operation is over: close its record and release its leases. Always the last action; its
-    /// record is in the same batch.
+    /// Mark the operation as finished and release its leases. This is always the last action, and its journal
+    /// entry is in the same batch.
     Finish {
         /// Succeeded or failed.
         status: OperationStatus,
@@ -75,21 +75,21 @@ pub enum Act {
     },
 }
 
-/// A request to be told when a call may be made.
+/// A request for a permit to make a call.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PermitRequest {
-    /// For which step.
+    /// The step.
     pub step: StepId,
     /// Forward or undo.
     pub kind: IntentKind,
-    /// For which type.
+    /// The type to call.
     pub type_name: TypeName,
 }
 
 /// A call to a provider.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Call {
-    /// Which call.
+    /// The call's id.
     pub id: CallId,
     /// The row.
     pub row: RowId,
@@ -99,47 +99,47 @@ pub struct Call {
     pub stack: StackId,
     /// The type.
     pub type_name: TypeName,
-    /// Where.
+    /// The target.
     pub target: TargetRev,
-    /// What makes a repeated call the same call.
+    /// The idempotency token, by which the provider recognises a repeated call.
     pub token: ClientToken,
     /// No effect may begin after this. The driver starts the call only if its lease outlives it.
     pub not_after: Timestamp,
-    /// What to ask for.
+    /// The request.
     pub kind: CallKind,
 }
 
-/// What a call asks for. Secrets are slots; the driver fills them in.
+/// The request of a call. Secrets are placeholders, which the driver fills in.
 #[derive(Clone, Debug, PartialEq)]
 #[expect(clippy::large_enum_variant, reason = "a call is boxed as a whole")]
 pub enum CallKind {
-    /// Make an object.
+    /// Create an object.
     Create {
         /// Its properties.
         properties: Stored,
-        /// Slots to fill in: where, from which slot.
+        /// The secrets to insert into the properties.
         secrets: Vec<SecretFill>,
     },
-    /// Change an object.
+    /// Update an object.
     Update {
-        /// Which object.
+        /// The object's id.
         native_id: NativeId,
-        /// What it was.
+        /// Its properties before the update.
         prior: Stored,
-        /// What was sent before.
+        /// The properties that were last sent.
         sent: Stored,
-        /// What its type says of its properties.
+        /// Its type's schema.
         schema: Arc<Schema>,
-        /// What it should be.
+        /// Its desired properties.
         desired: Stored,
-        /// Slots to fill in: where, from which slot.
+        /// The secrets to insert into the desired properties.
         secrets: Vec<SecretFill>,
-        /// Where the provider keeps its own copy.
+        /// The paths of secrets that are not sent, because the provider keeps its own copy.
         kept: Vec<Path>,
     },
     /// Delete an object.
     Delete {
-        /// Which object.
+        /// The object's id.
         native_id: NativeId,
     },
 }
@@ -147,28 +147,28 @@ pub enum CallKind {
 /// A secret to be put into a call just before it is made.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SecretFill {
-    /// Where in the properties.
+    /// Its path in the properties.
     pub path: Path,
-    /// The pieces of the value, in order. One slot alone is the slot's value as it is; several
-    /// pieces are joined as text.
+    /// The pieces of the value, in order. A single slot is the slot's value itself; several pieces are
+    /// concatenated into a string.
     pub pieces: Vec<SecretPiece>,
 }
 
 /// A piece of a [`SecretFill`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum SecretPiece {
-    /// Literal text; resolved references are text by now.
+    /// Literal text, including resolved references.
     Text(String),
-    /// What a reference resolved to, which is a secret only where it is put.
+    /// The value of a reference that is plaintext at its source, and secret only at this path.
     Shown(String),
     /// The plaintext of a slot.
     Slot(SlotId),
-    /// A secret that only an object's provider knows: the driver asks for it just before the call, and keeps it no
-    /// longer than that.
+    /// A secret that only an object's provider knows. The driver fetches it just before the call, and keeps
+    /// it only for that call.
     Output(Box<SecretOutput>),
 }
 
-/// A secret among the properties of an object, which its provider tells to those alone who ask for it.
+/// A secret property of an object, which its provider returns only on request.
 #[derive(Clone, Debug, PartialEq)]
 pub struct SecretOutput {
     /// The author's name for the resource.
@@ -181,30 +181,30 @@ pub struct SecretOutput {
     pub type_name: TypeName,
     /// The object.
     pub native_id: NativeId,
-    /// Where it lives.
+    /// The object's target.
     pub target: TargetRev,
-    /// Where among its properties the secret stands.
+    /// The path of the secret among its properties.
     pub path: Path,
-    /// Which part of it is wanted, where it is itself JSON.
+    /// The part to select, if the secret is itself JSON.
     pub json: Option<Path>,
-    /// Where the row keeps the value that it sent, for a provider that never returns it.
+    /// The row and slot that hold the sent value, for a provider that never returns it.
     pub sealed: Option<(RowId, SlotId)>,
 }
 
 /// A read of an object.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ReadCall {
-    /// For which step.
+    /// The step.
     pub step: StepId,
     /// The type.
     pub type_name: TypeName,
-    /// Where.
+    /// The target.
     pub target: TargetRev,
-    /// Which object.
+    /// The object's id.
     pub native_id: NativeId,
-    /// What it was, for the provider.
+    /// Its last known properties, which are passed to the provider.
     pub prior: Option<Stored>,
-    /// When to give up.
+    /// The time at which to stop waiting.
     pub deadline: Timestamp,
 }
 
@@ -212,55 +212,55 @@ pub struct ReadCall {
 /// omit the parent's children.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ListParameters {
-    /// All of it, by parameter; nothing for a type without a parent.
+    /// The value of every parameter; empty for a type without a parent.
     Known(BTreeMap<String, Json>),
-    /// Of what was sent, nobody knows what this parameter is.
+    /// The sent properties have no plaintext value for this parameter.
     Missing(Arc<str>),
 }
 
 /// A search for an object whose create has no known outcome.
 #[derive(Clone, Debug, PartialEq)]
 pub struct LookupCall {
-    /// For which step.
+    /// The step.
     pub step: StepId,
     /// The row.
     pub row: RowId,
     /// The type.
     pub type_name: TypeName,
-    /// Where.
+    /// The target.
     pub target: TargetRev,
-    /// How.
+    /// The way to identify the object.
     pub lookup: Lookup,
-    /// What was sent.
+    /// The properties that the create sent.
     pub sent: Stored,
-    /// How its type's properties compare.
+    /// The type's schema, for comparing properties.
     pub schema: Option<Arc<Schema>>,
-    /// What a list is told of the object that it is part of.
+    /// The values that identify the object's parent in a list call.
     pub list_parameters: ListParameters,
-    /// The object that the row has, if it was gone before the call: what bears its id now came after,
-    /// though a row owns that id.
+    /// The id of the row's object, if that was gone before the call. An object with this id is then a new
+    /// one, even though a row owns the id.
     pub gone: Option<NativeId>,
-    /// When to give up.
+    /// The time at which to stop waiting.
     pub deadline: Timestamp,
 }
 
-/// A moment to be told of.
+/// A timer for the driver to run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Timer {
-    /// What for.
+    /// Its purpose.
     pub key: TimerKey,
-    /// When.
+    /// The time at which it is due.
     pub at: Timestamp,
 }
 
-/// What a timer is for.
+/// The purpose of a timer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TimerKey {
     /// The next attempt of a call.
     Retry(StepId, IntentKind),
     /// The next poll of a call.
     Poll(StepId, IntentKind),
-    /// The moment from which an unknown outcome can be looked for.
+    /// The earliest time at which an unknown outcome can be resolved.
     Resolve(StepId, IntentKind),
 }
 
@@ -271,13 +271,12 @@ impl Batch {
         events: Vec<Event>,
         then: Vec<Act>,
     ) -> Self {
-        Self { entries, rows, events, then, places: FxHashMap::default() }
+        Self { entries, rows, events, then, row_indices: FxHashMap::default() }
     }
 
-    /// Takes out the requests for permits. They ask nothing of a provider, so they may be granted
-    /// before the batch is durable: what a grant leads to is recorded and started like anything
-    /// else, and one commit then covers the end of a step and the intents of those that waited
-    /// for it.
+    /// Removes and returns the permit requests. They call no provider, so they may be granted before the
+    /// batch is durable; the result of a grant is committed and started like any other. One commit then
+    /// covers both the end of a step and the intents of the steps that waited for it.
     pub fn take_permit_requests(&mut self) -> Vec<PermitRequest> {
         let mut requests = Vec::new();
         self.then.retain(|act| match act {
@@ -300,7 +299,7 @@ impl Batch {
         !(self.entries.is_empty() && self.rows.is_empty() && self.events.is_empty())
     }
 
-    /// How the operation ends, if this batch ends it: the store closes it in the same unit.
+    /// The operation's result, if this batch ends it. The store closes the operation in the same transaction.
     pub fn finish(&self) -> Option<(OperationStatus, Option<&Failure>)> {
         self.then.iter().rev().find_map(|act| match act {
             Act::Finish { status, failure } => Some((*status, failure.as_ref())),
@@ -308,16 +307,16 @@ impl Batch {
         })
     }
 
-    /// Adds what a further input led to, so that one commit covers both. A row that both leave is
-    /// stored once, as the later one leaves it.
+    /// Appends a later batch, so that one commit covers both. A row that both change is stored once, in its
+    /// later state.
     pub fn merge(&mut self, next: Self) {
         self.entries.extend(next.entries);
-        if self.places.len() != self.rows.len() {
-            let places = self.rows.iter().enumerate().map(|(at, row)| (row.id.clone(), at));
-            self.places = places.collect();
+        if self.row_indices.len() != self.rows.len() {
+            let row_indices = self.rows.iter().enumerate().map(|(at, row)| (row.id.clone(), at));
+            self.row_indices = row_indices.collect();
         }
         for row in next.rows {
-            match self.places.entry(row.id.clone()) {
+            match self.row_indices.entry(row.id.clone()) {
                 Entry::Occupied(place) => self.rows[*place.get()] = row,
                 Entry::Vacant(place) => {
                     place.insert(self.rows.len());
@@ -329,11 +328,11 @@ impl Batch {
         self.then.extend(next.then);
     }
 
-    /// Makes the records durable by `commit`, and only then gives out the actions.
+    /// Makes the records durable with `commit`, and only then returns the actions.
     ///
     /// # Errors
-    /// The commit's error; the actions are gone then, and the operation is to be dropped and
-    /// recovered from its journal.
+    /// The commit's error. The actions are then discarded, and the caller must drop the operation and recover
+    /// it from its journal.
     pub async fn after_commit<E, F>(self, commit: impl FnOnce(Records) -> F) -> Result<Vec<Act>, E>
     where
         F: Future<Output = Result<(), E>>,
@@ -347,15 +346,15 @@ impl Batch {
     }
 }
 
-/// What a commit has to make durable.
+/// The part of a batch that a commit must make durable.
 #[derive(Debug)]
 pub struct Records {
-    /// Facts.
+    /// The new journal entries.
     pub entries: Vec<JournalEntry>,
-    /// Rows as the facts leave them.
+    /// The changed rows, with the entries applied.
     pub rows: Vec<Row>,
-    /// What people see.
+    /// The progress events for users.
     pub events: Vec<Event>,
-    /// How the operation ends, if it does.
+    /// The operation's result, if the batch ends it.
     pub finish: Option<(OperationStatus, Option<Failure>)>,
 }

@@ -1,4 +1,4 @@
-//! How a call is made: the permit, the intent, the call.
+//! Makes a call: once the permit is granted, records the intent and then emits the call.
 
 use crate::durable_state::Key;
 use crate::live::{PendingCall, State};
@@ -21,7 +21,7 @@ impl Operation {
         self.issue(now, key, *pending_call);
     }
 
-    /// Makes a call that was put off.
+    /// Makes a call that was postponed.
     pub(crate) fn dispatch_again(&mut self, now: Timestamp, key: Key) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
@@ -29,7 +29,7 @@ impl Operation {
         if key.undo || !self.resumes_earlier(step) {
             let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else { return };
             if track.calls == 0 && !key.undo {
-                self.carry_out(now, &plan, step);
+                self.execute(now, &plan, step);
                 return;
             }
         }
@@ -71,10 +71,11 @@ impl Operation {
         let attempt = intent.attempt;
         let row = call.row.clone();
         self.record(now, Entry::Intent { row: row.clone(), intent: Box::new(intent) });
+        // A restored operation never calls the provider. A read decides the outcome instead.
         if self.restored {
             return self.inspect(now, key);
         }
-        self.tell_started(now, key, &row, attempt);
+        self.emit_started(now, key, &row, attempt);
         self.set_live(now, key, State::Calling);
         self.out.then.push(Act::Call(Box::new(call)));
     }
@@ -93,6 +94,7 @@ impl Operation {
         if object.is_none() && kind != IntentKind::Create {
             return Err(missing_object(step));
         }
+        // A repeated call keeps the earlier intent's type, target, generation and token.
         let type_name = match (earlier, object) {
             (Some(earlier), _) => &earlier.type_name,
             (None, Some(object)) => &object.type_name,
@@ -111,8 +113,8 @@ impl Operation {
             (None, None) => &step.target,
         };
         let generation = earlier.map_or(row.generation, |earlier| earlier.generation);
-        let makes = kind == IntentKind::Create || capabilities.replacement == Replacement::Discovered;
-        let within = if makes { "" } else { self.id.as_str() };
+        let may_create = kind == IntentKind::Create || capabilities.replacement == Replacement::Discovered;
+        let within = if may_create { "" } else { self.id.as_str() };
         let fresh =
             || self.in_scope(type_name, self.token(row, step, key, (native_id.as_ref(), &sent), within));
         let last = self.facts.track(key).map_or(0, |track| track.attempt);
@@ -143,17 +145,18 @@ impl Operation {
             target: intent.target.clone(),
             token: intent.token,
             not_after: intent.not_after,
-            kind: ask(kind, object, (schema, self.ownership(step)), pending_call),
+            kind: call_kind(kind, object, (schema, self.ownership(step)), pending_call),
         };
         Ok((intent, call))
     }
 
-    /// `HMAC(row id ‖ generation ‖ action ‖ digest(sent))`: the same call again has the same token,
-    /// any other call has another.
+    /// The client token: `HMAC(row id ‖ generation ‖ action ‖ digest(sent) ‖ native id ‖ within)`. A repeated
+    /// call has the same token, and any other call a different one.
     ///
-    /// What may make an object is the same in whichever operation it is sent again, or there would be two. Anything
-    /// else does no harm twice, and its row's generation stays while it fails: a provider that remembers the failure
-    /// under the token would give it for ever, so it is another call `within` each operation.
+    /// A call that may create an object keeps its token across operations, or repeating it would create a
+    /// second one; `within` is then empty. For other calls it is the operation's id. They are safe to repeat,
+    /// and a failure does not raise the row's generation, so a provider that remembers the failure under the
+    /// token would return it forever.
     fn token(
         &self,
         row: &Row,
@@ -183,8 +186,8 @@ impl Operation {
         stack.map_or(Ownership::default(), |stack| stack.ownership)
     }
 
-    /// Ends a step that can't go on: with a failure, or, if an earlier call of it may have had an
-    /// effect, with that doubt.
+    /// Ends a step that cannot continue: as failed or, if an earlier attempt may have had an effect, as
+    /// uncertain or unknown.
     pub(crate) fn fail(&mut self, now: Timestamp, key: Key, failure: Failure) {
         if self.facts.track(key).is_some_and(|track| track.in_doubt) {
             self.end_in_doubt(now, key, failure);
@@ -205,8 +208,8 @@ fn acted_on<'r>(row: &'r Row, kind: IntentKind, pending_call: &PendingCall) -> O
     }
 }
 
-/// What was sent last, as far as an update may take it away: a property that is no longer declared goes only where the
-/// declaration owns all, as the plan says (INV-4).
+/// The last sent properties that an update may remove. One that is no longer declared is removed only under
+/// `Ownership::Full`, as in the plan (INV-4).
 fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored {
     let (false, Some(members)) = (ownership == Ownership::Full, sent.members()) else { return sent.clone() };
     let declared =
@@ -214,8 +217,8 @@ fn still_owned(sent: &Stored, desired: &Stored, ownership: Ownership) -> Stored 
     Stored::object(declared.collect())
 }
 
-/// What was sent last. After an update of unknown outcome nobody knows which write-only values the provider has: they are
-/// null here, so that the patch has them again.
+/// The last sent properties. If the object is not certain, the provider's secret and write-only values are
+/// unknown. They are then null here, so that the patch includes them again.
 fn surely_sent(object: &Object, schema: &Schema) -> Stored {
     let members = object.sent.members().filter(|_| object.certainty != formwork_model::Certainty::Certain);
     let Some(members) = members else { return object.sent.clone() };
@@ -231,7 +234,7 @@ fn surely_sent(object: &Object, schema: &Schema) -> Stored {
     Stored::object(known.collect())
 }
 
-fn ask(
+fn call_kind(
     kind: IntentKind,
     object: Option<&Object>,
     (schema, ownership): (&Arc<Schema>, Ownership),
@@ -274,7 +277,7 @@ fn lookup(kind: IntentKind, capabilities: &TypeCapabilities, sent: &Stored) -> L
                 };
                 Some((path.clone(), value))
             });
-            // Some of the properties alone would find what is not ours.
+            // A lookup by only some of the unique properties could find an object that is not ours.
             values.collect::<Option<Vec<_>>>().map_or(Lookup::None, Lookup::ByUnique)
         }
         _ => Lookup::None,

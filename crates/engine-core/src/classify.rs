@@ -6,32 +6,33 @@ use formwork_model::{
     IntentKind, NativeId, OperationErrorCode as Code, Replacement, RetryRule, TypeCapabilities,
 };
 
-/// What an answer means.
+/// The meaning of an answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Class {
     /// The effect happened.
     Done,
-    /// The provider works on it.
+    /// The call is still in progress.
     Poll,
     /// This call certainly had no effect.
     NotMade {
         /// Whether the same call may succeed later, and may be made again.
         retriable: bool,
     },
-    /// The provider is unavailable or not ready. A create made nothing; another call may have had part of its effect.
+    /// The provider is unavailable or not ready. A create had no effect; another call may have had a partial
+    /// one.
     Transient,
     /// It failed and left this object behind.
     Partial(NativeId),
     /// Whether it had an effect is not known.
     Ambiguous,
-    /// The provider declined; what was there is as it was.
+    /// The provider rejected the call, and the object is unchanged.
     Refused,
 }
 
-/// Says what an answer to a call means, whatever the answer is.
+/// Classifies any answer to a call.
 ///
-/// `after_unknown`: an earlier attempt of the same call has an unknown outcome, so an object that
-/// `ALREADY_EXISTS` may be its work.
+/// `after_unknown` means that an earlier attempt of the same call has an unknown outcome, and so may have
+/// created an object that `ALREADY_EXISTS`.
 pub fn classify(
     kind: IntentKind,
     after_unknown: bool,
@@ -43,7 +44,7 @@ pub fn classify(
         Answer::InProgress { request_id, .. } if request_id.is_empty() => Class::Ambiguous,
         Answer::InProgress { .. } => Class::Poll,
         Answer::Lost { unsent: false, .. } | Answer::Deadline => Class::Ambiguous,
-        // A create that does not say what it created is nonsense.
+        // A successful create must return an id.
         Answer::Success { native_id: None, .. } if kind == IntentKind::Create => Class::Ambiguous,
         Answer::Success { .. } => Class::Done,
         Answer::Lost { unsent: true, .. }
@@ -58,7 +59,7 @@ pub fn classify(
 
 fn create_failed(after_unknown: bool, code: Code, native_id: Option<&NativeId>) -> Class {
     match (native_id, code) {
-        // An id that comes with this code names the object that is in the way, not one that the call made.
+        // An id that comes with this code names the existing object, not one that the call created.
         (_, Code::AlreadyExists) if after_unknown => Class::Ambiguous,
         (_, Code::AlreadyExists)
         | (None, Code::NotFound | Code::InvalidRequest | Code::AccessDenied | Code::Throttling) => {

@@ -6,7 +6,8 @@ use formwork_model::{Json, Plan, Step};
 pub fn decision_names(plan: &Plan, step: &Step) -> [String; 3] {
     let stack = plan.stacks.iter().find(|stack| stack.id == step.stack);
     let stack = stack.map_or(step.stack.as_str(), |stack| &*stack.key.name);
-    let (type_name, label) = (&step.type_name, &step.label);
+    let type_name = &step.type_name;
+    let label = &step.label;
     [label.to_string(), format!("{stack}/{label}"), format!("{stack}/{type_name}/{label}")]
 }
 

@@ -1,7 +1,8 @@
 //! Deletes that must not run because a create of the same type failed, in any stack.
 //!
-//! A create and a delete of one type may be about one object: the user moved a resource in a way that the planner could
-//! not recognise. If the create fails, the delete would destroy an object that is still declared.
+//! A create and a delete of the same type may concern the same object, if the user moved a resource in a way
+//! that the planner could not recognise. If the create fails, the delete would destroy an object that is
+//! still declared.
 //!
 //! - A delete that the plan puts after its stack's creates also waits for the creates of its type in all other stacks.
 //! - The removal of a resource is skipped if one of them did not succeed, for whatever reason.
@@ -25,7 +26,7 @@ enum Role {
     Create,
     /// A delete in a wave after the creates.
     LateDelete,
-    /// A delete that creates may wait for, so that it cannot wait for them.
+    /// A delete in the first wave. Creates may wait for it, so it cannot wait for them.
     EarlyDelete,
 }
 
@@ -91,6 +92,6 @@ impl Operation {
             failure.is_some_and(|failure| failure.code == OperationErrorCode::AlreadyExists.as_str())
         };
         let create = guard.types[kind].failed.iter().find(|create| is_removal || collided(**create))?;
-        Some(self.because_of(*create))
+        Some(self.skip_reason(*create))
     }
 }

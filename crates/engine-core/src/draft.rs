@@ -1,10 +1,10 @@
-//! A batch in the making.
+//! A batch under construction.
 
 use crate::{Act, Batch};
 use formwork_model::{Event, JournalEntry, Row, RowId};
 use indexmap::{IndexMap, IndexSet};
 
-/// A batch in the making: rows are named while it grows, and copied once at its end.
+/// A batch under construction. It lists changed rows by id, and copies each one once at the end.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
     pub(crate) entries: Vec<JournalEntry>,

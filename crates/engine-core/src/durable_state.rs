@@ -23,21 +23,21 @@ impl Key {
     }
 }
 
-/// How far a step, or its undo, got.
+/// The progress of a step or its undo.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) enum Phase {
-    /// Not begun.
+    /// Not started.
     #[default]
     Waiting,
     /// A call was about to be made, or was made.
     Calling,
-    /// The provider works on it.
+    /// The provider has accepted the call, which is still in progress.
     Accepted { request_id: String, poll_at: Timestamp, deadline: Timestamp },
     /// It will be tried again.
     Backoff { at: Timestamp },
     /// Whether it had an effect is not known.
     Doubtful { resolve_at: Timestamp },
-    /// Over.
+    /// Finished.
     Settled(Ending),
 }
 
@@ -45,11 +45,11 @@ pub(crate) enum Phase {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Ending {
     pub(crate) how: End,
-    /// How many were over before it.
+    /// The number of steps and undos that ended before it.
     pub(crate) order: u32,
-    /// The object that it made.
+    /// The object that it created, updated or adopted.
     pub(crate) made: Option<NativeId>,
-    /// Whether its object is another than before.
+    /// Whether it replaced the row's object.
     pub(crate) replaced: bool,
 }
 
@@ -93,7 +93,7 @@ impl End {
     }
 }
 
-/// What the journal says of a step, or of its undo.
+/// The journaled state of a step or its undo.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Track {
     pub(crate) phase: Phase,
@@ -101,21 +101,21 @@ pub(crate) struct Track {
     pub(crate) attempt: u32,
     /// How many calls were made in this operation.
     pub(crate) calls: u32,
-    /// How many times it was put off after a failure.
+    /// How many retries were scheduled after a failure.
     pub(crate) retries: u32,
-    /// How many times its outcome was looked for.
+    /// How many times its outcome was recorded as unknown.
     pub(crate) doubts: u32,
     /// Whether an earlier attempt may have had an effect.
     pub(crate) in_doubt: bool,
-    /// Until when the provider may begin the last call.
+    /// The latest time at which the provider may start the last call.
     pub(crate) not_after: Timestamp,
-    /// Until when a call that was never answered may begin; the epoch if each was answered.
+    /// The latest time at which a call with an unknown outcome may start; the epoch if there was none.
     pub(crate) may_land_until: Timestamp,
     /// When it began.
     pub(crate) since: Timestamp,
-    /// How it failed last.
+    /// Its last failure.
     pub(crate) failure: Option<Box<Failure>>,
-    /// What its call acts on.
+    /// The object that its call acts on.
     pub(crate) acts_on: Option<NativeId>,
 }
 
@@ -131,7 +131,7 @@ impl Track {
         self.ending().is_some()
     }
 
-    /// Whether it was begun and is not over.
+    /// Whether it has started and not finished.
     pub(crate) fn is_open(&self) -> bool {
         !matches!(self.phase, Phase::Waiting | Phase::Settled(_))
     }
@@ -144,35 +144,44 @@ pub(crate) struct StepFacts {
     pub(crate) undo: Option<Box<Track>>,
 }
 
-/// What this operation did to a row.
+/// This operation's effects on a row.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OwnEffects {
-    /// By how much it raised the generation.
+    /// The amount by which it raised the generation.
     pub(crate) rises: u64,
     /// Whether it deleted the object in order to replace it.
     pub(crate) deleted_first: bool,
-    /// Whether it settled an earlier intent.
+    /// Whether it resolved an earlier intent and found its object.
     pub(crate) resolved: bool,
 }
 
-/// What failed the operation first.
+/// The first cause of the operation's failure.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum FirstFailure {
     Step(StepId),
     Cancel,
 }
 
-/// What the journal says of an operation.
+/// The way in which an operation was canceled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum CancelMode {
+    /// Calls in flight finish, and stacks roll back as after a failure.
+    Graceful,
+    /// Calls in flight are abandoned, and nothing is rolled back.
+    Forced,
+}
+
+/// The journaled state of an operation.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
     /// The number of the next entry.
     pub(crate) sequence: u64,
     pub(crate) steps: Vec<StepFacts>,
     pub(crate) own: FxHashMap<RowId, OwnEffects>,
-    /// Steps under which a rollback started, in order, with the reason; `None` after a cancel.
+    /// The step that started each rollback (`None` for a cancel) and the reason, in order.
     pub(crate) rollbacks: Vec<(Option<StepId>, Failure)>,
-    /// Whether a cancel was asked for, and whether by force.
-    pub(crate) canceled: Option<bool>,
+    /// The strongest cancel that was requested, if any.
+    pub(crate) canceled: Option<CancelMode>,
     pub(crate) first_failure: Option<FirstFailure>,
     /// Steps that failed, in order; skipped ones are not among them.
     pub(crate) failures: Vec<StepId>,
@@ -208,7 +217,7 @@ impl Facts {
         Some(if key.undo { step.undo.get_or_insert_default() } else { &mut step.forward })
     }
 
-    /// Takes a fact. `is_leak` says whether the failure of a step leaves the operation whole.
+    /// Applies a journal entry. `is_leak` returns whether a step can fail without failing the operation.
     pub(crate) fn apply(&mut self, entry: &JournalEntry, plan: &Plan, is_leak: impl Fn(StepId) -> bool) {
         self.sequence = entry.sequence + 1;
         match &entry.entry {
@@ -216,7 +225,8 @@ impl Facts {
             Entry::Intent { intent, .. } => {
                 let Some(track) = self.begin(Key::of(intent.step, intent.kind), entry.at) else { return };
                 track.phase = Phase::Calling;
-                // The same attempt again only has an earlier deadline.
+                // An intent that repeats an attempt's number only shortens its deadline, and is not a new
+                // call.
                 track.calls += u32::from(track.calls == 0 || track.attempt != intent.attempt);
                 track.attempt = intent.attempt;
                 track.not_after = intent.not_after;
@@ -254,7 +264,8 @@ impl Facts {
             }
             Entry::RollbackStarted { step, failure } => self.rollbacks.push((*step, failure.clone())),
             Entry::CancelRequested { force } => {
-                self.canceled = Some(*force || self.canceled == Some(true));
+                let is_forced = *force || self.canceled == Some(CancelMode::Forced);
+                self.canceled = Some(if is_forced { CancelMode::Forced } else { CancelMode::Graceful });
                 self.first_failure.get_or_insert(FirstFailure::Cancel);
             }
             Entry::Finished { status, failure } => self.finished = Some((*status, failure.clone())),
@@ -290,7 +301,7 @@ impl Facts {
             Outcome::Partial { object, .. } => {
                 Ending { how: End::Partial, order, made: Some(object.native_id.clone()), replaced: false }
             }
-            // What it adopted is what rollback has to release.
+            // Record the adopted object, so that a rollback releases it.
             Outcome::Recorded { object: Some(object) } if matches!(action, Some(Action::Adopt { .. })) => {
                 Ending { how: End::Recorded, order, made: Some(object.native_id.clone()), replaced: false }
             }
@@ -310,6 +321,7 @@ impl Facts {
         if key.undo || how.is_success() || again {
             return;
         }
+        // A skipped removal leaves its object behind, so it is reported as a leak.
         let stays = how == End::Skipped && matches!(plan.step(key.step), Some(step) if removes(step));
         if is_leak(key.step) || stays {
             self.leaks.push(key.step);
@@ -319,7 +331,7 @@ impl Facts {
         }
     }
 
-    /// The object that a step deposed by replacing it, as far as the plan or its call names it.
+    /// The object that a step deposed by replacing it, if its guard or its call names one.
     pub(crate) fn deposed_by(&self, step: StepId, plan: &Plan) -> Option<NativeId> {
         match &plan.step(step)?.guard {
             Guard::Unchanged { native_id, .. } => Some(native_id.clone()),

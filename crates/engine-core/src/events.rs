@@ -1,4 +1,4 @@
-//! What people see of an operation.
+//! Builds an operation's progress events.
 
 use crate::durable_state::{End, Key};
 use crate::operation::Operation;
@@ -8,8 +8,8 @@ use formwork_model::{
 };
 
 impl Operation {
-    /// An event about the operation itself: one per stack.
-    pub(crate) fn announce(
+    /// The events about the operation itself, one per stack.
+    pub(crate) fn operation_events(
         &self,
         now: Timestamp,
         status: EventStatus,
@@ -32,28 +32,28 @@ impl Operation {
         self.plan.stacks.iter().map(event).collect()
     }
 
-    /// A call is about to be made.
-    pub(crate) fn tell_started(&mut self, now: Timestamp, key: Key, row: &RowId, attempt: u32) {
+    /// Reports that a call is about to be made.
+    pub(crate) fn emit_started(&mut self, now: Timestamp, key: Key, row: &RowId, attempt: u32) {
         let Some(action) = self.plan.step(key.step).map(|step| action_of(step, key, None)) else { return };
-        self.tell(now, key, row, action, EventStatus::Started, |event| event.attempt = Some(attempt));
+        self.emit(now, key, row, action, EventStatus::Started, |event| event.attempt = Some(attempt));
     }
 
-    /// Something is awaited.
-    pub(crate) fn tell_waiting(&mut self, now: Timestamp, key: Key, failure: Option<Failure>, note: &str) {
+    /// Reports that a step is waiting.
+    pub(crate) fn emit_waiting(&mut self, now: Timestamp, key: Key, failure: Option<Failure>, note: &str) {
         let Some(step) = self.plan.step(key.step) else { return };
         let action = action_of(step, key, None);
         let row = self.row_id(&step.row);
         let attempt = self.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
-        self.tell(now, key, &row, action, EventStatus::Waiting, |event| {
+        self.emit(now, key, &row, action, EventStatus::Waiting, |event| {
             event.attempt = attempt;
             event.failure = failure;
             event.note = Some(note.to_owned());
         });
     }
 
-    /// A step, or its undo, is over. Some ends are nobody's news: a read that went well, a delete or
-    /// cleanup that was not needed.
-    pub(crate) fn tell_settled(&mut self, now: Timestamp, key: Key, row: &RowId, outcome: &Outcome) {
+    /// Reports the end of a step or its undo. Uninteresting results have no event, such as a successful read,
+    /// or a delete or cleanup that was not needed.
+    pub(crate) fn emit_settled(&mut self, now: Timestamp, key: Key, row: &RowId, outcome: &Outcome) {
         let Some(step) = self.plan.step(key.step) else { return };
         let is_no_op = matches!(outcome, Outcome::NoOp);
         let silent = match step.action {
@@ -79,7 +79,7 @@ impl Operation {
             .or_else(|| Some(self.rows.get(row)?.current.as_ref()?.native_id.clone()));
         let attempt = self.facts.track(key).map(|track| track.attempt).filter(|attempt| *attempt > 0);
         let skipped = End::of(outcome) == End::Skipped;
-        self.tell(now, key, row, action, status, |event| {
+        self.emit(now, key, row, action, status, |event| {
             event.native_id = native_id;
             event.attempt = attempt;
             if let Outcome::Collided { failure } = outcome {
@@ -95,7 +95,7 @@ impl Operation {
         });
     }
 
-    fn tell(
+    fn emit(
         &mut self,
         now: Timestamp,
         key: Key,
@@ -137,7 +137,8 @@ fn named_object(outcome: &Outcome) -> Option<NativeId> {
     }
 }
 
-/// What an event calls the step: by what became of it, once that is known.
+/// The action that an event shows for a step. Once the outcome is known, it reflects that rather than the
+/// plan.
 fn action_of(step: &Step, key: Key, outcome: Option<&Outcome>) -> EventAction {
     if key.undo {
         return match outcome {

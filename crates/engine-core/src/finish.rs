@@ -1,4 +1,4 @@
-//! How an operation ends, and what it says then.
+//! Ends an operation and builds its result.
 
 use crate::Act;
 use crate::durable_state::{FirstFailure, Key};
@@ -10,8 +10,8 @@ use formwork_model::{
 };
 use serde_json::json;
 
-/// How many failures the bag of an operation lists; its events list all.
-const MOST_FAILURES: usize = 100;
+/// The most failures that an operation's result lists. Its events include all of them.
+const MAX_LISTED_FAILURES: usize = 100;
 
 impl Operation {
     /// Ends the operation if nothing is left to do or to wait for.
@@ -26,7 +26,7 @@ impl Operation {
             OperationStatus::Succeeded => EventStatus::Succeeded,
             _ => EventStatus::Failed,
         };
-        let events = self.announce(now, ended, failure.as_ref(), None);
+        let events = self.operation_events(now, ended, failure.as_ref(), None);
         self.out.events.extend(events);
         self.out.then.push(Act::Finish { status, failure });
         true
@@ -37,7 +37,7 @@ impl Operation {
             Some(_) if self.restored => (OperationStatus::Failed, Some(crate::restored::not_continued())),
             Some(FirstFailure::Cancel) => (OperationStatus::Failed, Some(canceled())),
             Some(FirstFailure::Step(_)) if self.plan.kind == OperationKind::Delete => {
-                (OperationStatus::Failed, Some(self.not_torn_down()))
+                (OperationStatus::Failed, Some(self.destroy_failure()))
             }
             Some(FirstFailure::Step(step)) => (OperationStatus::Failed, Some(self.failed_at(*step))),
             None => (OperationStatus::Succeeded, self.leaks()),
@@ -65,7 +65,7 @@ impl Operation {
     }
 
     /// The failure of a destroy that could not delete every resource.
-    fn not_torn_down(&self) -> Failure {
+    fn destroy_failure(&self) -> Failure {
         let failures = &self.facts.failures;
         let formation = self.plan.stacks.first().map_or("", |stack| stack.id.as_str());
         let message = format!(
@@ -88,7 +88,7 @@ impl Operation {
         let mut sentences = Vec::new();
         if !cleanups.is_empty() {
             let objects: Vec<_> =
-                cleanups.iter().take(MOST_FAILURES).map(|step| self.leaked(*step)).collect();
+                cleanups.iter().take(MAX_LISTED_FAILURES).map(|step| self.leaked(*step)).collect();
             let (what, then) = match self.plan.kind {
                 OperationKind::Delete => ("teardown", "Delete them by hand."),
                 OperationKind::Create | OperationKind::Update => (
@@ -141,7 +141,7 @@ impl Operation {
     }
 
     fn named(&self, steps: &[StepId]) -> String {
-        let named = steps.iter().take(MOST_FAILURES).filter_map(|step| self.step(*step));
+        let named = steps.iter().take(MAX_LISTED_FAILURES).filter_map(|step| self.step(*step));
         let named: Vec<_> = named.map(|step| format!("{} ({})", step.label, step.type_name)).collect();
         named.join(", ")
     }
@@ -158,6 +158,6 @@ impl Operation {
             entry.insert("error".to_owned(), json!(self.last_failure(Key::forward(*step)).message));
             Some(Json::Object(entry))
         };
-        steps.iter().take(MOST_FAILURES).filter_map(entry).collect()
+        steps.iter().take(MAX_LISTED_FAILURES).filter_map(entry).collect()
     }
 }

@@ -1,16 +1,15 @@
-//! The one place where a fact changes a row: used live, on replay of rows that no store keeps, and
-//! by the contract that a store's rows are the fold of its journal.
+//! Applies journal entries to rows. Nothing else changes a row. It is used while running, on replay for rows
+//! that the operation does not store, and to test that a store's rows are the fold of its journal.
 
 use formwork_model::{
     Action, Certainty, Entry, Failure, IntentKind, JournalEntry, NativeId, Object, OperationErrorCode,
     Outcome, Plan, Row, RowId, RowRef, RowStatus, Step, StepId,
 };
 
-/// Folds a fact into a row and says whether the row changed. The row's revision is the store's
-/// matter. `minted` are the ids of the plan's new rows, as the journal's `started` binds them.
+/// Applies an entry to a row, and returns whether the row changed. The store updates the row's revision.
+/// `minted` holds the ids of the plan's new rows, from the journal's `started` entry.
 ///
-/// Pure and total: a fact about another row, or about a step that the plan does not have, changes
-/// nothing.
+/// Pure and total: an entry about another row, or about a step that the plan does not have, changes nothing.
 pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) -> bool {
     match &entry.entry {
         Entry::Intent { row: id, intent } if *id == row.id => {
@@ -32,8 +31,8 @@ pub fn fold(row: &mut Row, entry: &JournalEntry, plan: &Plan, minted: &[RowId]) 
         Entry::Settled { step, kind, row: id, outcome } if *id == row.id => {
             let Some(planned) = plan.step(*step) else { return false };
             let pinned = plan.types.get(&planned.type_name);
-            let blind = pinned.is_some_and(|pinned| !pinned.capabilities.read);
-            let settled = Settled { entry, step: planned, id: *step, kind: *kind, minted, blind };
+            let unreadable = pinned.is_some_and(|pinned| !pinned.capabilities.read);
+            let settled = Settled { entry, step: planned, id: *step, kind: *kind, minted, unreadable };
             settled.fold(row, outcome)
         }
         _ => false,
@@ -48,7 +47,7 @@ struct Settled<'a> {
     kind: Option<IntentKind>,
     minted: &'a [RowId],
     /// Whether objects of the step's type can't be read.
-    blind: bool,
+    unreadable: bool,
 }
 
 impl Settled<'_> {
@@ -71,7 +70,7 @@ impl Settled<'_> {
             Outcome::Forgotten => {
                 row.current = None;
                 row.intent = None;
-                self.bury(row);
+                self.mark_deleted(row);
             }
             Outcome::Failed { failure } => {
                 let current = row.current.as_ref().map(|object| &object.native_id);
@@ -82,16 +81,16 @@ impl Settled<'_> {
             }
             Outcome::Unknown { failure } => self.failed(row, failure),
             Outcome::Partial { object, failure } => {
-                // Something was made: the next attempt is another effect and needs another token, or
-                // a provider that knows tokens would answer it with this failure for ever.
+                // An object was created, so the next attempt is a new effect and needs a new token. Otherwise
+                // a provider that remembers tokens would return this failure forever.
                 row.generation = row.generation.next();
-                self.half_made(row, object);
+                self.add_partial(row, object);
                 self.failed(row, failure);
             }
             Outcome::Uncertain { failure } => {
-                // Two effects that may both have happened: the first of them, made again, would be
-                // answered with what came of it then, and must be another call.
-                if doubt(row, acted_on.as_ref()) {
+                // This is the second effect in a row that may have happened. Repeating the first with its old
+                // token would only return its old result, so start a new generation.
+                if mark_uncertain(row, acted_on.as_ref()) {
                     row.generation = row.generation.next();
                 }
                 self.failed(row, failure);
@@ -101,7 +100,7 @@ impl Settled<'_> {
         true
     }
 
-    /// Whether the step comes from no declaration. The read of a data source has one.
+    /// Whether the step has no declaration behind it. The read of a data source has one.
     fn declares_nothing(&self) -> bool {
         self.step.action == Action::Resolve || self.step.action == Action::Read && self.step.inputs.is_none()
     }
@@ -110,11 +109,11 @@ impl Settled<'_> {
         self.kind == Some(IntentKind::Undo)
     }
 
-    /// An object that an update did not find, of a type that can't be read, is gone: nothing else
-    /// would ever tell, and each further update would fail alike.
+    /// Whether `NOT_FOUND` from an update proves that the object is gone. It does for a type that cannot be
+    /// read: nothing else would reveal it, and every later update would fail in the same way.
     fn proves_absence(&self, failure: &Failure) -> bool {
         let not_found = failure.code == OperationErrorCode::NotFound.as_str();
-        self.blind && self.kind == Some(IntentKind::Update) && not_found
+        self.unreadable && self.kind == Some(IntentKind::Update) && not_found
     }
 
     /// The object that the step's call acts on.
@@ -127,7 +126,7 @@ impl Settled<'_> {
         }
     }
 
-    /// The intent is settled: the step's own, or the earlier one that it resolves.
+    /// Closes the step's own intent, or the earlier one that the step resolves.
     fn close_intent(&self, row: &mut Row) {
         let own = |intent: &formwork_model::OpenIntent| {
             intent.operation == self.entry.operation && intent.step == self.id
@@ -154,10 +153,10 @@ impl Settled<'_> {
         self.declare(row);
     }
 
-    /// While the row has an object that works it goes on standing for that, and the half-made one is
-    /// cleaned up. A create on a row that has an object was planned, and guarded, because that one is
-    /// gone; and an object that its caller names is back under the same id.
-    fn half_made(&self, row: &mut Row, object: &Object) {
+    /// Records a partly created object. If the row has a working object it keeps that, and the new one is
+    /// deposed. The row has none if the step is a create, which is planned and guarded only when the old
+    /// object is gone, or if the new object has the same caller-chosen id.
+    fn add_partial(&self, row: &mut Row, object: &Object) {
         let works =
             |current: &Object| self.step.action != Action::Create && current.native_id != object.native_id;
         if row.current.as_ref().is_some_and(works) {
@@ -183,12 +182,12 @@ impl Settled<'_> {
             row.status = RowStatus::Pending;
             return;
         }
-        self.bury(row);
+        self.mark_deleted(row);
     }
 
-    /// Nothing is left that the row stands for. That a step failed, and why, stays readable after its
-    /// remains are undone.
-    fn bury(&self, row: &mut Row) {
+    /// Marks a row that has no object left as deleted. If the object was the remains of a failed step, the
+    /// row keeps that failure.
+    fn mark_deleted(&self, row: &mut Row) {
         row.references.clear();
         if !(self.is_undo() && row.status == RowStatus::Failed) {
             row.status = RowStatus::Deleted;
@@ -196,19 +195,19 @@ impl Settled<'_> {
         }
     }
 
-    /// A step whose condition did not hold still brings the declaration's annotations up to date. One
-    /// that was never needed changes nothing but what an earlier failure left behind.
+    /// An update or replacement whose condition did not hold still applies the declaration's annotations. A
+    /// planned no-op only clears an earlier failure.
     fn no_op(&self, row: &mut Row) -> bool {
         match self.step.action {
             Action::Update | Action::Replace => {
                 if let Some(current) = &mut row.current {
                     current.deletion_policy = self.step.deletion_policy;
                 }
-                recover(row);
+                clear_failure(row);
                 self.declare(row);
                 true
             }
-            Action::NoOp => recover(row),
+            Action::NoOp => clear_failure(row),
             Action::Resolve => true,
             _ => false,
         }
@@ -231,7 +230,7 @@ impl Settled<'_> {
         self.declare(row);
     }
 
-    /// A failed cleanup or undo says nothing about the resource itself; the object stays listed.
+    /// Marks the row as failed. A failed cleanup, undo or read does not affect the resource's status.
     fn failed(&self, row: &mut Row, failure: &Failure) {
         if self.is_undo() || matches!(self.step.action, Action::Cleanup { .. } | Action::Read) {
             return;
@@ -243,7 +242,7 @@ impl Settled<'_> {
         }
     }
 
-    /// Takes over what the declaration says of the row itself.
+    /// Copies the row's own fields from the declaration: label, position, type, metadata and references.
     fn declare(&self, row: &mut Row) {
         if self.declares_nothing() {
             return;
@@ -271,9 +270,8 @@ impl Settled<'_> {
     }
 }
 
-/// Takes a failure back from a row that stands for what is declared after all: its object is known,
-/// and nothing is under way on it. Whether it did.
-fn recover(row: &mut Row) -> bool {
+/// Clears a failed row's failure if its object is certain and it has no open intent. Returns whether it did.
+fn clear_failure(row: &mut Row) -> bool {
     let known = row.current.as_ref().is_some_and(|object| object.certainty == Certainty::Certain);
     let recovers = row.status == RowStatus::Failed && known && row.intent.is_none();
     if recovers {
@@ -283,8 +281,8 @@ fn recover(row: &mut Row) -> bool {
     recovers
 }
 
-/// The object that the effect acted on may have changed, or be gone. Whether it was in doubt before.
-fn doubt(row: &mut Row, acted_on: Option<&NativeId>) -> bool {
+/// Marks the object that a call acted on as uncertain. Returns whether it already was.
+fn mark_uncertain(row: &mut Row, acted_on: Option<&NativeId>) -> bool {
     let mut before = false;
     let objects = row.current.iter_mut().chain(&mut row.deposed);
     for object in objects.filter(|object| Some(&object.native_id) == acted_on) {
@@ -302,7 +300,7 @@ fn depose(row: &mut Row, object: Object) {
     row.deposed.push(object);
 }
 
-/// Adds what a step refers to: while its call is under way, both the old and the new references
+/// Adds a step's references to the row. While the call is in flight, both the old and the new references
 /// count.
 fn add_references(row: &mut Row, step: &Step, minted: &[RowId]) {
     for reference in &step.references {

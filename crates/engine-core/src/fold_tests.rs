@@ -1,4 +1,4 @@
-//! What each fact makes of a row.
+//! The effect of each journal entry on a row.
 
 use crate::fold;
 use formwork_model::{
@@ -151,7 +151,7 @@ fn a_step_that_finds_nothing_to_do_takes_an_earlier_failure_back() {
     let (fine, changed) = settled(row(Some("a")), Action::NoOp, None, Outcome::NoOp);
     assert!(!changed);
     assert_eq!(fine.status, RowStatus::Created);
-    // Nothing is known of what it stands for.
+    // The state of its object is unknown.
     let mut unsure = failed.clone();
     unsure.current.as_mut().expect("an object").certainty = Certainty::Uncertain;
     let nothing = Row { current: None, ..failed.clone() };
@@ -229,8 +229,8 @@ fn failures_close_the_intent_and_only_what_was_half_made_counts() {
     assert_eq!(doubt.intent, None);
 }
 
-/// INV-3: no object is on a row twice. Its caller names it, so the half-made one has the id of the one
-/// that was seen to be gone.
+/// INV-3: a row never lists an object twice. The caller chooses the id, so the partly created object has the
+/// id of the one that was gone.
 #[test]
 fn a_half_made_object_takes_the_place_of_one_that_is_gone() {
     let half = |native_id| Outcome::Partial { object: Box::new(object(native_id)), failure: why() };
@@ -243,8 +243,8 @@ fn a_half_made_object_takes_the_place_of_one_that_is_gone() {
     assert_eq!((current(&settled_again), names(&settled_again.deposed)), (Some("named"), vec![]));
 }
 
-/// A token never serves twice: after an update and a deletion that may both have happened, the same
-/// update is another call. Made again at once it is the same call, and asks what came of the first.
+/// A token is never used for two effects. After an update and a delete that may both have happened, the same
+/// update is a new call. Repeated at once, it is the same call and returns the first one's outcome.
 #[test]
 fn a_second_effect_in_doubt_raises_the_generation() {
     let uncertain = || Outcome::Uncertain { failure: why() };

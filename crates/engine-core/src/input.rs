@@ -1,68 +1,68 @@
-//! What happens to an operation.
+//! The inputs of an operation.
 
 use formwork_model::{Failure, IntentKind, NativeId, OperationErrorCode, StepId, Stored};
 
-/// Which call an answer is for.
+/// Identifies one attempt of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId {
     /// The step.
     pub step: StepId,
     /// Forward or undo.
     pub kind: IntentKind,
-    /// The attempt, from 1. An answer to an earlier attempt is late, not lost.
+    /// The attempt, from 1. A late answer to an earlier attempt may still count.
     pub attempt: u32,
 }
 
-/// Something that happened, with the time at which it did.
+/// An event that the driver passes to the operation, along with the current time.
 #[derive(Clone, Debug)]
 pub enum Input {
-    /// A guard's or a resolve's read came back.
+    /// A read has finished.
     ReadDone {
-        /// For which step.
+        /// The step.
         step: StepId,
-        /// What it found.
+        /// The result.
         answer: ReadAnswer,
     },
-    /// A question to a provider came back.
+    /// A provider has answered a question.
     AskDone {
-        /// For which step.
+        /// The step.
         step: StepId,
         /// The answer.
         answer: crate::AskAnswer,
     },
-    /// The provider says what an unfinished call waits for. Its answer follows.
+    /// The provider sent a progress note for an unfinished call. The call's answer follows.
     Noted {
-        /// Which call.
+        /// The call.
         call: CallId,
-        /// What to show a person.
+        /// The text to show the user.
         note: String,
     },
-    /// A lookup of an object whose create has no known outcome came back.
+    /// The lookup for a create with an unknown outcome has finished.
     LookupDone {
-        /// For which step.
+        /// The step.
         step: StepId,
-        /// What it found.
+        /// The result.
         found: Found,
     },
     /// A call may be made: concurrency and rate limit allow it.
     PermitGranted {
-        /// For which step.
+        /// The step.
         step: StepId,
         /// Forward or undo.
         kind: IntentKind,
     },
-    /// A call, or a poll of its status, came back.
+    /// A call, or a poll of its status, has finished.
     Answered {
-        /// Which call.
+        /// The call.
         call: CallId,
-        /// With what.
+        /// The result.
         answer: Answer,
     },
-    /// A timer that was asked for is due.
+    /// A timer is due.
     TimerDue(crate::TimerKey),
-    /// Someone asked to stop.
+    /// A user canceled the operation.
     Cancel {
-        /// Whether undos are given up too.
+        /// Whether to stop at once and skip the rollback.
         force: bool,
     },
 }
@@ -70,32 +70,32 @@ pub enum Input {
 /// How a call ended, before it is classified.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Answer {
-    /// It is done.
+    /// The call succeeded.
     Success {
         /// The object; a delete need not name it.
         native_id: Option<NativeId>,
         /// The object after the call, secrets as digests.
         properties: Option<Stored>,
     },
-    /// It goes on.
+    /// The call is still in progress.
     InProgress {
-        /// What to poll with.
+        /// The provider's id for the request, to poll with.
         request_id: String,
-        /// The object, if it is named already.
+        /// The object's id, if it is already known.
         native_id: Option<NativeId>,
     },
-    /// It failed and says how.
+    /// The provider reported a failure.
     Failure {
         /// The protocol's code.
         code: OperationErrorCode,
-        /// What to show a person.
+        /// The failure to show the user.
         failure: Failure,
         /// The object that a failed create left behind.
         native_id: Option<NativeId>,
     },
-    /// The plugin died, could not be reached, or answered nonsense.
+    /// The plugin died, could not be reached, or sent an invalid response.
     Lost {
-        /// What to show a person.
+        /// The failure to show the user.
         failure: Failure,
         /// Whether the call certainly never left this process.
         unsent: bool,
@@ -104,15 +104,15 @@ pub enum Answer {
     Deadline,
 }
 
-/// What a read found.
+/// The result of a read.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReadAnswer {
     /// The object.
     Present {
         /// Its properties, secrets as digests.
         properties: Stored,
-        /// Its [`fingerprint`](formwork_model::fingerprint) as an observation for a plan would have it: without what only
-        /// the operation knows to be a secret, so that it compares with what a guard says.
+        /// Its [`fingerprint`](formwork_model::fingerprint) as the planner would compute it, for comparison
+        /// with a guard. Secrets that only this operation knows of are therefore not masked in it.
         mark: String,
     },
     /// It does not exist.
@@ -121,12 +121,12 @@ pub enum ReadAnswer {
     Failed {
         /// The protocol's code, if there is one.
         code: Option<OperationErrorCode>,
-        /// What to show a person.
+        /// The failure to show the user.
         failure: Failure,
     },
 }
 
-/// What a lookup found.
+/// The result of a lookup.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Found {
     /// Nothing.
@@ -138,14 +138,14 @@ pub enum Found {
         /// Its properties.
         properties: Stored,
     },
-    /// Something, but it is not certain that it is ours.
+    /// An object that may or may not be ours.
     Unsure {
-        /// What was found, in words.
+        /// A description of the match.
         detail: String,
     },
     /// The lookup failed.
     Failed {
-        /// What to show a person.
+        /// The failure to show the user.
         failure: Failure,
     },
 }

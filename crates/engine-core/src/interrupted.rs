@@ -1,4 +1,4 @@
-//! Calls that were cut off: when they are over, and what became of an update.
+//! Interrupted calls: the time after which they can have no effect, and the outcome of an interrupted update.
 
 use crate::durable_state::{Key, Phase};
 use crate::live::{PendingCall, State};
@@ -12,28 +12,29 @@ use formwork_planner::{Comparison, Verdict, diff};
 use std::sync::Arc;
 
 impl Operation {
-    /// Notes that the process that ran the operation before is dead, so that its calls are cut off. Given between
-    /// [`replay`](Self::replay) and [`resume`](Self::resume).
+    /// Notes that the process that previously ran the operation is dead, so its calls were interrupted. Call
+    /// this between [`replay`](Self::replay) and [`resume`](Self::resume).
     pub fn note_caller_died(&mut self) {
         self.caller_died = true;
     }
 
-    /// Notes that the operation was taken from a process that stopped renewing its lease, and may only be stalled.
-    /// Given between [`replay`](Self::replay) and [`resume`](Self::resume).
+    /// Notes that the operation was taken over from a process that stopped renewing its lease, but may only
+    /// be stalled. Call this between [`replay`](Self::replay) and [`resume`](Self::resume).
     pub fn note_caller_may_live(&mut self) {
         self.caller_may_live = true;
     }
 
-    /// When a call that such a process may still make can no longer take effect, if that is in the future. Until then
-    /// its step waits, even if the call could be repeated: a late delete could hit the object that replaces its own.
+    /// The time after which a call by such a process can no longer take effect, if the call may still start.
+    /// The step waits until then even if it could repeat the call, because a late delete could hit the
+    /// replacement object.
     pub(crate) fn stray_call_ends(&self, now: Timestamp, key: Key) -> Option<Timestamp> {
         let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
         let intent = self.intent(key).filter(|intent| self.caller_may_live && now < intent.not_after)?;
         Some(intent.not_after.plus(settle))
     }
 
-    /// The current call was cut off. If its type says how long such a call can go on, its intent is journaled again
-    /// with that earlier deadline, which lookups and decisions then wait for.
+    /// Handles an interrupted call. If its type limits how long such a call can continue, the intent is
+    /// journaled again with that earlier deadline, which lookups and user decisions then wait for.
     pub(crate) fn cut_off(&mut self, now: Timestamp, key: Key) {
         let Some(millis) = self.type_limits(key).orphan_millis else { return };
         let Some(track) = self.facts.track(key).filter(|track| track.phase == Phase::Calling) else { return };
@@ -45,7 +46,7 @@ impl Operation {
         }
     }
 
-    /// Whether a read can tell what became of a step's unanswered update.
+    /// Whether a read can determine the outcome of a step's unanswered update.
     pub(crate) fn can_review(&self, key: Key) -> bool {
         let updates = !key.undo
             && self
@@ -55,8 +56,8 @@ impl Operation {
         updates && capabilities.is_some_and(|found| found.read && found.replacement == Replacement::Declared)
     }
 
-    /// Reads the object of an update that can no longer take effect. What was sent is the prior state, so that the
-    /// provider spells the values as the update's answer would have.
+    /// Reads the object of an update that can no longer take effect. The sent properties are passed as the
+    /// prior state, so that the provider formats the values as it would have in the update's response.
     pub(crate) fn review(&mut self, now: Timestamp, key: Key) {
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
         let call = self.intent(key).and_then(|intent| {
@@ -81,14 +82,14 @@ impl Operation {
             ReadAnswer::Present { properties, .. } => self.finish_update(now, key, properties),
             ReadAnswer::Failed { .. } if doubts < self.limits.lookups => {
                 let at = now.plus(backoff::pause(&self.limits, self.seed, key, doubts));
-                self.put_in_doubt(now, key, at, self.last_failure(key));
+                self.schedule_resolution(now, key, at, self.last_failure(key));
             }
             ReadAnswer::Gone | ReadAnswer::Failed { .. } => self.stay_uncertain(now, key),
         }
     }
 
-    /// Records an update that took effect, and sends one again that did not, or only in part. A change that the plan
-    /// does not have is someone else's, and is left to the next plan.
+    /// Records an update that took effect, and resends one that did not, or only partly. A difference that is
+    /// not in the plan is drift, and is left to the next plan.
     fn finish_update(&mut self, now: Timestamp, key: Key, seen: Stored) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(key.step) else { return };
@@ -113,7 +114,7 @@ impl Operation {
         }
     }
 
-    /// What the change rule says of an object that an update may have changed.
+    /// Applies the change rule to an object that an update may have changed.
     fn remaining_change(
         &self,
         step: &Step,

@@ -1,7 +1,7 @@
 //! One operation as a state machine without I/O.
 //!
-//! **The law.** Every record of a batch is durable before any action of that batch starts.
-//! [`Batch::after_commit`] is the only way to the actions, and it takes the commit.
+//! **Architecture invariant:** every record of a batch is durable before any action of that batch starts.
+//! [`Batch::after_commit`] is the only way to get the actions, and it requires the commit.
 //!
 //! **Architecture invariant:** no clock, no randomness, no async runtime. Time comes in with each
 //! [`Input`], jitter from a seed in the journal.

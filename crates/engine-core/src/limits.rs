@@ -1,11 +1,11 @@
-//! Bounds of an operation.
+//! The limits of an operation.
 
 use serde::{Deserialize, Serialize};
 
-/// Bounds of an operation. All times in milliseconds.
+/// The limits of an operation. All times are in milliseconds.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Limits {
-    /// How many calls may be under way at once.
+    /// The most calls in flight at once.
     pub concurrency: usize,
     /// How many attempts one call gets.
     pub attempts: u32,
@@ -15,9 +15,9 @@ pub struct Limits {
     pub backoff_most_millis: u64,
     /// The shortest pause between polls of an unfinished call.
     pub poll_millis: u64,
-    /// How long an unfinished call may go on.
+    /// The longest time for which an unfinished call is polled.
     pub poll_most_millis: u64,
-    /// How many times an unknown outcome is looked for.
+    /// The most lookups for one unknown outcome.
     pub lookups: u32,
 }
 
@@ -35,13 +35,13 @@ impl Default for Limits {
     }
 }
 
-/// The bounds that a plugin sets for one type. `None` leaves the operation's [`Limits`] in force.
+/// The limits that a plugin sets for one type. `None` leaves the operation's [`Limits`] in force.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TypeLimits {
     /// How many attempts one call gets.
     pub attempts: Option<u32>,
     /// How long an unfinished call is polled, in milliseconds.
     pub poll_millis: Option<u64>,
-    /// How long a call can still take effect after it was cut off, in milliseconds.
+    /// How long a call can still take effect after it was interrupted, in milliseconds.
     pub orphan_millis: Option<u64>,
 }

@@ -1,4 +1,4 @@
-//! What is outstanding in this process: volatile, and empty after a replay.
+//! The work that is outstanding in this process. This state is volatile, and empty after a replay.
 
 use crate::durable_state::{Key, Phase};
 use crate::operation::Operation;
@@ -6,10 +6,10 @@ use crate::step_properties::Prepared;
 use crate::{Waiting, WaitsFor};
 use formwork_model::{Failure, NativeId, Step, Timestamp};
 
-/// The bytes of a step's inputs for which it takes one more slot.
+/// A step takes one extra slot for each multiple of this many bytes in its inputs.
 const BYTES_PER_SLOT: usize = 32 << 10;
 
-/// What a step, or its undo, is at right now.
+/// A step or undo that is in progress in this process.
 #[derive(Debug)]
 pub(crate) struct Live {
     pub(crate) state: State,
@@ -18,32 +18,32 @@ pub(crate) struct Live {
     slots: usize,
 }
 
-/// See [`Live`].
+/// The current activity of a [`Live`] step.
 #[derive(Debug)]
 pub(crate) enum State {
     /// An object is being read.
     Reading(Box<Prepared>),
     /// The provider is being asked, before an update or for a data source.
     Asking(Box<Prepared>),
-    /// A permit was asked for, to do this.
+    /// A permit was requested for this call.
     Permit(Box<PendingCall>),
-    /// A call is under way.
+    /// A call is in flight.
     Calling,
-    /// The provider works on it; the next poll is due later.
+    /// The provider has accepted the call, and the next poll is due later.
     PollPause,
-    /// A poll is under way.
+    /// A poll is in flight.
     Polling,
-    /// An object is being looked for.
+    /// An object is being looked up.
     Finding,
-    /// A create failed like this without making anything; its object is looked up once it would be visible.
+    /// A create reported this failure and no effect. Its object is looked up once it would be visible.
     CheckPause(Box<Failure>),
-    /// That lookup is under way.
+    /// That lookup is in flight.
     Checking(Box<Failure>),
     /// The object of an unanswered update is being read.
     Reviewing,
     /// The next attempt is due later.
     Backoff,
-    /// An unknown outcome can be looked for later.
+    /// The outcome is unknown, and will be resolved later.
     Doubt,
 }
 
@@ -93,7 +93,7 @@ impl Operation {
         self.slots_used < self.limits.concurrency.max(1)
     }
 
-    /// What is under way: for heartbeats, and for a person who wonders.
+    /// The steps in progress and the reason that each is waiting, for heartbeats and progress displays.
     pub fn waiting(&self, now: Timestamp) -> Vec<Waiting> {
         let waiting = self.live.iter().filter_map(|(key, live)| {
             let step = self.plan.step(key.step)?;

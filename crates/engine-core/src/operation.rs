@@ -1,11 +1,11 @@
-//! The operation: its durable state, what is outstanding, and the loop that moves it on.
+//! The operation: its durable state, its outstanding work, and the loop that advances it.
 
 use crate::draft::Draft;
-use crate::durable_state::{Facts, Key, Phase};
+use crate::durable_state::{CancelMode, Facts, Key, Phase};
 use crate::fold::fold;
 use crate::live::{Live, State};
 use crate::rollback::Rollback;
-use crate::schedule::{Consequence, Layout, Place, Schedule};
+use crate::schedule::{Consequence, Layout, Schedule, StepState};
 use crate::{Act, Batch, Input, Limits, Opening, OperationSpec, ReplayError, Timer, TimerKey, TypeLimits};
 use formwork_model::{
     ActorId, Entry, EventStatus, Failure, InstanceKey, IntentKind, JOURNAL_VERSION, JournalEntry, NativeId,
@@ -19,9 +19,9 @@ use std::sync::Arc;
 
 /// One run of one plan, as a state machine.
 ///
-/// Facts change it only through the journal: each is recorded in the batch that is given out, and
-/// applied at once. If the batch can't be made durable, the operation is to be dropped and made
-/// again by [`replay`](Self::replay).
+/// Its durable state changes only through journal entries, each of which is applied at once and added to the
+/// returned batch. If a batch cannot be committed, the caller must drop the operation and rebuild it with
+/// [`replay`](Self::replay).
 #[derive(Debug)]
 pub struct Operation {
     pub(crate) id: OperationId,
@@ -31,7 +31,7 @@ pub struct Operation {
     pub(crate) limits: Limits,
     pub(crate) type_limits: BTreeMap<TypeName, TypeLimits>,
     pub(crate) token_scopes: BTreeMap<TypeName, String>,
-    /// What the provider last said of each unfinished call.
+    /// The provider's last progress note for each unfinished call.
     pub(crate) notes: BTreeMap<Key, String>,
     /// Whether the process that ran the operation before this one is known to be dead.
     pub(crate) caller_died: bool,
@@ -43,22 +43,23 @@ pub struct Operation {
     pub(crate) layout: Layout,
     pub(crate) facts: Facts,
     pub(crate) schedule: Schedule,
-    /// What is outstanding in this process.
+    /// The work that is outstanding in this process.
     pub(crate) live: BTreeMap<Key, Live>,
     pub(crate) slots_used: usize,
-    /// How many polls of a call in a row were answered with `SERVICE_UNAVAILABLE`.
+    /// The number of consecutive polls of each call that were answered with `SERVICE_UNAVAILABLE`.
     pub(crate) poll_outages: BTreeMap<Key, u32>,
     /// Calls that may be made again as soon as a slot is free.
     pub(crate) again: BTreeSet<Key>,
-    /// Rows on which a step is under way: one intent at a time.
+    /// The running step of each row. A row has only one intent at a time.
     pub(crate) busy: FxHashMap<RowId, StepId>,
     pub(crate) queued: FxHashMap<RowId, Vec<StepId>>,
-    /// Stacks in which nothing starts any more.
+    /// For each stack, whether no more steps may start in it.
     pub(crate) stopped: Vec<bool>,
     pub(crate) undoing: Rollback,
-    /// What a person decided beforehand about effects of earlier operations.
+    /// The user's decisions on unknown creates of earlier operations: the object to adopt, or `None` to
+    /// discard.
     pub(crate) decisions: FxHashMap<StepId, Option<(NativeId, Stored)>>,
-    /// Rows that the store does not let go, and why.
+    /// Rows that the store refused to remove, with the reason.
     refused: FxHashMap<RowId, Failure>,
     /// Whether it comes from a backup, and so may only read.
     pub(crate) restored: bool,
@@ -67,7 +68,7 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// An operation and what its beginning stores. Nothing is started yet.
+    /// Creates an operation, along with the records to store before it starts. Nothing is started yet.
     pub fn open(spec: OperationSpec, now: Timestamp) -> (Self, Opening) {
         let mut operation = Self::new(spec);
         let new_rows: Vec<Row> = operation.new_rows().into_values().collect();
@@ -83,7 +84,7 @@ impl Operation {
         };
         let started = operation.entry(now, started);
         operation.apply(&started, true);
-        let events = operation.announce(now, EventStatus::Started, None, None);
+        let events = operation.operation_events(now, EventStatus::Started, None, None);
         operation.schedule.queue_all(&operation.layout);
         (operation, Opening { started, new_rows, events })
     }
@@ -131,43 +132,44 @@ impl Operation {
             let RowRef::New(number) = step.row else { continue };
             let Some(id) = self.minted.get(number as usize) else { continue };
             rows.entry(number).or_insert_with(|| {
-                let (stack, label) = (step.stack.clone(), step.label.clone());
+                let stack = step.stack.clone();
+                let label = step.label.clone();
                 Row::new(id.clone(), stack, label, step.type_name.clone(), step.position)
             });
         }
         rows
     }
 
-    /// Notes what a person decided about the effect that a `resolve` step settles: its object is
-    /// this one, or there is none. Given between [`open`](Self::open) and [`start`](Self::start); a
-    /// crash before that forgets it, and the step settles as if nobody had decided.
+    /// Notes the user's decision for a `Resolve` step: the object to adopt, or `None` if there is none. Call
+    /// this between [`open`](Self::open) and [`start`](Self::start). The decision is not journaled, so if a
+    /// crash comes first, the step runs as if there had been none.
     pub fn decide(&mut self, step: StepId, adopt: Option<(NativeId, Stored)>) {
         self.decisions.insert(step, adopt);
     }
 
-    /// Notes that the store refused to let a row go, before anything of it was made durable: the
-    /// steps, and undos, that would delete its object fail. Given between [`replay`](Self::replay)
-    /// and [`resume`](Self::resume); a crash forgets it, and the store is asked again.
+    /// Notes that the store refused to remove a row, before any part of the removal was committed. The steps
+    /// and undos that would delete its object then fail. Call this between [`replay`](Self::replay) and
+    /// [`resume`](Self::resume). The refusal is not journaled, so after a crash the store is asked again.
     pub fn refuse(&mut self, row: RowId, failure: Failure) {
         self.refused.insert(row, failure);
     }
 
-    /// Why the row of a step can't go.
+    /// The store's reason for refusing to remove a step's row, if any.
     pub(crate) fn refusal(&self, step: &Step) -> Option<Failure> {
         self.refused.get(&self.row_id(&step.row)).cloned()
     }
 
-    /// Begins, once what [`open`](Self::open) gave is durable.
+    /// Starts the operation. The records from [`open`](Self::open) must be durable by then.
     pub fn start(&mut self, now: Timestamp) -> Batch {
         self.advance(now);
         self.flush()
     }
 
-    /// The operation as its journal left it. Its rows are not folded again: they come from the
-    /// store, which keeps them together with the journal.
+    /// Rebuilds an operation from its journal. The entries are not folded into its rows again, because the
+    /// store commits rows together with the journal.
     ///
     /// # Errors
-    /// If the journal is not one of an operation on this plan.
+    /// If the journal does not belong to an operation on this plan.
     pub fn replay(mut spec: OperationSpec, journal: &[JournalEntry]) -> Result<Self, ReplayError> {
         let Some(Entry::Started { plan, actor, seed, minted }) = journal.first().map(|first| &first.entry)
         else {
@@ -210,7 +212,7 @@ impl Operation {
         }
     }
 
-    /// Makes the schedule from the facts.
+    /// Rebuilds the schedule from the durable state.
     fn rebuild(&mut self) {
         for at in 0..self.plan.steps.len() {
             let step = self.plan.steps[at].id;
@@ -235,7 +237,7 @@ impl Operation {
         }
     }
 
-    /// Goes on after a replay: repeats, polls, looks up and undoes, as the facts demand.
+    /// Continues after a replay, with the retries, polls, lookups and undos that the journal requires.
     pub fn resume(&mut self, now: Timestamp) -> Batch {
         if let Some((status, failure)) = self.facts.finished.clone() {
             self.out.then.push(Act::Finish { status, failure });
@@ -245,19 +247,19 @@ impl Operation {
             let step = self.plan.steps[at].id;
             for key in [Key::forward(step), Key { step, undo: true }] {
                 if self.facts.track(key).is_some_and(crate::durable_state::Track::is_open) {
-                    self.take_up(now, key);
+                    self.resume_track(now, key);
                 }
             }
         }
-        if self.facts.canceled == Some(true) {
-            self.give_up(now);
+        if self.facts.canceled == Some(CancelMode::Forced) {
+            self.abandon_all(now);
         }
         self.advance(now);
         self.flush()
     }
 
-    /// Takes up a step, or an undo, where an earlier process left it.
-    fn take_up(&mut self, now: Timestamp, key: Key) {
+    /// Resumes a step or undo where an earlier process left it.
+    fn resume_track(&mut self, now: Timestamp, key: Key) {
         if self.restored && self.intent(key).is_some() {
             return self.inspect(now, key);
         }
@@ -273,7 +275,7 @@ impl Operation {
                     "The process exited before the provider responded.",
                 );
                 match self.stray_call_ends(now, key) {
-                    Some(over) => self.put_in_doubt(now, key, over, failure),
+                    Some(over) => self.schedule_resolution(now, key, over, failure),
                     None => self.doubt(now, key, failure, false),
                 }
                 return;
@@ -291,8 +293,8 @@ impl Operation {
         self.out.then.push(Act::SetTimer(Timer { key: timer, at: at.max(now) }));
     }
 
-    /// Takes what happened. Total: an input that makes no sense (late, duplicate, about an unknown
-    /// step) gives an empty batch.
+    /// Handles an input. Total: one that does not apply, because it is late, a duplicate or about an unknown
+    /// step, gives an empty batch.
     pub fn handle(&mut self, now: Timestamp, input: Input) -> Batch {
         if self.is_finished() {
             return Batch::default();
@@ -311,8 +313,7 @@ impl Operation {
         self.flush()
     }
 
-    /// Begins what can begin, until nothing more can. Each round settles or begins something, so
-    /// it ends.
+    /// Starts every step that can start. This terminates because each round settles or starts something.
     fn advance(&mut self, now: Timestamp) {
         while !self.is_finished() && self.advance_once(now) {}
     }
@@ -332,11 +333,11 @@ impl Operation {
             self.begin(now, step);
             return true;
         }
-        self.advance_undo(now) || self.finish_if_done(now) || self.free_stuck(now)
+        self.advance_undo(now) || self.finish_if_done(now) || self.fail_stuck_step(now)
     }
 
-    /// A plan that contradicts itself must not hang: what can never begin fails.
-    fn free_stuck(&mut self, now: Timestamp) -> bool {
+    /// Fails a step that can never start, so that an inconsistent plan does not hang.
+    fn fail_stuck_step(&mut self, now: Timestamp) -> bool {
         if !self.live.is_empty() || !self.again.is_empty() || self.schedule.open == 0 {
             return false;
         }
@@ -349,7 +350,7 @@ impl Operation {
         true
     }
 
-    /// Records a fact: applies it, and adds it to the batch.
+    /// Applies a journal entry and adds it to the batch.
     pub(crate) fn record(&mut self, now: Timestamp, entry: Entry) {
         let entry = self.entry(now, entry);
         self.apply(&entry, true);
@@ -366,11 +367,13 @@ impl Operation {
         }
     }
 
-    /// Takes a fact: the sole mutation of the durable state, the same live and on replay. `folds`:
-    /// whether rows are to be changed too; on replay the store's rows have been already. Rows of
-    /// other stacks are never stored, so they are always folded.
+    /// Applies a journal entry. This is the only mutation of the durable state, both live and on replay.
+    ///
+    /// `folds` is whether to update rows too; on replay the store's rows already include the entry. Rows of
+    /// other stacks are never stored by this operation, so they are always folded.
     fn apply(&mut self, entry: &JournalEntry, folds: bool) {
-        let (plan, layout) = (&self.plan, &self.layout);
+        let plan = &self.plan;
+        let layout = &self.layout;
         self.facts.apply(entry, plan, |step| is_leak(plan, layout, step));
         let id = match &entry.entry {
             Entry::Intent { row, .. } | Entry::Settled { row, .. } => row.clone(),
@@ -397,16 +400,17 @@ impl Operation {
         let kind = (called || key.undo).then(|| self.kind(key));
         self.take_live(key);
         self.again.remove(&key);
-        self.tell_settled(now, key, &row, &outcome);
+        self.emit_settled(now, key, &row, &outcome);
         self.record(now, Entry::Settled { step: key.step, kind, row: row.clone(), outcome });
         if key.undo {
             self.undone(key.step);
             return;
         }
-        let was_done = self.schedule.place(key.step) == Place::Done;
+        let was_done = self.schedule.state(key.step) == StepState::Done;
         let consequence = self.consequence(key.step);
         self.schedule.done(&self.layout, key.step, consequence);
         self.release(&row, key.step);
+        // A late answer can settle a step a second time, and then its object may need an undo.
         if was_done {
             self.settled_again(key.step);
         }
@@ -429,10 +433,11 @@ impl Operation {
         let leak = self.is_leak(step);
         let cleanup = matches!(self.plan.steps[step.index()].action, formwork_model::Action::Cleanup { .. });
         let teardown = self.plan.kind == formwork_model::OperationKind::Delete;
-        Consequence { pass: success || cleanup, spoils: !success && !leak && !teardown }
+        // A failed cleanup blocks nothing here; `blocked_by_cleanup` skips the steps that must not run.
+        Consequence { pass: success || cleanup, closes_later_waves: !success && !leak && !teardown }
     }
 
-    /// Whether the failure of a step leaves the operation whole.
+    /// Whether a step can fail without failing the operation.
     pub(crate) fn is_leak(&self, step: StepId) -> bool {
         is_leak(&self.plan, &self.layout, step)
     }
@@ -441,7 +446,7 @@ impl Operation {
         std::mem::take(&mut self.out).into_batch(&self.rows)
     }
 
-    /// The id of the row that a plan's name for it means.
+    /// The row id for one of the plan's row references.
     pub(crate) fn row_id(&self, row: &RowRef) -> RowId {
         match row {
             RowRef::Existing(id) => id.clone(),
@@ -465,7 +470,7 @@ impl Operation {
         self.plan.types.get(type_name)
     }
 
-    /// The open intent that a step, or its undo, is about.
+    /// The open intent of a step or its undo. For a `Resolve` step, this is the earlier operation's intent.
     pub(crate) fn intent(&self, key: Key) -> Option<&OpenIntent> {
         let intent = self.row_of(key.step)?.intent.as_ref()?;
         let own = intent.operation == self.id && Key::of(intent.step, intent.kind) == key;
@@ -473,7 +478,7 @@ impl Operation {
         (own || (resolves && !key.undo)).then_some(intent)
     }
 
-    /// What kind of effect a step, or its undo, has.
+    /// The kind of effect that a step or its undo has.
     pub(crate) fn kind(&self, key: Key) -> IntentKind {
         use formwork_model::Action;
         if key.undo {
@@ -488,7 +493,7 @@ impl Operation {
         }
     }
 
-    /// Whether it is over.
+    /// Whether the operation has finished.
     pub fn is_finished(&self) -> bool {
         self.facts.finished.is_some()
     }
@@ -503,27 +508,27 @@ impl Operation {
         &self.id
     }
 
-    /// The plan it carries out.
+    /// The plan that it executes.
     pub fn plan(&self) -> &Arc<Plan> {
         &self.plan
     }
 
-    /// Who asked for it: calls are made, and recovery runs, as them.
+    /// The actor who requested it. Calls and recovery run as this actor.
     pub fn actor(&self) -> &ActorId {
         &self.actor
     }
 
-    /// The rows as the facts leave them.
+    /// The rows, with all journal entries applied.
     pub fn rows(&self) -> impl Iterator<Item = &Row> {
         self.rows.values()
     }
 
-    /// A row as the facts leave it.
+    /// A row, with all journal entries applied.
     pub fn row(&self, id: &RowId) -> Option<&Row> {
         self.rows.get(id)
     }
 
-    /// The row that a plan's name for it means.
+    /// The row for one of the plan's row references.
     pub fn row_for(&self, row: &RowRef) -> Option<&Row> {
         match row {
             RowRef::Existing(id) => self.rows.get(id),

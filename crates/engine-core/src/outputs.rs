@@ -1,4 +1,4 @@
-//! The outputs and metadata of a stack, once all is done.
+//! Resolves a stack's outputs and metadata after its steps have run.
 
 use crate::step_properties::{Rows, value_of};
 use formwork_model::{
@@ -8,7 +8,7 @@ use indexmap::IndexMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 
-/// What a secret reads as in outputs and metadata.
+/// The placeholder for a secret in outputs and metadata.
 const HIDDEN: &str = "***";
 
 /// A resolved value has no leaves.
@@ -52,7 +52,7 @@ fn template(rows: Rows<'_, '_>, parts: &[InputPart]) -> Option<String> {
             InputPart::Ref(bound) if bound.reference.visibility == Visibility::Clear => {
                 text.push_str(&as_text(&value_of(rows, bound).ok()?));
             }
-            // Secrecy is contagious.
+            // A string that contains a secret is secret as a whole.
             InputPart::Ref(_) | InputPart::Secret { .. } => return Some(HIDDEN.to_owned()),
         }
     }

@@ -1,4 +1,5 @@
-//! Steps of types whose provider has a say: the check before an update, data sources, and the scope of tokens.
+//! Steps of types whose provider takes part in planning: the check before an update, data sources, and token
+//! scopes.
 
 use crate::durable_state::Key;
 use crate::live::{PendingCall, State};
@@ -20,30 +21,30 @@ const SCOPE_BYTES: usize = 8;
 /// A question to a provider with a step's final values. It changes nothing.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AskCall {
-    /// For which step.
+    /// The step.
     pub step: StepId,
     /// The row.
     pub row: RowId,
     /// The type.
     pub type_name: TypeName,
-    /// Where.
+    /// The target.
     pub target: TargetRev,
     /// The object whose change is asked about, with its properties; `None` reads a data source.
     pub object: Option<(NativeId, Stored)>,
-    /// What would be sent.
+    /// The properties that would be sent.
     pub properties: Stored,
-    /// Slots to fill in: where, from which slot.
+    /// The secrets to insert into the properties.
     pub secrets: Vec<SecretFill>,
-    /// When to give up.
+    /// The time at which to stop waiting.
     pub deadline: Timestamp,
 }
 
 /// The answer to an [`AskCall`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum AskAnswer {
-    /// What sending the properties would do.
+    /// The effect that sending the properties would have.
     Opinion {
-        /// What would change.
+        /// The paths that would change.
         changes: Vec<Path>,
         /// Whether that needs a replacement.
         replaces: bool,
@@ -54,7 +55,7 @@ pub enum AskAnswer {
     Failed(Failure),
 }
 
-/// Whether a token was made under a scope. Only there does repeating it find the first call's outcome.
+/// Whether a token was created in this scope. Only then does repeating it find the first call's outcome.
 pub fn is_in_scope(token: &ClientToken, scope: &str) -> bool {
     scoped(*token, scope) == *token
 }
@@ -102,7 +103,7 @@ impl Operation {
         mapped
     }
 
-    /// Whether an object has changed since the plan only to become what its step would send.
+    /// Whether an object's only changes since the plan are to the values that its step would send.
     pub(crate) fn moved_as_declared(&self, step: &Step, prepared: &Prepared, seen: &Stored) -> bool {
         let object = self.row_for(&step.row).and_then(|row| row.current.as_ref());
         let applies = step.has_inputs() && self.abilities(&step.type_name).plans;
@@ -125,8 +126,8 @@ impl Operation {
         self.settle(now, Key::forward(step.id), Outcome::Recorded { object: Some(Box::new(object)) });
     }
 
-    /// Goes on with a create, update or replacement of a type whose provider plans. If the step may find its object as
-    /// declared, or might do more than was approved, the provider is asked first.
+    /// Continues a create, update or replacement of a type whose provider plans. If the object may already
+    /// match its declaration, or the call might do more than was approved, the provider is asked first.
     pub(crate) fn arrange_with_provider(&mut self, now: Timestamp, step: &Step, prepared: Prepared) {
         let key = Key::forward(step.id);
         let row = self.row_for(&step.row).filter(|_| !self.is_idle(step, &prepared));
@@ -172,7 +173,8 @@ impl Operation {
     }
 
     pub(crate) fn on_asked(&mut self, now: Timestamp, step: StepId, answer: AskAnswer) {
-        let (key, plan) = (Key::forward(step), Arc::clone(&self.plan));
+        let key = Key::forward(step);
+        let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(step).filter(|_| matches!(self.state(key), Some(State::Asking(_)))) else {
             return;
         };
@@ -192,7 +194,7 @@ impl Operation {
     }
 }
 
-/// What the provider would now do beyond what the plan showed.
+/// Describes a change that the provider now plans and the approved plan did not show, if there is one.
 fn unapproved(step: &Step, changes: &[Path], replaces: bool) -> Option<String> {
     match (&step.action, &step.patch) {
         (Action::Replace, _) => None,
@@ -201,7 +203,8 @@ fn unapproved(step: &Step, changes: &[Path], replaces: bool) -> Option<String> {
         }
         _ if replaces => Some("its provider now wants to replace it, and an update was planned".to_owned()),
         (_, Patch::Final(planned)) => {
-            // The elements of a set change places once its values are known, so whole properties are compared.
+            // The elements of a set may be reordered once its values are known, so whole properties are
+            // compared.
             let is_planned =
                 |path: &Path| planned.iter().any(|it| it.path.segments().first() == path.segments().first());
             let path = changes.iter().find(|path| !is_planned(path))?;

@@ -1,4 +1,4 @@
-//! What a read before a call, or instead of one, found.
+//! Handles the result of a read that precedes or replaces a call.
 
 use crate::durable_state::Key;
 use crate::live::State;
@@ -29,12 +29,12 @@ impl Operation {
         let Some(State::Reading(prepared)) = self.take_live(key) else { return };
         match answer {
             ReadAnswer::Present { properties, mark } => {
-                let moved =
-                    moved(&step.guard, &mark) && !self.moved_as_declared(step, &prepared, &properties);
-                self.is_there(now, &plan, step, *prepared, (properties, moved));
+                let moved = differs_from_baseline(&step.guard, &mark)
+                    && !self.moved_as_declared(step, &prepared, &properties);
+                self.on_object_present(now, &plan, step, *prepared, (properties, moved));
             }
             ReadAnswer::Gone | ReadAnswer::Failed { code: Some(Code::NotFound), .. } => {
-                self.is_gone(now, &plan, step, *prepared);
+                self.on_object_gone(now, &plan, step, *prepared);
             }
             ReadAnswer::Failed { .. } if self.is_idle(step, &prepared) => {
                 self.settle(now, key, Outcome::NoOp);
@@ -43,7 +43,7 @@ impl Operation {
         }
     }
 
-    fn is_there(
+    fn on_object_present(
         &mut self,
         now: Timestamp,
         plan: &Plan,
@@ -90,7 +90,7 @@ impl Operation {
 
     /// Handles an object that no longer exists. Deletes are idempotent, so a delete succeeds; any other step has
     /// drifted.
-    fn is_gone(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
+    fn on_object_gone(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
         if step.action == Action::Create {
             return self.arrange(now, plan, step, prepared);
         }
@@ -118,7 +118,7 @@ impl Operation {
 
     fn read_failed(&mut self, now: Timestamp, step: &Step, code: Option<Code>, failure: Failure) {
         let key = Key::forward(step.id);
-        let passing = match code {
+        let is_transient = match code {
             None => true,
             Some(code) => matches!(
                 code,
@@ -126,31 +126,31 @@ impl Operation {
             ),
         };
         let allowed = self.capabilities(step).is_some_and(|found| found.retry == RetryRule::ByCode);
-        if passing && allowed && self.may_try_again(key) && !self.is_stopped(key) {
+        if is_transient && allowed && self.may_try_again(key) && !self.is_stopped(key) {
             self.back_off(now, key, failure);
         } else {
             self.settle(now, key, Outcome::Failed { failure });
         }
     }
 
-    /// Puts a step off, or its undo: the next attempt is due later.
+    /// Schedules the next attempt of a step or its undo, after a back-off.
     pub(crate) fn back_off(&mut self, now: Timestamp, key: Key, failure: Failure) {
         let Some(track) = self.facts.track(key) else { return };
         let at = now.plus(backoff::pause(&self.limits, self.seed, key, track.retries + track.doubts));
-        self.put_off(now, key, at, failure, false, "waiting for the next attempt");
+        self.schedule_retry(now, key, at, failure, false, "waiting for the next attempt");
     }
 
-    /// The delete is done, but an earlier call of it may still come: it is made once more when no
-    /// earlier one can follow, and only then counts.
+    /// Repeats a successful delete at `at`, because an earlier, unanswered call may still take effect. The
+    /// delete counts as done only once no earlier call can follow it.
     pub(crate) fn delete_again(&mut self, now: Timestamp, key: Key, at: Timestamp) {
         let failure = Failure::new(
             WireCode::OutcomeUnknown,
             "An earlier delete call got no response and may still take effect.",
         );
-        self.put_off(now, key, at, failure, true, "waiting until no earlier call can take effect");
+        self.schedule_retry(now, key, at, failure, true, "waiting until no earlier call can take effect");
     }
 
-    pub(crate) fn put_off(
+    pub(crate) fn schedule_retry(
         &mut self,
         now: Timestamp,
         key: Key,
@@ -163,13 +163,13 @@ impl Operation {
         let attempt = Attempt { step: key.step, kind: self.kind(key), number: track.attempt };
         self.record(now, Entry::RetryAt { attempt, at, failure: failure.clone(), in_doubt });
         self.set_live(now, key, State::Backoff);
-        self.tell_waiting(now, key, Some(failure), why);
+        self.emit_waiting(now, key, Some(failure), why);
         let timer = Timer { key: TimerKey::Retry(key.step, attempt.kind), at };
         self.out.then.push(Act::SetTimer(timer));
     }
 }
 
-fn moved(guard: &Guard, mark: &str) -> bool {
+fn differs_from_baseline(guard: &Guard, mark: &str) -> bool {
     match guard {
         Guard::Unchanged { baseline: Some(baseline), .. } => mark != baseline,
         _ => false,

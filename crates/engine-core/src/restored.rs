@@ -1,4 +1,5 @@
-//! An operation that was running when a backup was taken. The original may have gone on, so no call is made again.
+//! Resumes an operation that was running when a backup was taken. The original may have continued, so no call
+//! is repeated.
 //!
 //! The steps run in their usual order, but each call counts as sent and unanswered, and a read decides its outcome. So
 //! the ledger learns of every step that the original finished after the backup. Nothing is retried or rolled back.
@@ -10,13 +11,13 @@ use crate::{Act, ReadAnswer, ReadCall};
 use formwork_model::{Attempt, Entry, Failure, IntentKind, Outcome, Timestamp, WireCode};
 
 impl Operation {
-    /// Notes that the operation comes from a backup. Given between [`replay`](Self::replay) and
+    /// Notes that the operation comes from a backup. Call this between [`replay`](Self::replay) and
     /// [`resume`](Self::resume).
     pub fn note_restored(&mut self) {
         self.restored = true;
     }
 
-    /// Finds out, without a call, what became of a step's open intent.
+    /// Determines the outcome of a step's open intent by reading, without making its call.
     pub(crate) fn inspect(&mut self, now: Timestamp, key: Key) {
         let Some(intent) = self.intent(key) else { return };
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
@@ -51,7 +52,7 @@ impl Operation {
         })
     }
 
-    /// Takes the answer of that read. An object that is still there is left to the next plan.
+    /// Handles the result of that read. An object that still exists is left to the next plan.
     pub(crate) fn on_delete_reviewed(&mut self, now: Timestamp, key: Key, answer: &ReadAnswer) {
         let outcome = match (answer, self.intent(key).and_then(|intent| intent.native_id.clone())) {
             (ReadAnswer::Gone, Some(native_id)) => Outcome::Absent { native_id },

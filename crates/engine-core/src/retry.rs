@@ -1,4 +1,4 @@
-//! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the bounds on retries and polls.
+//! Retries after `SERVICE_UNAVAILABLE` and `NOT_STABILIZED`, and the limits on retries and polls.
 
 use crate::durable_state::Key;
 use crate::live::State;
@@ -8,7 +8,8 @@ use crate::{Act, Found, Timer, TimerKey, TypeLimits, backoff};
 use formwork_model::{Failure, IntentKind, Lookup, RetryRule, Timestamp, TypeName};
 
 impl Operation {
-    /// Sets the bounds of a type's calls. They are not journaled: the driver sets them again after a replay.
+    /// Sets the limits of a type's calls. They are not journaled, so the driver sets them again after a
+    /// replay.
     pub fn set_type_limits(&mut self, type_name: TypeName, limits: TypeLimits) {
         self.type_limits.insert(type_name, limits);
     }
@@ -34,7 +35,7 @@ impl Operation {
         self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode)
     }
 
-    /// The provider is unavailable or not ready.
+    /// Handles an answer that the provider is unavailable or not ready.
     pub(crate) fn on_transient(&mut self, now: Timestamp, key: Key, failure: Failure) {
         if self.kind(key) != IntentKind::Create {
             return self.repeat_change(now, key, failure);
@@ -50,13 +51,13 @@ impl Operation {
         self.out.then.push(Act::SetTimer(timer));
     }
 
-    /// Whether a create that the provider says made nothing is being looked up all the same.
+    /// Whether the object of a create that reported no effect is being looked up to make sure.
     pub(crate) fn is_checking(&self, key: Key) -> bool {
         matches!(self.state(key), Some(State::CheckPause(_) | State::Checking(_)))
     }
 
-    /// Takes the result of that lookup. Only the object itself outweighs the provider's answer: during an outage the
-    /// lookup fails too.
+    /// Handles the result of that lookup. Only finding the object overrides the provider's answer, because
+    /// during an outage the lookup fails too.
     pub(crate) fn on_checked(&mut self, now: Timestamp, key: Key, found: Found, failure: Failure) {
         match found {
             Found::One { native_id, properties } => {
@@ -79,6 +80,6 @@ impl Operation {
         }
         let failures = self.facts.track(key).map_or(0, |track| track.retries + track.doubts);
         let at = now.plus(backoff::pause(&self.limits, self.seed, key, failures));
-        self.put_off(now, key, at, failure, true, "waiting for the next attempt");
+        self.schedule_retry(now, key, at, failure, true, "waiting for the next attempt");
     }
 }

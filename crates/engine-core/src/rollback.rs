@@ -1,6 +1,6 @@
 //! Rollback: deletes the objects that a failed operation created, dependents first and newest first.
 
-use crate::durable_state::{End, Ending, Key};
+use crate::durable_state::{CancelMode, End, Ending, Key};
 use crate::live::PendingCall;
 use crate::operation::Operation;
 use formwork_model::{Action, Failure, NativeId, Outcome, StepId, Timestamp, Undo, WireCode};
@@ -8,7 +8,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-/// Newest first.
+/// Steps ordered by the time they ended, newest first.
 type Newest = BTreeSet<(Reverse<u32>, StepId)>;
 
 /// The undos of all stacks that roll back.
@@ -18,26 +18,26 @@ pub(crate) struct Rollback {
     /// For each step that began, how many of its dependents are not undone yet.
     waiting: FxHashMap<StepId, u32>,
     ready: Newest,
-    /// Ready, of types that run one at a time.
+    /// The ready undos of types that run one at a time.
     ready_serial: Newest,
     serial_busy: bool,
-    /// Steps that count as undone for what they build on. One whose late answer came after that may
-    /// have an undo of its own, but counts once.
+    /// Steps that have been subtracted from their dependencies' counts. A step whose late answer arrives
+    /// after that may still need an undo, but is subtracted only once.
     counted: FxHashSet<StepId>,
-    /// Whose objects must stay, and because of which step that was not undone.
+    /// Steps whose objects must stay, each with the dependent step that was not undone.
     held: FxHashMap<StepId, StepId>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Stage {
-    /// Not begun: nothing failed, or something is still in flight.
+    /// Not started: nothing has failed, or a step is still in flight.
     #[default]
     Before,
     Undoing,
 }
 
 impl Operation {
-    /// Whether something is to be undone or will be.
+    /// Whether a rollback is due or has undos left to start.
     pub(crate) fn undo_is_open(&self) -> bool {
         let undo = &self.undoing;
         self.will_undo()
@@ -46,11 +46,11 @@ impl Operation {
 
     fn will_undo(&self) -> bool {
         self.layout.rolling_back().next().is_some_and(|stack| self.stopped[stack])
-            && self.facts.canceled != Some(true)
+            && self.facts.canceled != Some(CancelMode::Forced)
             && !self.restored
     }
 
-    /// Begins an undo that may begin.
+    /// Advances the rollback by one move. Returns whether it made progress.
     pub(crate) fn advance_undo(&mut self, now: Timestamp) -> bool {
         if !self.will_undo() {
             return false;
@@ -67,7 +67,8 @@ impl Operation {
         true
     }
 
-    /// Whether nothing is in flight in the stacks that roll back, and nothing of another that builds on them.
+    /// Whether no step is in flight in the stacks that roll back, and none in another stack that depends on
+    /// them.
     fn is_drained(&self) -> bool {
         if self.layout.rolling_back().any(|stack| self.schedule.begun_in(stack) > 0) {
             return false;
@@ -82,8 +83,8 @@ impl Operation {
         !self.live.keys().chain(&self.again).any(|key| !key.undo && builds_on(key))
     }
 
-    /// Finds out what waits for what: a step is undone after all steps that build on it, directly
-    /// or through steps that have nothing to undo.
+    /// Orders the undos: a step is undone after all steps that depend on it, directly or through steps that
+    /// have nothing to undo.
     fn plan_undo(&mut self, now: Timestamp) {
         if self.facts.canceled.is_some() && self.facts.rollbacks.is_empty() {
             let failure = crate::stop::canceled();
@@ -106,7 +107,7 @@ impl Operation {
                 free.push(*step);
             }
         }
-        self.free(free);
+        self.queue_undos(free);
     }
 
     fn took_part(&self, step: StepId) -> bool {
@@ -114,14 +115,14 @@ impl Operation {
         ending.is_some_and(|ending| ending.how != End::Skipped)
     }
 
-    /// Makes steps ready to be undone, and, where there is nothing to undo, what they build on.
-    fn free(&mut self, mut free: Vec<StepId>) {
+    /// Queues the undos of these steps. A step with nothing to undo releases its dependencies instead.
+    fn queue_undos(&mut self, mut free: Vec<StepId>) {
         while let Some(step) = free.pop() {
             if !self.needs_undo(step) {
                 free.extend(self.count_down(step));
                 continue;
             }
-            // An earlier process may have left it under way.
+            // An earlier process may have left the undo in flight.
             if self.facts.track(Key { step, undo: true }).is_some_and(crate::durable_state::Track::is_open) {
                 self.undoing.serial_busy |= self.layout.is_serial(step);
                 continue;
@@ -133,14 +134,15 @@ impl Operation {
         }
     }
 
-    /// What a step builds on, as far as nothing else that is not undone builds on it too.
+    /// Counts a step as undone, and returns its dependencies that have no other dependent left to undo.
     fn count_down(&mut self, step: StepId) -> Vec<StepId> {
         let holder = self.holder(step);
         let Some(planned) = self.plan.step(step) else { return Vec::new() };
-        // What stands keeps what it refers to, not all that it was to come after.
-        let stands = holder == Some(step) && self.undo_ending(step).is_none();
-        let keeps =
-            |on: StepId| !stands || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row));
+        // A surviving object holds only the rows that it refers to, not every step that it waited for.
+        let survives = holder == Some(step) && self.undo_ending(step).is_none();
+        let keeps = |on: StepId| {
+            !survives || self.plan.step(on).is_some_and(|on| planned.references.contains(&on.row))
+        };
         let kept: Vec<bool> = planned.after_steps.iter().map(|on| keeps(*on)).collect();
         let Rollback { waiting, held, counted, .. } = &mut self.undoing;
         let again = !counted.insert(step);
@@ -162,8 +164,8 @@ impl Operation {
         freed
     }
 
-    /// On whose account what a step builds on must stay: its own, if its undo came to nothing, or
-    /// that of a step that builds on it, if it had nothing to undo.
+    /// The step because of which this step's dependencies must stay: itself if its undo failed or its object
+    /// survives, or else the dependent that holds it.
     fn holder(&self, step: StepId) -> Option<StepId> {
         if let Some(ending) = self.undo_ending(step) {
             return (!ending.how.is_success()).then_some(step);
@@ -195,7 +197,7 @@ impl Operation {
         declared && !undone && self.made_by(step).is_some()
     }
 
-    /// The object that a step made.
+    /// The object that a step created, updated or adopted.
     pub(crate) fn made_by(&self, step: StepId) -> Option<NativeId> {
         self.facts.steps.get(step.index())?.forward.ending()?.made.clone()
     }
@@ -222,7 +224,7 @@ impl Operation {
             return;
         }
         if planned.undo == Undo::Release {
-            // The object stays, so it does not matter what builds on it; the record goes.
+            // Only the record is removed and the object stays, so its dependents do not matter.
             let outcome = match self.refusal(planned) {
                 Some(failure) => Outcome::Failed { failure },
                 None => Outcome::Forgotten,
@@ -242,8 +244,8 @@ impl Operation {
         self.request_permit(now, key, PendingCall::Delete(native_id));
     }
 
-    /// Why an object must stay: what builds on it could not be undone, and must not be left without
-    /// what it refers to. The reason names the failure at the root of it.
+    /// The reason to keep an object whose dependent was not undone and still needs it. It names the root
+    /// failure.
     fn why_held(&self, step: StepId) -> Option<Failure> {
         let holder = *self.undoing.held.get(&step)?;
         if self.undo_ending(holder).is_none() {
@@ -264,9 +266,8 @@ impl Operation {
         Some(Failure { code: failure.code, message, meta: None })
     }
 
-    /// Why an object must stay: something of another stack, which stays, builds on it, or its row
-    /// waits for the outcome of another call, or something of a stack outside this operation refers
-    /// to it.
+    /// The reason why an undo fails: a surviving object in another stack depends on it, its row has an open
+    /// intent, or the store refused because a stack outside this operation refers to it.
     fn why_not_undone(&self, step: StepId) -> Option<Failure> {
         if let Some(refusal) = self.step(step).and_then(|step| self.refusal(step)) {
             return Some(refusal);
@@ -296,19 +297,19 @@ impl Operation {
             && referrer.references.contains(&row.id)
     }
 
-    /// An undo is over, well or not: others go on.
+    /// Releases the undos that waited for this one, whether it succeeded or not.
     pub(crate) fn undone(&mut self, step: StepId) {
         if self.layout.is_serial(step) {
             self.undoing.serial_busy = false;
         }
         let freed = self.count_down(step);
-        self.free(freed);
+        self.queue_undos(freed);
     }
 
-    /// A step turned out otherwise after all: what it made is undone with the rest.
+    /// Handles a step that a late answer settled again: its object is undone with the rest.
     pub(crate) fn settled_again(&mut self, step: StepId) {
         if self.undoing.stage == Stage::Undoing && self.layout.rolls_back(step) && self.needs_undo(step) {
-            self.free(vec![step]);
+            self.queue_undos(vec![step]);
         }
     }
 }

@@ -1,12 +1,12 @@
-//! Which step may begin: in-degree counters, waves, serial lanes and ready sets, O(V+E) over a whole
-//! operation. Volatile: rebuilt from the facts.
+//! Decides which step may start, using in-degree counters, waves, serial lanes and ready sets, in O(V+E) over
+//! a whole operation. The schedule is volatile, and rebuilt from the durable state.
 
 use crate::delete_guard::DeleteGuard;
 use formwork_model::{Action, Concurrency, OnFailure, OperationKind, Plan, StepId};
 use rustc_hash::FxHashMap;
 use std::collections::{BTreeSet, VecDeque};
 
-/// The plan as integers. Nothing in it changes.
+/// The plan's structure as indices. It is immutable.
 #[derive(Debug)]
 pub(crate) struct Layout {
     offsets: Vec<u32>,
@@ -17,7 +17,7 @@ pub(crate) struct Layout {
     pub(crate) stacks: Vec<StackLayout>,
 }
 
-/// A stack as integers.
+/// A stack's structure as indices.
 #[derive(Debug, Default)]
 pub(crate) struct StackLayout {
     /// Whether a failure rolls it back.
@@ -26,7 +26,7 @@ pub(crate) struct StackLayout {
     pub(crate) waves: Vec<WaveLayout>,
 }
 
-/// A wave as integers.
+/// A wave's steps as indices.
 #[derive(Debug, Default)]
 pub(crate) struct WaveLayout {
     pub(crate) steps: Vec<u32>,
@@ -44,11 +44,11 @@ impl Layout {
             serial: Vec::with_capacity(plan.steps.len()),
             stacks: Vec::new(),
         };
-        layout.place(plan);
+        layout.assign_waves(plan);
         layout
     }
 
-    fn place(&mut self, plan: &Plan) {
+    fn assign_waves(&mut self, plan: &Plan) {
         let mut stacks: FxHashMap<_, usize> = FxHashMap::default();
         for stack in &plan.stacks {
             stacks.insert(&stack.id, self.stacks.len());
@@ -119,7 +119,8 @@ impl Layout {
     }
 }
 
-/// Who waits for whom, as one flat list: `dependents[offsets[i]..offsets[i + 1]]` wait for `i`.
+/// The dependency graph as compressed sparse rows: `dependents[offsets[i]..offsets[i + 1]]` wait for step
+/// `i`.
 fn edges(plan: &Plan) -> (Vec<u32>, Vec<u32>) {
     let count = plan.steps.len();
     let known = |on: &StepId| on.index() < count;
@@ -145,17 +146,17 @@ fn narrow(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
 }
 
-/// Where a step is.
+/// The scheduling state of a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum StepState {
     Idle,
     Queued,
     Begun,
-    /// Settled, or given up without having begun.
+    /// Settled, or dropped without having started.
     Done,
 }
 
-/// What is to be skipped, and because of which step.
+/// The steps to skip, and the step that caused it.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Blocked {
     /// Those that wait for this step.
@@ -164,28 +165,34 @@ pub(crate) enum Blocked {
     LaterWaves(usize, StepId),
 }
 
-/// How far the waves of a stack are.
+/// The progress of a stack's waves.
 #[derive(Debug)]
 struct Gate {
+    /// The index of the current wave.
     open: usize,
+    /// The number of unfinished steps in each wave.
     left: Vec<u32>,
+    /// For each wave, the steps that wait only for it to open.
     parked: Vec<Vec<u32>>,
+    /// For each wave, the position of its next serial step.
     lanes: Vec<usize>,
-    spoiled: Option<StepId>,
-    /// Whether the waves after the open one are off.
+    /// The first step whose failure closes the later waves.
+    failed_step: Option<StepId>,
+    /// Whether the waves after the current one are skipped.
     closed: bool,
     begun: usize,
 }
 
-/// Which step may begin.
+/// The state that decides which step may start.
 #[derive(Debug)]
 pub(crate) struct Schedule {
+    /// For each step, the number of dependencies that it still waits for.
     missing: Vec<u32>,
-    places: Vec<Place>,
+    states: Vec<StepState>,
     gates: Vec<Gate>,
-    /// May begin and need no call.
+    /// Steps that may start and need no call, and so no slot.
     pub(crate) instant: BTreeSet<StepId>,
-    /// May begin.
+    /// Steps that may start once a slot is free.
     pub(crate) ready: BTreeSet<StepId>,
     pub(crate) blocked: VecDeque<Blocked>,
     /// How many steps are not done.
@@ -195,13 +202,13 @@ pub(crate) struct Schedule {
     cursor: usize,
 }
 
-/// What the end of a step means for others.
+/// The effect of a step's end on other steps.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Consequence {
-    /// Whether those that wait for it may go on.
+    /// Whether its dependents may continue.
     pub(crate) pass: bool,
-    /// Whether later waves of its stack are off.
-    pub(crate) spoils: bool,
+    /// Whether the later waves of its stack are skipped.
+    pub(crate) closes_later_waves: bool,
 }
 
 impl Schedule {
@@ -212,7 +219,7 @@ impl Schedule {
             left: stack.waves.iter().map(|wave| narrow(wave.steps.len())).collect(),
             parked: vec![Vec::new(); stack.waves.len()],
             lanes: vec![0; stack.waves.len()],
-            spoiled: None,
+            failed_step: None,
             closed: false,
             begun: 0,
         });
@@ -220,7 +227,7 @@ impl Schedule {
             |action: &Action| matches!(action, Action::NoOp | Action::Rename { .. } | Action::Forget);
         Self {
             missing,
-            places: vec![Place::Idle; plan.steps.len()],
+            states: vec![StepState::Idle; plan.steps.len()],
             gates: gates.collect(),
             instant: BTreeSet::new(),
             ready: BTreeSet::new(),
@@ -234,21 +241,21 @@ impl Schedule {
 
     /// Queues everything that may begin.
     pub(crate) fn queue_all(&mut self, layout: &Layout) {
-        for at in 0..self.places.len() {
+        for at in 0..self.states.len() {
             self.try_queue(layout, StepId(narrow(at)));
         }
     }
 
-    pub(crate) fn place(&self, step: StepId) -> Place {
-        self.places.get(step.index()).copied().unwrap_or(Place::Done)
+    pub(crate) fn state(&self, step: StepId) -> StepState {
+        self.states.get(step.index()).copied().unwrap_or(StepState::Done)
     }
 
-    /// How many steps of a stack are under way.
+    /// The number of running steps in a stack.
     pub(crate) fn begun_in(&self, stack: usize) -> usize {
         self.gates[stack].begun
     }
 
-    /// The next step that may begin, with whether it needs a slot.
+    /// The next step that may start. Without a free slot, only steps that need none are returned.
     pub(crate) fn next(&mut self, slot_free: bool) -> Option<StepId> {
         loop {
             let step = match self.instant.pop_first() {
@@ -256,30 +263,31 @@ impl Schedule {
                 None if slot_free => self.ready.pop_first()?,
                 None => return None,
             };
-            if self.place(step) == Place::Queued {
+            if self.state(step) == StepState::Queued {
                 return Some(step);
             }
         }
     }
 
-    /// Puts a step back that could not begin.
+    /// Requeues a step that could not start.
     pub(crate) fn requeue(&mut self, step: StepId) {
-        if self.place(step) == Place::Queued {
+        if self.state(step) == StepState::Queued {
             self.ready.insert(step);
         }
     }
 
     pub(crate) fn begin(&mut self, layout: &Layout, step: StepId) {
-        if self.place(step) != Place::Begun {
-            self.places[step.index()] = Place::Begun;
+        if self.state(step) != StepState::Begun {
+            self.states[step.index()] = StepState::Begun;
             self.gates[layout.stack_of(step)].begun += 1;
         }
     }
 
-    /// A step that waits for something that never comes: a plan that contradicts itself.
+    /// The first unfinished step. If nothing is running or ready, it can never start, because the plan is
+    /// inconsistent.
     pub(crate) fn stuck(&mut self) -> Option<StepId> {
-        while self.cursor < self.places.len() {
-            if self.places[self.cursor] != Place::Done {
+        while self.cursor < self.states.len() {
+            if self.states[self.cursor] != StepState::Done {
                 return Some(StepId(narrow(self.cursor)));
             }
             self.cursor += 1;
@@ -287,22 +295,23 @@ impl Schedule {
         None
     }
 
-    /// A step is over, or given up.
+    /// Marks a step as settled or dropped, and queues or blocks the steps that waited for it.
     pub(crate) fn done(&mut self, layout: &Layout, step: StepId, consequence: Consequence) {
-        let before = self.place(step);
-        if before == Place::Done {
+        let before = self.state(step);
+        if before == StepState::Done {
             return;
         }
-        self.places[step.index()] = Place::Done;
+        self.states[step.index()] = StepState::Done;
         self.open -= 1;
-        let (stack, wave) = (layout.stack_of(step), layout.wave[step.index()] as usize);
+        let stack = layout.stack_of(step);
+        let wave = layout.wave[step.index()] as usize;
         let gate = &mut self.gates[stack];
         gate.left[wave] -= 1;
-        if before == Place::Begun {
+        if before == StepState::Begun {
             gate.begun -= 1;
         }
-        if consequence.spoils {
-            gate.spoiled.get_or_insert(step);
+        if consequence.closes_later_waves {
+            gate.failed_step.get_or_insert(step);
         }
         if layout.serial[step.index()] {
             self.advance_lane(layout, stack, wave);
@@ -324,7 +333,7 @@ impl Schedule {
     fn advance_lane(&mut self, layout: &Layout, stack: usize, wave: usize) {
         let lane = &layout.stacks[stack].waves[wave].serial;
         let mut at = self.gates[stack].lanes[wave];
-        while at < lane.len() && self.places[lane[at] as usize] == Place::Done {
+        while at < lane.len() && self.states[lane[at] as usize] == StepState::Done {
             at += 1;
         }
         self.gates[stack].lanes[wave] = at;
@@ -341,7 +350,7 @@ impl Schedule {
                 return;
             }
             let opened = gate.open;
-            if let Some(cause) = gate.spoiled {
+            if let Some(cause) = gate.failed_step {
                 gate.closed = true;
                 self.blocked.push_back(Blocked::LaterWaves(stack, cause));
                 return;
@@ -355,10 +364,11 @@ impl Schedule {
 
     fn try_queue(&mut self, layout: &Layout, step: StepId) {
         let at = step.index();
-        if self.places[at] != Place::Idle || self.missing[at] > 0 {
+        if self.states[at] != StepState::Idle || self.missing[at] > 0 {
             return;
         }
-        let (stack, wave) = (layout.stack[at] as usize, layout.wave[at] as usize);
+        let stack = layout.stack[at] as usize;
+        let wave = layout.wave[at] as usize;
         let gate = &mut self.gates[stack];
         if wave > gate.open {
             gate.parked[wave].push(step.0);
@@ -371,7 +381,7 @@ impl Schedule {
         if self.delete_guard.holds_back(step) {
             return;
         }
-        self.places[at] = Place::Queued;
+        self.states[at] = StepState::Queued;
         let queue = if self.instantly[at] { &mut self.instant } else { &mut self.ready };
         queue.insert(step);
     }

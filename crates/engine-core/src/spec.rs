@@ -1,4 +1,4 @@
-//! What an operation is made from, and what its beginning stores.
+//! The inputs for creating an operation, and the records that its start stores.
 
 use crate::Limits;
 use formwork_model::{
@@ -6,31 +6,31 @@ use formwork_model::{
 };
 use std::sync::Arc;
 
-/// What an operation is made from.
+/// The inputs for creating an operation.
 #[derive(Clone, Debug)]
 pub struct OperationSpec {
     /// Its id.
     pub id: OperationId,
-    /// The plan it carries out.
+    /// The plan that it executes.
     pub plan: Arc<Plan>,
     /// All rows of the plan's stacks, and the rows of other stacks that its steps refer to. For
-    /// [`Operation::replay`](crate::Operation::replay): as they are in the store now, with the
-    /// effects of the journal in them.
+    /// [`Operation::replay`](crate::Operation::replay), pass the store's current rows, which include the
+    /// journal's effects.
     pub rows: Vec<Row>,
-    /// Who asked for it.
+    /// The actor who requested it.
     pub actor: ActorId,
-    /// Where jitter comes from. Replay takes it from the journal.
+    /// The seed for back-off jitter. Replay takes it from the journal.
     pub seed: u64,
     /// The ids of the plan's new rows: the n-th is `RowRef::New(n)`'s. Replay takes them from the
     /// journal.
     pub minted: Vec<RowId>,
-    /// What tokens and digests are made under.
+    /// The key for tokens and digests.
     pub key: InstanceKey,
-    /// Its bounds.
+    /// Its limits.
     pub limits: Limits,
 }
 
-/// What the store's `begin` stores for an operation.
+/// The records that the store's `begin` saves for an operation.
 #[derive(Clone, Debug)]
 pub struct Opening {
     /// The first entry.
@@ -41,13 +41,13 @@ pub struct Opening {
     pub events: Vec<Event>,
 }
 
-/// Why a journal is not the journal of an operation on this plan.
+/// The reason why a journal cannot be replayed on this plan.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReplayError {
-    /// It has no first entry, or that is no `started`.
+    /// The journal is empty, or its first entry is not `started`.
     #[error("the journal does not begin with `started`")]
     NotStarted,
-    /// An entry has a shape of a later version.
+    /// An entry has a newer format version.
     #[error("entry {sequence} has version {found}, which is newer than this Formwork supports")]
     Version {
         /// The entry's number.
@@ -66,15 +66,15 @@ pub enum ReplayError {
     /// An entry is missing.
     #[error("found entry {found} where entry {expected} was expected")]
     Gap {
-        /// The number that should come.
+        /// The expected number.
         expected: u64,
-        /// The number that came.
+        /// The actual number.
         found: u64,
     },
-    /// It was begun with another plan.
+    /// The journal was started with another plan.
     #[error("the journal was started with plan {found}, not {expected}")]
     OtherPlan {
-        /// The hash of the plan at hand.
+        /// The hash of the given plan.
         expected: PlanHash,
         /// The hash in the journal.
         found: PlanHash,

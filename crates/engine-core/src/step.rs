@@ -1,4 +1,4 @@
-//! How a step begins: its condition, its inputs, its guard.
+//! Starts a step: checks its condition, resolves its inputs and checks its guard.
 
 use crate::durable_state::{End, Key};
 use crate::live::{PendingCall, State};
@@ -14,11 +14,11 @@ use formwork_planner::{Comparison, Verdict, diff};
 use std::sync::Arc;
 
 impl Operation {
-    /// Begins a step that may begin.
+    /// Starts a scheduled step, or queues it if its row is busy.
     pub(crate) fn begin(&mut self, now: Timestamp, id: StepId) {
         let plan = Arc::clone(&self.plan);
         let Some(step) = plan.step(id) else { return };
-        if let Some(failure) = self.lost_ground(step) {
+        if let Some(failure) = self.blocked_by_other_stack(step) {
             self.settle(now, Key::forward(id), Outcome::Skipped { failure });
             return;
         }
@@ -29,28 +29,28 @@ impl Operation {
         }
         self.busy.insert(row, id);
         self.schedule.begin(&self.layout, id);
-        self.carry_out(now, &plan, step);
+        self.execute(now, &plan, step);
     }
 
-    /// Why a step of one stack must not build on another stack: that one rolls back.
-    fn lost_ground(&self, step: &Step) -> Option<Failure> {
+    /// The reason to skip a step that depends on another stack, if that stack has stopped.
+    fn blocked_by_other_stack(&self, step: &Step) -> Option<Failure> {
         let own = self.layout.stack_of(step.id);
         let others = step.after_steps.iter().filter(|on| self.plan.step(**on).is_some());
         let lost =
             others.map(|on| (*on, self.layout.stack_of(*on))).find(|(_, at)| *at != own && self.stopped[*at]);
-        lost.map(|(on, _)| self.because_of(on))
+        lost.map(|(on, _)| self.skip_reason(on))
     }
 
-    /// Does what a step says, as far as that needs no answer.
-    pub(crate) fn carry_out(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
+    /// Executes a step up to the point where it must wait for a permit or an answer.
+    pub(crate) fn execute(&mut self, now: Timestamp, plan: &Plan, step: &Step) {
         let key = Key::forward(step.id);
         if self.row_for(&step.row).is_none() {
             let failure = Failure::new(WireCode::InternalError, "The ledger has no row for the step.");
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
-        let goes = matches!(step.action, Action::Delete { .. } | Action::Forget);
-        if let Some(failure) = self.refusal(step).filter(|_| goes) {
+        let removes_object = matches!(step.action, Action::Delete { .. } | Action::Forget);
+        if let Some(failure) = self.refusal(step).filter(|_| removes_object) {
             self.settle(now, key, Outcome::Failed { failure });
             return;
         }
@@ -129,8 +129,8 @@ impl Operation {
         self.pinned(&step.type_name).map(|pinned| &pinned.capabilities)
     }
 
-    /// Everything before a call: whether there is anything to do, what to send, whether the guard
-    /// holds, and the object to read first. `Err`: how the step ends instead.
+    /// Runs the checks before a call: the condition, the inputs and the guard. Returns the properties to send
+    /// and the object to read first, if any. `Err` holds the outcome of a step that ends here.
     fn prepare_step(&self, step: &Step) -> Result<(Prepared, Option<Object>), Outcome> {
         let holds = match step.when {
             Condition::Replaced(on) => self.was_replaced(on),
@@ -144,12 +144,12 @@ impl Operation {
         let row = self.row_for(&step.row).ok_or(Outcome::NoOp)?;
         let capabilities = self.capabilities(step).ok_or_else(|| failed(not_pinned(step)))?;
         let prepared = self.prepare(step).map_err(failed)?;
-        if !self.references_moved(step, row, &prepared) {
+        if !self.references_differ(step, row, &prepared) {
             let object = to_confirm(step, row, capabilities).ok_or(Outcome::NoOp)?;
             return Ok((prepared, Some(object)));
         }
         let object = self.object_of(step, row)?;
-        if let Some(failure) = self.held_up(step).or_else(|| self.blocked_by_create(step)) {
+        if let Some(failure) = self.blocked_by_cleanup(step).or_else(|| self.blocked_by_create(step)) {
             return Err(Outcome::Skipped { failure });
         }
         if let Some(intent) = row.intent.as_ref().filter(|intent| !self.is_own(step, intent)) {
@@ -158,7 +158,8 @@ impl Operation {
         self.check_guard(step, row).map_err(failed)?;
         let reads = match &step.guard {
             Guard::Unchanged { baseline, .. } => baseline.is_some(),
-            // Planned because the row's object was seen to be gone: it must still be.
+            // A create on a row with an object was planned because that object was gone. Check that it still
+            // is.
             _ => step.action == Action::Create && !self.was_resolved(row),
         };
         // In a restored operation, an object that has changed since the plan may show the step's own effect.
@@ -166,8 +167,8 @@ impl Operation {
         Ok((prepared, object.filter(|_| reads)))
     }
 
-    /// How a cleanup ends that needs no call whatever it waits for: nothing was replaced, or what was
-    /// is kept.
+    /// The outcome of a cleanup that needs no call regardless of its dependencies, because nothing was
+    /// replaced or the old object is retained.
     pub(crate) fn needless_cleanup(&self, step: StepId) -> Option<Outcome> {
         let step = self.step(step).filter(|step| matches!(step.action, Action::Cleanup { .. }))?;
         if let Condition::Replaced(on) = step.when {
@@ -179,9 +180,9 @@ impl Operation {
         self.object_of(step, self.row_for(&step.row)?).err()
     }
 
-    /// Why a deletion must not be made: the cleanup of what refers to its object came to nothing. A
-    /// failed cleanup holds up nothing else, and in a teardown only other cleanups.
-    fn held_up(&self, step: &Step) -> Option<Failure> {
+    /// The reason to skip a delete: the cleanup of an object that refers to its object did not succeed. A
+    /// failed cleanup blocks only removals and other cleanups, and in a destroy only other cleanups.
+    fn blocked_by_cleanup(&self, step: &Step) -> Option<Failure> {
         let is_cleanup = |step: &Step| matches!(step.action, Action::Cleanup { .. });
         let removes = step.action == Action::Delete { replacing: false };
         if !is_cleanup(step) && (!removes || self.plan.kind == OperationKind::Delete) {
@@ -191,12 +192,12 @@ impl Operation {
             let ending = self.facts.steps.get(on.index()).and_then(|facts| facts.forward.ending());
             ending.is_some_and(|ending| !ending.how.is_success()) && self.step(**on).is_some_and(is_cleanup)
         };
-        step.after_steps.iter().find(failed).map(|holder| self.because_of(*holder))
+        step.after_steps.iter().find(failed).map(|holder| self.skip_reason(*holder))
     }
 
     /// Whether a step has nothing to do, because its condition does not hold.
     pub(crate) fn is_idle(&self, step: &Step, prepared: &Prepared) -> bool {
-        self.row_for(&step.row).is_some_and(|row| !self.references_moved(step, row, prepared))
+        self.row_for(&step.row).is_some_and(|row| !self.references_differ(step, row, prepared))
     }
 
     fn is_own(&self, step: &Step, intent: &OpenIntent) -> bool {
@@ -208,7 +209,7 @@ impl Operation {
         self.facts.own.get(&row.id).is_some_and(|own| own.resolved)
     }
 
-    fn can_be_seen(&self, step: &Step) -> bool {
+    fn is_readable(&self, step: &Step) -> bool {
         self.capabilities(step).is_some_and(|capabilities| capabilities.read)
     }
 
@@ -242,7 +243,7 @@ impl Operation {
             .map_err(|unresolved| unresolved.failure())
     }
 
-    fn references_moved(&self, step: &Step, row: &Row, prepared: &Prepared) -> bool {
+    fn references_differ(&self, step: &Step, row: &Row, prepared: &Prepared) -> bool {
         let Condition::RefChanged(listed) = &step.when else { return true };
         let (Some(inputs), Some(object)) = (&step.inputs, &row.current) else { return true };
         references_changed(inputs, &prepared.sent, &object.sent, |bound| {
@@ -253,7 +254,7 @@ impl Operation {
         })
     }
 
-    /// The object that a step acts on. `Err`: how the step ends instead.
+    /// The object that a step acts on. `Err` holds the outcome of a step that ends here.
     fn object_of(&self, step: &Step, row: &Row) -> Result<Option<Object>, Outcome> {
         match &step.action {
             Action::Cleanup { native_id } => {
@@ -277,7 +278,7 @@ impl Operation {
         }
     }
 
-    /// Whether what a step rests on is still so. Effects of this operation itself are expected.
+    /// Checks that the row still satisfies the step's guard, allowing for this operation's own effects.
     fn check_guard(&self, step: &Step, row: &Row) -> Result<(), Failure> {
         let own = self.facts.own.get(&row.id).copied().unwrap_or_default();
         let expected = |generation: formwork_model::Generation| {
@@ -301,7 +302,7 @@ impl Operation {
             return Err(drifted(step, "its ledger row changed since the plan was made"));
         }
         match (&step.action, current) {
-            (Action::Create, Some(_)) if !own.resolved && !self.can_be_seen(step) => {
+            (Action::Create, Some(_)) if !own.resolved && !self.is_readable(step) => {
                 Err(drifted(step, "it already exists"))
             }
             (Action::Update, None) => Err(drifted(step, "it does not exist")),
@@ -309,7 +310,7 @@ impl Operation {
         }
     }
 
-    /// Asks for the permit to make the call, unless nothing is left to do.
+    /// Requests the permit for the call, or settles the step if nothing is left to do.
     pub(crate) fn arrange(&mut self, now: Timestamp, plan: &Plan, step: &Step, prepared: Prepared) {
         let sends = matches!(step.action, Action::Create | Action::Update | Action::Replace);
         if sends && self.abilities(&step.type_name).plans {
@@ -350,8 +351,8 @@ impl Operation {
         }
     }
 
-    /// Asks the one change rule again, now that all references are known: the step may become a
-    /// no-op, but never another action.
+    /// Applies the change rule again, with all references resolved. The step may become a no-op, but never a
+    /// different action.
     fn compare(
         &self,
         plan: &Plan,
@@ -381,7 +382,8 @@ impl Operation {
             | (Verdict::Undetermined { .. }, Action::Update | Action::Replace) => {
                 Ok(PendingCall::Send(prepared))
             }
-            // A property that must always be sent looks changed, and was sent just so.
+            // A property that is always sent compares as changed, but the resolved create already sent this
+            // value.
             (Verdict::Update { .. }, Action::Create)
                 if object.certainty == Certainty::Certain
                     && same(&object.sent.comparable(), &prepared.sent.comparable()) =>
@@ -407,8 +409,8 @@ impl Operation {
     }
 }
 
-/// The object of a step that has nothing to do, if it is worth a look whether an earlier call
-/// changed it after all: a step's end must not leave it uncertain for ever.
+/// The object to read for a step that has nothing to do, if an earlier call left it uncertain. Without this
+/// read it would stay uncertain forever.
 fn to_confirm(step: &Step, row: &Row, capabilities: &TypeCapabilities) -> Option<Object> {
     let Guard::Unchanged { native_id, baseline: Some(_), .. } = &step.guard else { return None };
     let object = row.current.as_ref().filter(|object| object.native_id == *native_id)?;
@@ -434,7 +436,7 @@ pub(crate) fn recorded(step: &Step, row: &Row, prepared: &Prepared) -> Option<Bo
     Some(Box::new(object))
 }
 
-/// An object that existed before we knew it: what is there counts as what was sent.
+/// The record of an adopted object. Its existing properties count as sent.
 pub(crate) fn adopted(step: &Step, native_id: &NativeId, properties: Stored) -> Object {
     Object {
         native_id: native_id.clone(),

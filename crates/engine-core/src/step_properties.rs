@@ -10,29 +10,29 @@ use formwork_model::{
 };
 use std::convert::Infallible;
 
-/// Finds the row that a plan's name for it means.
+/// Finds the row for one of the plan's row references.
 pub(crate) type Rows<'a, 'r> = &'a dyn Fn(&RowRef) -> Option<&'r Row>;
 
-/// What a step will send.
+/// The resolved properties that a step will send.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Prepared {
-    /// As the row keeps it.
+    /// The properties as the row stores them.
     pub(crate) sent: Stored,
-    /// Where the driver fills in secrets.
+    /// The secrets that the driver fills in.
     pub(crate) fills: Vec<SecretFill>,
-    /// Where the provider keeps its own copy.
+    /// The paths of secrets that are not sent, because the provider keeps its own copy.
     pub(crate) kept: Vec<Path>,
-    /// What the guard's read saw.
+    /// The result of the guard's read.
     pub(crate) observed: Option<Stored>,
 }
 
 /// Why a reference has no value that can be sent.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub(crate) enum Unresolved {
-    /// What it refers to is not there.
+    /// The referenced object or value does not exist.
     #[error("Unresolved ref: {0}")]
     Missing(Ref),
-    /// It is a secret that nobody holds in the clear.
+    /// It is a secret whose plaintext is unavailable.
     #[error("`{0}` is a secret whose plaintext is no longer available")]
     Unavailable(Ref),
     /// Its value would make the properties deeper than they may be.
@@ -55,18 +55,17 @@ impl Unresolved {
 pub(crate) struct Resolver<'a, 'r> {
     pub(crate) rows: Rows<'a, 'r>,
     pub(crate) key: &'a InstanceKey,
-    /// Which properties are secret whatever is declared.
+    /// The schema, which makes some properties secret regardless of the declaration.
     pub(crate) schema: &'a Schema,
     pub(crate) keeping: SecretKeeping,
-    /// What was sent before: a property that no ledger holds resolves to what it resolved to then.
+    /// The last sent properties. A reference to a value that the ledger lacks resolves to its value in these.
     pub(crate) previous: Option<&'a Stored>,
-    /// What the plan says will be there: the digest of a secret text is known to the planner, who
-    /// saw its plaintext.
+    /// The planned properties. They have the digests of secret strings, whose plaintext only the planner saw.
     pub(crate) after: Option<&'a Planned>,
 }
 
 impl Resolver<'_, '_> {
-    /// Resolves everything, or says what is missing.
+    /// Resolves all inputs, or returns the first reference that cannot be resolved.
     pub(crate) fn resolve(&self, inputs: &Inputs) -> Result<Prepared, Unresolved> {
         let mut fills = Vec::new();
         let mut kept = Vec::new();
@@ -93,8 +92,8 @@ impl Resolver<'_, '_> {
         Ok(Prepared { sent: sent.unwrap_or_else(Stored::empty_object), fills, kept, observed: None })
     }
 
-    /// Whether a reference or a template is secret because of its place. At a write-only key of a plugin's type the plan
-    /// has decided; of the values that it could not know, only strings are.
+    /// Whether a reference or a template is secret because of its path. At a write-only key of a plugin's
+    /// type the plan decides; a value that was unknown to the plan is secret only if it is a string.
     fn is_private(&self, path: &Path, is_string: bool) -> bool {
         if formwork_planner::is_write_only(self.schema, path) {
             return match self.after.and_then(|after| after.at(path)) {
@@ -135,13 +134,13 @@ impl Resolver<'_, '_> {
                 sent: value,
             }));
         }
-        // No slot holds it sealed: it is resolved anew for each call.
+        // The value is not sealed in a slot, because it is resolved again for each call.
         let digest = digest_of(self.key, &value);
         fills.push(SecretFill { path: path.clone(), pieces: vec![SecretPiece::Shown(as_text(&value))] });
         Ok(self.held(bound, digest))
     }
 
-    /// A secret of another row as the ledger keeps it: whose it is, and what it compares as.
+    /// The stored form of another row's secret: the row that holds it, and its digest.
     fn held(&self, bound: &BoundRef, digest: Digest) -> Stored {
         Stored::Leaf(match (self.rows)(&bound.row) {
             Some(row) => StoredLeaf::Held { reference: bound.reference.clone(), row: row.id.clone(), digest },
@@ -187,8 +186,8 @@ impl Resolver<'_, '_> {
         Ok(Stored::Leaf(StoredLeaf::Digest(digest)))
     }
 
-    /// What a secret text compares as: as the planner knows it, or, where only the run knows its
-    /// references, by its pieces.
+    /// The digest of a secret string: the planner's or, if its references were unknown at plan time, one
+    /// derived from its pieces.
     fn digest(&self, pieces: &Pieces, path: &Path) -> Digest {
         if pieces.digests.is_empty() {
             return digest_of(self.key, &Json::String(pieces.clone().into_text()));
@@ -206,24 +205,25 @@ impl Resolver<'_, '_> {
                 self.as_sent(bound, at).ok_or(Unresolved::Missing(reference))
             }
             Err(Unresolved::Unavailable(reference)) => {
-                self.as_it_was_given(bound).ok_or(Unresolved::Unavailable(reference))
+                self.sent_in_plaintext(bound).ok_or(Unresolved::Unavailable(reference))
             }
             other => other,
         }
     }
 
-    /// What an answer hides since it is a secret elsewhere, where the object was given it in the clear.
-    fn as_it_was_given(&self, bound: &BoundRef) -> Option<Json> {
+    /// The sent plaintext of a value that the response shows only as a digest, because it equals a secret
+    /// elsewhere.
+    fn sent_in_plaintext(&self, bound: &BoundRef) -> Option<Json> {
         let RefPath::Property(path) = &bound.reference.path else { return None };
         let object = (self.rows)(&bound.row)?.current.as_ref()?;
         let shown = digest_part(&object.echo, path)?;
-        let Part::Clear(given) = clear(&part(&object.sent, path.segments())?) else { return None };
+        let Plaintext::Clear(given) = plaintext(&part(&object.sent, path.segments())?) else { return None };
         let is_same = digest_of(self.key, &given) == shown;
         is_same.then(|| select(given, bound.reference.json.as_ref())).flatten()
     }
 
-    /// A secret that the provider of another object holds, with what it compares as; `None` if the reference is to
-    /// none.
+    /// A secret that another object's provider holds, with its digest; `None` if the reference is not to such
+    /// a secret.
     fn secret_output(&self, bound: &BoundRef) -> Option<(SecretOutput, Digest)> {
         let Ref { path, json, visibility, .. } = &*bound.reference;
         let row = (self.rows)(&bound.row)?;
@@ -234,12 +234,12 @@ impl Resolver<'_, '_> {
             RefPath::Output(name) => Path::root().key(name.clone()),
         };
         let sealed = match part(&object.sent, path.segments()) {
-            Some(Found::Tree(Stored::Leaf(StoredLeaf::Sealed { slot, .. }))) => {
+            Some(StoredPart::Tree(Stored::Leaf(StoredLeaf::Sealed { slot, .. }))) => {
                 Some((row.id.clone(), slot.clone()))
             }
             _ => None,
         };
-        // A reference to a declared secret, such as a write-only string, need not say that it is opaque.
+        // A reference to a declared secret, such as a write-only string, need not be marked opaque.
         if *visibility != Visibility::Opaque && sealed.is_none() {
             return None;
         }
@@ -264,7 +264,7 @@ impl Resolver<'_, '_> {
             return None;
         }
         match part(self.previous?, at?.segments())? {
-            Found::Tree(Stored::Leaf(StoredLeaf::Resolved { reference, sent }))
+            StoredPart::Tree(Stored::Leaf(StoredLeaf::Resolved { reference, sent }))
                 if *reference == bound.reference =>
             {
                 Some(sent.clone())
@@ -274,27 +274,27 @@ impl Resolver<'_, '_> {
     }
 }
 
-/// The value of a reference in the clear, as the ledger holds it.
+/// The plaintext value of a reference, from the ledger.
 pub(crate) fn value_of(rows: Rows<'_, '_>, bound: &BoundRef) -> Result<Json, Unresolved> {
     let missing = || Unresolved::Missing(Ref::clone(&bound.reference));
     let object = rows(&bound.row).and_then(|row| row.current.as_ref()).ok_or_else(missing)?;
     let found = look_up(object, &bound.reference.path).or_else(|| as_written(object, &bound.reference));
     match found.ok_or_else(missing)? {
-        Part::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
-        Part::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
+        Plaintext::Clear(value) => select(value, bound.reference.json.as_ref()).ok_or_else(missing),
+        Plaintext::Hidden => Err(Unresolved::Unavailable(Ref::clone(&bound.reference))),
     }
 }
 
-/// What a reference to a row resolves to, if the ledger holds that in the clear: then everybody may see it there, also
-/// where somebody puts it into a secret.
+/// The value of a reference to a row, if the ledger has it in plaintext. Such a value is visible there even
+/// if it is also used in a secret.
 pub fn shown_by(row: &Row, reference: &Ref) -> Option<Json> {
     match look_up(row.current.as_ref()?, &reference.path)? {
-        Part::Clear(value) => select(value, reference.json.as_ref()),
-        Part::Hidden => None,
+        Plaintext::Clear(value) => select(value, reference.json.as_ref()),
+        Plaintext::Hidden => None,
     }
 }
 
-/// The pieces of a text.
+/// The pieces of a string.
 #[derive(Clone, Debug, Default)]
 struct Pieces {
     list: Vec<SecretPiece>,
@@ -317,7 +317,7 @@ impl Pieces {
         texts.collect()
     }
 
-    /// Texts as they are, secrets as their digests.
+    /// The pieces with each secret replaced by its digest.
     fn shape(&self) -> impl Iterator<Item = TextPiece> {
         let mut digests = self.digests.iter();
         self.list.iter().filter_map(move |piece| match piece {
@@ -327,16 +327,16 @@ impl Pieces {
     }
 }
 
-/// A part of what a row holds.
-enum Part {
+/// A stored value as plaintext, unless it contains a secret.
+enum Plaintext {
     Clear(Json),
     Hidden,
 }
 
-fn look_up(object: &Object, path: &RefPath) -> Option<Part> {
+fn look_up(object: &Object, path: &RefPath) -> Option<Plaintext> {
     let own;
     let segments = match path {
-        RefPath::NativeId => return Some(Part::Clear(Json::from(object.native_id.as_str()))),
+        RefPath::NativeId => return Some(Plaintext::Clear(Json::from(object.native_id.as_str()))),
         RefPath::Property(path) => path.segments(),
         RefPath::Output(name) => {
             own = [Segment::Key(name.clone())];
@@ -345,11 +345,11 @@ fn look_up(object: &Object, path: &RefPath) -> Option<Part> {
     };
     let observed = object.observed.as_ref().map(|(seen, _)| seen);
     let found = part(&object.echo, segments).or_else(|| part(observed?, segments))?;
-    Some(clear(&found))
+    Some(plaintext(&found))
 }
 
-/// A write-only property that is not secret: no answer has it, so it is what was sent.
-fn as_written(object: &Object, reference: &Ref) -> Option<Part> {
+/// The sent value of a write-only property that is not secret, because no response includes it.
+fn as_written(object: &Object, reference: &Ref) -> Option<Plaintext> {
     if reference.visibility == Visibility::Opaque || object.target == TargetRev::default() {
         return None;
     }
@@ -358,30 +358,30 @@ fn as_written(object: &Object, reference: &Ref) -> Option<Part> {
         RefPath::Output(name) => part(&object.sent, &[Segment::Key(name.clone())]),
         RefPath::NativeId => None,
     };
-    found.map(|found| clear(&found))
+    found.map(|found| plaintext(&found))
 }
 
-fn clear(found: &Found<'_>) -> Part {
+fn plaintext(found: &StoredPart<'_>) -> Plaintext {
     match *found {
-        Found::Json(value) => Part::Clear(value.clone()),
-        Found::Tree(tree) if hides_something(tree) => Part::Hidden,
-        Found::Tree(tree) => Part::Clear(tree.comparable()),
+        StoredPart::Json(value) => Plaintext::Clear(value.clone()),
+        StoredPart::Tree(tree) if has_secret(tree) => Plaintext::Hidden,
+        StoredPart::Tree(tree) => Plaintext::Clear(tree.comparable()),
     }
 }
 
-fn hides_something(tree: &Stored) -> bool {
+fn has_secret(tree: &Stored) -> bool {
     let mut hidden = false;
     tree.for_each_leaf(&mut |_, leaf| hidden |= !matches!(leaf, StoredLeaf::Resolved { .. }));
     hidden
 }
 
 /// A borrowed part of a stored value.
-enum Found<'a> {
+enum StoredPart<'a> {
     Json(&'a Json),
     Tree(&'a Stored),
 }
 
-impl Found<'_> {
+impl StoredPart<'_> {
     fn comparable(&self) -> Json {
         match self {
             Self::Json(value) => (*value).clone(),
@@ -390,17 +390,17 @@ impl Found<'_> {
     }
 }
 
-fn part<'a>(stored: &'a Stored, segments: &[Segment]) -> Option<Found<'a>> {
+fn part<'a>(stored: &'a Stored, segments: &[Segment]) -> Option<StoredPart<'a>> {
     let mut tree = stored;
     for (depth, segment) in segments.iter().enumerate() {
         tree = match (tree, segment) {
             (Stored::Plain(value), _) => {
                 let rest: Path = segments[depth..].iter().cloned().collect();
-                return rest.get(value).map(Found::Json);
+                return rest.get(value).map(StoredPart::Json);
             }
             (Stored::Leaf(StoredLeaf::Resolved { sent, .. }), _) => {
                 let rest: Path = segments[depth..].iter().cloned().collect();
-                return rest.get(sent).map(Found::Json);
+                return rest.get(sent).map(StoredPart::Json);
             }
             (Stored::Object(members), Segment::Key(name)) => members.get(name)?,
             (Stored::Array(items), segment) => items.get(segment.position()?)?,
@@ -408,8 +408,8 @@ fn part<'a>(stored: &'a Stored, segments: &[Segment]) -> Option<Found<'a>> {
         };
     }
     Some(match tree {
-        Stored::Plain(value) => Found::Json(value),
-        other => Found::Tree(other),
+        Stored::Plain(value) => StoredPart::Json(value),
+        other => StoredPart::Tree(other),
     })
 }
 
@@ -421,12 +421,13 @@ pub(crate) fn comparable_part(stored: &Stored, path: &Path) -> Option<Json> {
 /// The digest of the secret at a path.
 pub(crate) fn digest_part(stored: &Stored, path: &Path) -> Option<Digest> {
     match part(stored, path.segments())? {
-        Found::Tree(Stored::Leaf(leaf)) => leaf.digest(),
+        StoredPart::Tree(Stored::Leaf(leaf)) => leaf.digest(),
         _ => None,
     }
 }
 
-/// A value, or a part of it where it is itself JSON, as text or as data.
+/// Selects a part of a value, which may be JSON data or a string of JSON. Without `path`, returns the whole
+/// value.
 pub fn select(value: Json, path: Option<&Path>) -> Option<Json> {
     let Some(path) = path else { return Some(value) };
     let whole = match &value {
@@ -436,7 +437,7 @@ pub fn select(value: Json, path: Option<&Path>) -> Option<Json> {
     path.get(&whole).cloned()
 }
 
-/// What was prepared, as the change rule compares it.
+/// Converts prepared properties to the form that the change rule compares.
 pub(crate) fn as_planned(prepared: &Prepared) -> Planned {
     let planned: Result<_, Infallible> = prepared.sent.try_map(&mut |path, leaf| {
         Ok(Some(match leaf {
@@ -453,7 +454,7 @@ pub(crate) fn as_planned(prepared: &Prepared) -> Planned {
     planned.unwrap_or_else(Planned::empty_object)
 }
 
-/// Whether one of the references that `listed` names resolves to something else than before.
+/// Whether a reference that `listed` accepts resolves to a different value than before.
 pub(crate) fn references_changed(
     inputs: &Inputs,
     now: &Stored,

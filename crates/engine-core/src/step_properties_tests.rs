@@ -1,4 +1,4 @@
-//! What a step sends, and what the ledger keeps of it.
+//! The properties that a step sends, and their stored form.
 
 use crate::step_properties::{Prepared, Resolver, Unresolved, as_planned, references_changed};
 use crate::{SecretPiece, resolve_outputs};
@@ -159,7 +159,7 @@ fn a_secret_that_a_provider_holds_is_asked_for_and_compares_as_whose_it_is() {
     let sent = |row: &Row| resolve(row).expect("it can be asked for").sent;
     assert_eq!(sent(&here), prepared.sent, "it is the same for as long as the object is");
     assert_ne!(sent(&at("db-2", "Here")), prepared.sent);
-    // What lives at no target has no provider that could be asked.
+    // An object without a target has no provider to ask.
     assert!(resolve(&self::row(echo())).is_err());
 }
 
@@ -247,7 +247,7 @@ fn a_text_is_joined_and_a_secret_in_it_hides_all_of_it() {
     let pieces = [SecretPiece::Text("db-1/".into()), SecretPiece::Slot("s1".into())];
     assert_eq!(prepared.fills[0].pieces, pieces);
     assert!(!format!("{:?}", prepared.sent).contains("db-1"));
-    // What the planner knows the text to be is what the row compares as.
+    // The row stores the digest that the planner computed for the string.
     let (row, schema, key) = (row(echo()), schema(), key());
     let after = Planned::object(IndexMap::from_iter([(
         "open".into(),

@@ -1,15 +1,15 @@
-//! How an operation stops: after a failure under `OnFailure::RollBack`, or because someone asked.
+//! Stops an operation, after a failure under `OnFailure::RollBack` or a cancel.
 
-use crate::durable_state::{Key, Phase};
+use crate::durable_state::{CancelMode, Key, Phase};
 use crate::live::State;
 use crate::operation::Operation;
-use crate::schedule::{Blocked, Consequence, Place};
+use crate::schedule::{Blocked, Consequence, StepState};
 use crate::{Act, CallId};
 use formwork_model::{Entry, EventStatus, Failure, IntentKind, Outcome, StepId, Timestamp, WireCode};
 use std::collections::BTreeSet;
 
 impl Operation {
-    /// Takes note of steps that can't begin any more.
+    /// Skips the steps that a failure blocks, and starts a rollback if one is due.
     pub(crate) fn on_blocked(&mut self, now: Timestamp, blocked: Blocked) {
         match blocked {
             Blocked::Dependents(step) => {
@@ -34,7 +34,7 @@ impl Operation {
         if due.is_empty() {
             return;
         }
-        let failure = self.because_of(step);
+        let failure = self.skip_reason(step);
         self.record(now, Entry::RollbackStarted { step: Some(step), failure });
         for stack in due {
             self.stop(stack);
@@ -51,16 +51,16 @@ impl Operation {
     }
 
     fn skip(&mut self, now: Timestamp, step: StepId, cause: StepId) {
-        if matches!(self.schedule.place(step), Place::Idle | Place::Queued) {
+        if matches!(self.schedule.state(step), StepState::Idle | StepState::Queued) {
             let needless = self.needless_cleanup(step).filter(|_| self.is_leak(cause));
-            let skipped = || Outcome::Skipped { failure: self.because_of(cause) };
+            let skipped = || Outcome::Skipped { failure: self.skip_reason(cause) };
             let outcome = needless.unwrap_or_else(skipped);
             self.settle(now, Key::forward(step), outcome);
         }
     }
 
-    /// Why steps that wait for this one can't go on: the failure at the root of it.
-    pub(crate) fn because_of(&self, step: StepId) -> Failure {
+    /// The reason to skip the dependents of a step. It names the root failure.
+    pub(crate) fn skip_reason(&self, step: StepId) -> Failure {
         let track = self.facts.steps.get(step.index()).map(|facts| &facts.forward);
         if let Some(failure) = track.and_then(|track| track.failure.as_deref()) {
             let skipped = track
@@ -82,8 +82,8 @@ impl Operation {
         })
     }
 
-    /// Nothing new starts in this stack. What has not begun is given up without a record: that it
-    /// did not begin follows from what did.
+    /// Stops new steps from starting in a stack. Steps that have not started are dropped without a journal
+    /// entry, because replay can derive that.
     pub(crate) fn stop(&mut self, stack: usize) {
         if std::mem::replace(&mut self.stopped[stack], true) {
             return;
@@ -92,22 +92,22 @@ impl Operation {
             for at in 0..self.layout.stacks[stack].waves[wave].steps.len() {
                 let step = StepId(self.layout.stacks[stack].waves[wave].steps[at]);
                 if !self.has_begun(step) {
-                    self.give_up_unbegun(step);
+                    self.drop_unstarted(step);
                 }
             }
         }
     }
 
-    /// Whether the journal says that a step has begun.
+    /// Whether a step has a journal entry.
     fn has_begun(&self, step: StepId) -> bool {
         self.facts.steps[step.index()].forward.phase != Phase::Waiting
     }
 
-    fn give_up_unbegun(&mut self, step: StepId) {
+    fn drop_unstarted(&mut self, step: StepId) {
         let key = Key::forward(step);
         self.take_live(key);
         self.again.remove(&key);
-        self.schedule.done(&self.layout, step, Consequence { pass: false, spoils: false });
+        self.schedule.done(&self.layout, step, Consequence { pass: false, closes_later_waves: false });
         let row = self.plan.step(step).map(|step| self.row_id(&step.row));
         if let Some(row) = row {
             self.release(&row, step);
@@ -120,24 +120,25 @@ impl Operation {
         }
     }
 
-    /// Whether nothing new starts where a step is. Undos go on.
+    /// Whether a step's stack has stopped. Undos are never stopped.
     pub(crate) fn is_stopped(&self, key: Key) -> bool {
         !key.undo && self.stopped[self.layout.stack_of(key.step)]
     }
 
-    /// Attempts that were put off are not made any more.
+    /// Abandons the pending retries in stopped stacks.
     fn abandon_retries(&mut self, now: Timestamp) {
         let waiting = self.live.keys().chain(&self.again).copied();
-        let put_off = |key: &Key| {
+        let is_backing_off = |key: &Key| {
             self.facts.track(*key).is_some_and(|track| matches!(track.phase, Phase::Backoff { .. }))
         };
-        let put_off: Vec<_> = waiting.filter(|key| self.is_stopped(*key) && put_off(key)).collect();
-        for key in put_off {
+        let abandoned: Vec<_> = waiting.filter(|key| self.is_stopped(*key) && is_backing_off(key)).collect();
+        for key in abandoned {
             self.abandon(now, key);
         }
     }
 
-    /// Gives up an attempt that was put off: it had no effect, or, for an update or a delete, perhaps one.
+    /// Abandons a pending retry. The step fails, or is uncertain if an update or delete may have had an
+    /// effect.
     pub(crate) fn abandon(&mut self, now: Timestamp, key: Key) {
         let failure = self.last_failure(key);
         let called = self.facts.track(key).is_some_and(|track| track.calls > 0);
@@ -151,46 +152,46 @@ impl Operation {
         self.settle(now, key, outcome);
     }
 
-    /// Someone asked to stop: as after a failure, or, by force, at once and without undos.
+    /// Handles a cancel. The operation stops as after a failure or, with `force`, at once and without undos.
     pub(crate) fn on_cancel(&mut self, now: Timestamp, force: bool) {
-        if self.facts.canceled.is_some_and(|forced| forced || !force) {
+        if self.facts.canceled.is_some_and(|mode| mode == CancelMode::Forced || !force) {
             return;
         }
         self.record(now, Entry::CancelRequested { force });
         let note = if force { "canceled by force" } else { "canceled" };
-        let events = self.announce(now, EventStatus::Waiting, None, Some(note));
+        let events = self.operation_events(now, EventStatus::Waiting, None, Some(note));
         self.out.events.extend(events);
         self.stop_all();
         if force {
-            self.give_up(now);
+            self.abandon_all(now);
         } else {
             self.abandon_retries(now);
         }
     }
 
-    /// Stops waiting for anything: what is under way is recorded as not known.
-    pub(crate) fn give_up(&mut self, now: Timestamp) {
+    /// Stops waiting for anything. The outcomes of calls in flight are recorded as unknown.
+    pub(crate) fn abandon_all(&mut self, now: Timestamp) {
         self.stop_all();
         let open: Vec<_> =
             self.live.keys().chain(&self.again).copied().collect::<BTreeSet<_>>().into_iter().collect();
         for key in open {
-            self.give_up_one(now, key);
+            self.abandon_open(now, key);
         }
     }
 
-    fn give_up_one(&mut self, now: Timestamp, key: Key) {
+    fn abandon_open(&mut self, now: Timestamp, key: Key) {
         let Some(track) = self.facts.track(key).filter(|track| track.is_open()) else {
             self.take_live(key);
             self.again.remove(&key);
             return;
         };
         let attempt = track.attempt;
-        let put_off = matches!(track.phase, Phase::Backoff { .. });
+        let is_backing_off = matches!(track.phase, Phase::Backoff { .. });
         if matches!(self.state(key), Some(State::Calling | State::Polling)) {
             let call = CallId { step: key.step, kind: self.kind(key), attempt };
             self.out.then.push(Act::CancelCall(call));
         }
-        if put_off {
+        if is_backing_off {
             self.abandon(now, key);
         } else {
             let failure = canceled();
@@ -199,7 +200,7 @@ impl Operation {
     }
 }
 
-/// Why a canceled operation, and what it had not begun, failed.
+/// The failure of a canceled operation and of its unfinished steps.
 pub(crate) fn canceled() -> Failure {
     Failure::new(WireCode::Canceled, "The operation was canceled.")
 }

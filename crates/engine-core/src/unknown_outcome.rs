@@ -16,12 +16,12 @@ use formwork_model::{
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What separates the label from the cause in the message of an unknown create.
+/// The text between the label and the cause in the message of an unknown create.
 const NOT_KNOWN: &str = " was created is not known: ";
 
 impl Operation {
-    /// The outcome of a call is not known. `answered`: the provider said so itself, so nothing of
-    /// the call is still on its way.
+    /// Handles a call with an unknown outcome. `answered` means that the provider itself reported this, so
+    /// the call is no longer in flight.
     pub(crate) fn doubt(&mut self, now: Timestamp, key: Key, failure: Failure, answered: bool) {
         let Some(track) = self.facts.track(key) else { return };
         let Some(intent) = self.intent(key) else { return };
@@ -34,38 +34,44 @@ impl Operation {
             _ if again => soon,
             IntentKind::Create if findable(intent) && track.doubts < self.limits.lookups => landed,
             IntentKind::Update if !answered && self.can_review(key) => landed,
-            // Nothing can be found out, but what its object refers to must not go before it can no
-            // longer come.
+            // The outcome cannot be determined. Still wait until the call can no longer take effect, so that
+            // the objects it refers to are not deleted before then.
             _ if may_land => landed,
             _ => {
                 self.end_in_doubt(now, key, failure);
                 return;
             }
         };
-        self.put_in_doubt(now, key, resolve_at, failure);
+        self.schedule_resolution(now, key, resolve_at, failure);
     }
 
-    pub(crate) fn put_in_doubt(&mut self, now: Timestamp, key: Key, resolve_at: Timestamp, failure: Failure) {
+    pub(crate) fn schedule_resolution(
+        &mut self,
+        now: Timestamp,
+        key: Key,
+        resolve_at: Timestamp,
+        failure: Failure,
+    ) {
         let number = self.facts.track(key).map_or(0, |track| track.attempt);
         let number = number.max(self.intent(key).map_or(0, |intent| intent.attempt));
         let attempt = Attempt { step: key.step, kind: self.kind(key), number };
         self.record(now, Entry::Ambiguous { attempt, resolve_at, failure: failure.clone() });
         self.set_live(now, key, State::Doubt);
-        self.tell_waiting(now, key, Some(failure), "the outcome of the call is not known yet");
+        self.emit_waiting(now, key, Some(failure), "the outcome of the call is not known yet");
         let timer = Timer { key: TimerKey::Resolve(key.step, attempt.kind), at: resolve_at };
         self.out.then.push(Act::SetTimer(timer));
     }
 
-    /// Whether the same call is to be made again, in order to find out.
+    /// Whether to repeat the call in order to learn its outcome.
     fn repeats(&self, key: Key, intent: &OpenIntent) -> bool {
-        let wanted = is_made(intent) || !self.is_stopped(key);
+        let wanted = is_create_or_update(intent) || !self.is_stopped(key);
         wanted && self.may_repeat(key, intent) && self.may_try_again(key)
     }
 
-    /// Whether the same call may be made again though its outcome is not known: the provider knows
-    /// its token, or it is idempotent, and the type may be called again at all.
+    /// Whether a call with an unknown outcome is safe to repeat: it has a token or is idempotent, and its
+    /// type allows retries.
     fn may_repeat(&self, key: Key, intent: &OpenIntent) -> bool {
-        // With receipts the same call again only asks for the outcome of the first.
+        // With receipts, repeating a call only asks for the outcome of the first.
         let by_code = self.retries(key) || self.abilities(&intent.type_name).receipts;
         let earlier = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
         match intent.kind {
@@ -108,7 +114,7 @@ impl Operation {
         }
     }
 
-    /// The moment has come to find out.
+    /// Tries to determine an unknown outcome: by repeating the call, looking up the object or reading it.
     pub(crate) fn resolve(&mut self, now: Timestamp, key: Key) {
         self.take_live(key);
         let Some(intent) = self.intent(key) else { return };
@@ -124,7 +130,7 @@ impl Operation {
         }
     }
 
-    /// Whether there is a lookup left; the doubt that leads to it is counted already.
+    /// Whether a lookup is left. `doubts` already includes the one that leads to this lookup.
     fn may_look(&self, key: Key) -> bool {
         self.facts.track(key).is_none_or(|track| track.doubts <= self.limits.lookups)
     }
@@ -132,7 +138,7 @@ impl Operation {
     fn find(&mut self, now: Timestamp, key: Key, state: State) {
         let Some(intent) = self.intent(key) else { return };
         let timeout = self.called_capabilities(key).map_or(0, |capabilities| capabilities.timeout_millis);
-        // A create on a row that has an object was planned, and guarded, because that one is gone.
+        // A create on a row with an object is planned, and guarded, only if that object is gone.
         let creates = self.step(key.step).is_some_and(|step| step.action == Action::Create);
         let current = self.row_of(key.step).and_then(|row| row.current.as_ref()).filter(|_| creates);
         let call = LookupCall {
@@ -154,11 +160,12 @@ impl Operation {
         self.out.then.push(Act::Find(Box::new(call)));
     }
 
-    /// What a list is told of the object that the one looked for is part of.
+    /// The values that identify the parent of the object to look up.
     fn list_parameters(&self, intent: &OpenIntent) -> ListParameters {
         let pinned = self.pinned(&intent.type_name);
         let mut known = BTreeMap::new();
         for name in pinned.into_iter().flat_map(|pinned| &pinned.list_parameters) {
+            // A name with dots is tried as one key first, and then as a path.
             let mut path = Path::of([&**name]);
             if comparable_part(&intent.sent, &path).is_none() {
                 path = name.split('.').map(|key| Segment::Key(key.into())).collect();
@@ -188,7 +195,8 @@ impl Operation {
             Found::Nothing => self.found_nothing(now, key),
             Found::Unsure { detail } => {
                 let cause = self.last_failure(key).message;
-                // A later operation starts from this message, and finds the same again.
+                // A later operation starts from this message and finds the same detail, so do not append it
+                // twice.
                 let message = if cause.contains(&detail) { cause } else { format!("{cause} ({detail})") };
                 let failure = Failure::new(WireCode::OutcomeUnknown, message);
                 self.end_in_doubt(now, key, failure);
@@ -197,7 +205,7 @@ impl Operation {
                 let doubts = self.facts.track(key).map_or(0, |track| track.doubts);
                 if doubts < self.limits.lookups {
                     let pause = backoff::pause(&self.limits, self.seed, key, doubts);
-                    self.put_in_doubt(now, key, now.plus(pause), failure);
+                    self.schedule_resolution(now, key, now.plus(pause), failure);
                 } else {
                     self.end_in_doubt(now, key, failure);
                 }
@@ -205,7 +213,7 @@ impl Operation {
         }
     }
 
-    /// The call had no effect: it may be made again.
+    /// Handles a lookup that found nothing. The call had no effect, so it may be retried.
     fn found_nothing(&mut self, now: Timestamp, key: Key) {
         let failure = self.last_failure(key);
         let by_code = self.called_capabilities(key).is_some_and(|found| found.retry == RetryRule::ByCode);
@@ -218,9 +226,9 @@ impl Operation {
         }
     }
 
-    /// Until when an earlier call of a delete, one that was never answered, may still remove what
-    /// bears the same id: an object that was made under it after the delete counted as done. `None`
-    /// if nothing of the kind can come: the provider mints ids or knows the call's token.
+    /// The time until which an earlier, unanswered delete call could still remove a new object with the same
+    /// id. `None` if that cannot happen, because that time has passed, ids are not reused, or the provider
+    /// knows the call's token.
     pub(crate) fn delete_may_land_until(&self, now: Timestamp, key: Key) -> Option<Timestamp> {
         let track = self.facts.track(key)?;
         let capabilities = self.called_capabilities(key)?;
@@ -230,7 +238,8 @@ impl Operation {
         (ids_return && unanswered && until > now).then_some(until)
     }
 
-    /// Gives up finding out: a person decides about a create, an observation about anything else.
+    /// Stops trying to determine the outcome. The user decides about a create, and a later read about any
+    /// other call.
     pub(crate) fn end_in_doubt(&mut self, now: Timestamp, key: Key, failure: Failure) {
         if self.kind(key) != IntentKind::Create {
             self.settle(now, key, Outcome::Uncertain { failure });
@@ -238,7 +247,7 @@ impl Operation {
         }
         let Some(step) = self.step(key.step) else { return };
         let message = format!("Whether `{}`{NOT_KNOWN}{}", step.label, failure.message);
-        // A code that the provider chose says more to a person than that the outcome is unknown.
+        // A provider's own code is more informative than `OUTCOME_UNKNOWN`.
         let code = if is_generic(&failure.code) {
             WireCode::OutcomeUnknown.as_str().to_owned()
         } else {
@@ -254,7 +263,7 @@ impl Operation {
         failure.unwrap_or_else(|| Failure::new(WireCode::OutcomeUnknown, "The outcome is not known."))
     }
 
-    /// A person knows better: the object is this one, or there is none.
+    /// Applies the user's decision: adopts the given object, or records that there is none.
     fn settle_as_decided(&mut self, now: Timestamp, key: Key, adopt: Option<(NativeId, Stored)>) {
         let resolves = self.step(key.step).is_some_and(|step| step.action == Action::Resolve);
         match adopt {
@@ -267,9 +276,10 @@ impl Operation {
         }
     }
 
-    /// A person says that this is the object of the unanswered call. Where it is visibly not as the call
-    /// sent it, it may be another's: it counts as what it is seen to be, so that the next plan shows
-    /// and repairs the difference, and as uncertain, so that what can't be seen is sent again.
+    /// Adopts the object that the user named for an unanswered create. If it visibly differs from the sent
+    /// properties, it may be a different object. Its observed values then count as sent, so that the next
+    /// plan shows and repairs the difference. It is also marked uncertain, so that unreadable values are sent
+    /// again.
     fn settle_adopted(&mut self, now: Timestamp, key: Key, native_id: NativeId, seen: Stored) {
         let Some(intent) = self.intent(key) else { return };
         let Some(pinned) = self.pinned(&intent.type_name) else {
@@ -283,9 +293,8 @@ impl Operation {
         self.settle(now, key, Outcome::Present { object: Box::new(object), deposes });
     }
 
-    /// What fills the secrets in when an earlier operation's call is made again: that operation's
-    /// plaintexts are gone, but where the declaration still holds the same secret, this one has it.
-    /// `None` if a plaintext is missing.
+    /// The secrets for repeating an earlier operation's call. That operation's plaintexts are gone, but this
+    /// one has each secret that is still declared. `None` if any is missing.
     pub(crate) fn refill(&self, resolve: StepId, sent: &Stored) -> Option<Vec<SecretFill>> {
         let row = &self.step(resolve)?.row;
         let mut held = BTreeMap::new();
@@ -328,16 +337,19 @@ impl Operation {
         if intent.kind == IntentKind::Create
             && let Some(request_id) = &intent.request_id
         {
-            self.go_on_polling(now, key, &intent, request_id.clone());
-        } else if self.may_repeat(key, &intent) && intent.kind != IntentKind::Undo && is_made(&intent) {
+            self.resume_polling(now, key, &intent, request_id.clone());
+        } else if self.may_repeat(key, &intent)
+            && intent.kind != IntentKind::Undo
+            && is_create_or_update(&intent)
+        {
             self.again.insert(key);
         } else if intent.kind == IntentKind::Create && findable(&intent) {
             let settle = self.called_capabilities(key).map_or(0, |capabilities| capabilities.settle_millis);
-            self.put_in_doubt(now, key, now.max(intent.not_after.plus(settle)), failure);
+            self.schedule_resolution(now, key, now.max(intent.not_after.plus(settle)), failure);
         } else if intent.kind == IntentKind::Create {
             self.end_in_doubt(now, key, failure);
         } else {
-            // Whatever became of the object, it can be seen; it must not pass for unchanged.
+            // A later read will show the object's state. Until then it must not count as unchanged.
             let current = self.row_for(&step.row).and_then(|row| row.current.clone());
             let object = current.map(|mut object| {
                 object.certainty = match object.certainty {
@@ -350,7 +362,7 @@ impl Operation {
         }
     }
 
-    fn go_on_polling(&mut self, now: Timestamp, key: Key, intent: &OpenIntent, request_id: String) {
+    fn resume_polling(&mut self, now: Timestamp, key: Key, intent: &OpenIntent, request_id: String) {
         let attempt = Attempt { step: key.step, kind: intent.kind, number: intent.attempt };
         let deadline = now.plus(self.poll_limit(key));
         let native_id = intent.native_id.clone();
@@ -359,14 +371,14 @@ impl Operation {
     }
 }
 
-/// The failure that left a create unknown, from what its row recorded.
+/// The failure that left a create unknown, recovered from the row's recorded failure.
 fn original_cause(recorded: &Failure) -> Option<Failure> {
     let (_, cause) = recorded.message.split_once(NOT_KNOWN)?;
     Some(Failure { message: cause.to_owned(), ..recorded.clone() })
 }
 
-/// What was sent, as far as what is there says otherwise. Secrets, and what only a create takes, need
-/// not be shown.
+/// The sent properties, with the observed value wherever that differs. Write-only and opaque properties keep
+/// their sent value, as do create-only ones that the observation omits.
 fn as_seen(schema: &Schema, sent: &Stored, seen: &Stored) -> Stored {
     let Some(members) = sent.members() else { return sent.clone() };
     let shown = members.into_iter().filter_map(|(name, member)| {
@@ -383,12 +395,12 @@ fn as_seen(schema: &Schema, sent: &Stored, seen: &Stored) -> Stored {
     Stored::object(shown.collect())
 }
 
-/// Whether a create's object can be looked for.
+/// Whether a create's object can be looked up.
 pub(crate) fn findable(intent: &OpenIntent) -> bool {
     intent.native_id.is_some() || matches!(intent.lookup, Lookup::ByNativeId(_) | Lookup::ByUnique(_))
 }
 
-fn is_made(intent: &OpenIntent) -> bool {
+fn is_create_or_update(intent: &OpenIntent) -> bool {
     matches!(intent.kind, IntentKind::Create | IntentKind::Update)
 }
 

@@ -1,5 +1,5 @@
-//! An update that reports success while its answer still has a list element that it was to remove. Taken as the new
-//! baseline, that element would never show in a plan or as drift again.
+//! Detects an update that reports success although its response still has a list element that it should have
+//! removed. If that response became the baseline, the element would never again show in a plan or as drift.
 
 use crate::durable_state::Key;
 use crate::operation::Operation;
@@ -8,7 +8,7 @@ use formwork_model::{
 };
 
 impl Operation {
-    /// The failure of an update that answered with these properties, if it left an element that it was to remove.
+    /// The failure for an update whose response still has an element that it should have removed.
     pub(crate) fn unremoved(&self, key: Key, native_id: &NativeId, answered: &Stored) -> Option<Failure> {
         let step = self.step(key.step).filter(|step| step.action == Action::Update)?;
         let object = self.row_of(key.step)?.current.as_ref().filter(|it| it.native_id == *native_id)?;
@@ -16,8 +16,10 @@ impl Operation {
             return None;
         }
         let schema = &self.pinned(&step.type_name)?.schema;
-        let (desired, answered) = (self.intent(key)?.sent.comparable(), answered.comparable());
-        let (sent, echo) = (object.sent.comparable(), object.echo.comparable());
+        let desired = self.intent(key)?.sent.comparable();
+        let answered = answered.comparable();
+        let sent = object.sent.comparable();
+        let echo = object.echo.comparable();
         let seen = step.before.as_ref().map(Stored::comparable).unwrap_or_default();
         let states = States { sent: &sent, echo: &echo, seen: &seen, desired: &desired, answered: &answered };
         let path = schema.properties.iter().find_map(|(name, property)| {
@@ -38,11 +40,11 @@ impl Operation {
 /// One value before and after an update; null where it is absent.
 #[derive(Clone, Copy)]
 struct States<'a> {
-    /// What the write before sent.
+    /// The value that the previous write sent.
     sent: &'a Json,
-    /// What the provider answered to it.
+    /// The provider's response to that write.
     echo: &'a Json,
-    /// What the plan saw.
+    /// The value that the plan observed.
     seen: &'a Json,
     desired: &'a Json,
     answered: &'a Json,
@@ -92,7 +94,7 @@ fn elements(value: &Json) -> &[Json] {
     value.as_array().map_or(&[], Vec::as_slice)
 }
 
-/// Whether an answered element is another one, but for members that the provider filled in.
+/// Whether an element of the response equals `other`, ignoring members that the provider filled in.
 fn covers(answered: &Json, other: &Json) -> bool {
     match (answered, other) {
         (Json::Object(_), Json::Object(members)) => {

@@ -1,8 +1,8 @@
-//! What is under way, for heartbeats and for a person who waits.
+//! Describes the steps in progress, for heartbeats and progress displays.
 
 use formwork_model::{Action, Label, StepId, Timestamp, TypeName};
 
-/// A step that is under way.
+/// A step that is in progress.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Waiting {
     /// The step.
@@ -11,31 +11,31 @@ pub struct Waiting {
     pub label: Label,
     /// The type that is called.
     pub type_name: TypeName,
-    /// What the step does.
+    /// The step's action.
     pub action: Action,
     /// Whether the step is being undone.
     pub undo: bool,
     /// The attempt, from 1.
     pub attempt: u32,
-    /// Since when the step is under way.
+    /// The time at which the step started.
     pub since: Timestamp,
-    /// For what it waits.
+    /// The reason for the wait.
     pub on: WaitsFor,
 }
 
-/// What a step that is under way waits for.
+/// The reason why a step in progress is waiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitsFor {
-    /// For a permit to call.
+    /// It needs a permit to call.
     Permit,
-    /// For a read or a lookup.
+    /// A read or a lookup is in flight.
     Read,
-    /// For the answer of a call that may begin no later than this.
+    /// A call is in flight, which the provider may start no later than this.
     Answer(Timestamp),
-    /// For the provider, which works on it; given up at this moment.
+    /// The provider has accepted the call. Polling stops at this time.
     Provider(Timestamp),
-    /// For the next attempt, due at this moment.
+    /// The next attempt is due at this time.
     Retry(Timestamp),
-    /// For the moment from which an unknown outcome can be looked for.
+    /// An unknown outcome can be resolved from this time on.
     Resolution(Timestamp),
 }

@@ -1,4 +1,4 @@
-//! Taking over objects that exist already, against a scripted provider.
+//! Adopting existing objects, against a scripted provider.
 
 use crate::support;
 

@@ -123,7 +123,7 @@ fn a_delete_first_replacement_deletes_and_then_creates() {
     assert_eq!(run.provider.log, ["delete a-0", "create a-1"]);
 }
 
-/// A new object comes first; where the provider says that it exists, the old one goes before it.
+/// A create-first replacement that falls back to delete-first if the provider reports a collision.
 fn create_first(world: &mut World) {
     let row = world.existing("a", json!({"size": 1}));
     let guard = world.guard(&row, true);
@@ -243,7 +243,7 @@ fn a_failed_cleanup_never_fails_a_teardown() {
     assert_eq!(run.row("a").deposed.len(), 1);
 }
 
-/// INV-6: what still refers to an old object keeps it.
+/// INV-6: an old object is kept while another still refers to it.
 #[test]
 fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
     let mut world = World::new();
@@ -274,7 +274,7 @@ fn a_cleanup_is_not_made_while_what_refers_to_its_object_stays() {
     assert_eq!((run.row("app").deposed.len(), run.row("net").deposed.len()), (1, 1));
 }
 
-/// INV-6: what a replaced object still refers to stays with it; a teardown goes on past it.
+/// INV-6: the objects that a replaced object still refers to are kept with it, except in a destroy.
 #[test]
 fn a_removal_is_not_made_while_an_old_object_that_refers_to_it_stays() {
     let run = |kind: OperationKind| {

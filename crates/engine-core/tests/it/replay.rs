@@ -1,4 +1,4 @@
-//! Every prefix of a journal recovers to what the uninterrupted run reaches (INV-11).
+//! Every prefix of a journal recovers to the same result as the uninterrupted run (INV-11).
 
 use crate::support;
 
@@ -10,8 +10,8 @@ use formwork_model::{
 use serde_json::json;
 use support::{Provider, Reply, Run, World};
 
-/// Crashes after each entry: before the calls of its unit were made, and, where the entry is the
-/// unit's last, after they had their effect and before the answer.
+/// Crashes after each entry, before the calls of its commit are made. After a commit's last entry, also
+/// crashes once the calls have taken effect but are not yet answered.
 fn sweep(world: &World, provider: Provider) {
     let whole = world.run(provider);
     let rows = whole.final_rows();
@@ -135,7 +135,7 @@ fn a_teardown_recovers_from_every_prefix() {
         let row = world.existing(label, json!({"size": 1}));
         world.delete(label, &row, &[]);
     }
-    // It fails before its call: after a crash, a refused call would leave a doubt.
+    // It fails before its call, because after a crash a rejected call would have an unknown outcome.
     let mut provider = Provider::of(&world);
     provider.objects.insert("b-0".to_owned(), json!({"size": 2}));
     sweep(&world, provider);

@@ -1,11 +1,11 @@
-//! An operation that was running when a backup was taken, and that its original went on with.
+//! An operation that was running when a backup was taken, and whose original then continued.
 
 use crate::support::{Provider, Run, World};
 use formwork_engine_core::Operation;
 use formwork_model::{Certainty, Entry, LookupRule, OnFailure, OperationStatus, Path};
 use serde_json::json;
 
-/// Creates that build on each other, an update and a delete.
+/// Creates that depend on each other, an update and a delete.
 fn world() -> World {
     let mut world = World::new()
         .on_failure(OnFailure::RollBack)

@@ -530,7 +530,7 @@ fn what_was_undone_is_made_anew_though_the_same_is_sent() {
     let step = again.add("a", reference, Action::Create, &[]);
     step.inputs = Some(Inputs::Plain(json!({"name": "a"})));
     step.guard = Guard::Absent { generation };
-    // The provider remembers every token; only the generation tells this create from the first.
+    // The provider remembers every token, so only the generation distinguishes this create from the first.
     let run = again.run(first.provider);
     assert_eq!(run.status().0, OperationStatus::Succeeded);
     assert_eq!(run.provider.objects.keys().collect::<Vec<_>>(), ["a-2"]);

@@ -1,4 +1,4 @@
-//! Order, waves, lanes, bounds, and what large plans cost.
+//! Order, waves, lanes, limits, and the cost of large plans.
 
 use crate::support;
 
@@ -93,7 +93,7 @@ fn steps_on_one_row_do_not_overlap() {
     assert_eq!(run.provider.log, ["cleanup x", "cleanup y"]);
 }
 
-/// Runs a plan whose steps need no call, and says how long that took.
+/// Runs a plan whose steps need no call, and returns how long that took.
 fn run_without_calls(world: &World) -> (Operation, u128) {
     let (mut operation, _) = Operation::open(world.spec(), Timestamp(0));
     let begun = Instant::now();

@@ -1,4 +1,4 @@
-//! Undos that come to nothing, against a scripted provider.
+//! Undos that fail or are skipped, against a scripted provider.
 
 use crate::support;
 

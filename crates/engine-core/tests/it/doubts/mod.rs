@@ -1,4 +1,4 @@
-//! What is known, and what is not, once a call may have had an effect.
+//! Calls that may have had an effect, and the state that they leave.
 
 mod interrupted;
 mod retries;
@@ -119,8 +119,8 @@ fn a_condition_that_does_not_hold_still_settles_what_an_uncertain_object_is() {
     assert_eq!(certainty(&other, "b"), Some(Certainty::Uncertain));
 }
 
-/// INV-13: a person may point at another object than the one that the call made. What differs must
-/// not pass for sent, or no plan would ever show it.
+/// INV-13: the user may adopt a different object from the one that the call created. Differing values must
+/// not count as sent, or no plan would ever show them.
 #[test]
 fn an_adopted_object_counts_as_what_it_is_seen_to_be() {
     let adopted = |seen: serde_json::Value| {

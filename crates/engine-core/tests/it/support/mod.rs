@@ -60,7 +60,7 @@ pub fn object(native_id: &str, type_name: &str, properties: Json) -> Object {
     }
 }
 
-/// A plan in the making, with the rows it rests on.
+/// A plan under construction, with its base rows.
 pub struct World {
     pub kind: OperationKind,
     pub steps: Vec<Step>,
@@ -155,7 +155,7 @@ impl World {
         step
     }
 
-    /// A new row that takes over an object which was seen with these properties, and its update.
+    /// A new row that adopts an object observed with these properties, and its update.
     pub fn adopt(&mut self, label: &str, native_id: &str, seen: &Json, declared: Json) -> u32 {
         let row = RowRef::New(self.new);
         self.new += 1;
@@ -263,7 +263,7 @@ impl World {
         run
     }
 
-    /// Runs with what a person decided about an earlier effect.
+    /// Runs with the user's decision on an earlier unknown outcome.
     pub fn run_decided(&self, provider: Provider, step: StepId, adopt: Option<(NativeId, Stored)>) -> Run {
         let mut run = Run::begin_decided(self, provider, Some((step, adopt)));
         run.finish();
@@ -278,7 +278,7 @@ pub fn reference(on: &Step) -> Inputs {
     }))
 }
 
-/// Acts that wait for their time.
+/// Inputs that are scheduled for a later time.
 type Agenda = BTreeMap<(Timestamp, u64), Input>;
 
 /// A run of an operation under a driver without threads.
@@ -290,7 +290,8 @@ pub struct Run {
     pub base: IndexMap<RowId, Row>,
     pub now: Timestamp,
     pub provider: Provider,
-    /// For each unit: how many entries were durable before it, and the provider before its acts.
+    /// For each commit: the number of entries that were durable before it, and the provider before its
+    /// actions.
     pub units: Vec<(usize, Provider)>,
     pub most_at_once: usize,
     agenda: Agenda,
@@ -352,7 +353,7 @@ impl Run {
         Self::recovered_with(world, run, entries, provider, |_| {})
     }
 
-    /// The same, with what the driver tells the operation before it resumes.
+    /// Like [`recovered`](Self::recovered), but lets the caller configure the operation before it resumes.
     pub fn recovered_with(
         world: &World,
         run: &Self,
@@ -392,7 +393,7 @@ impl Run {
             std::future::ready(Ok(()))
         });
         let acts = ready(committed).expect("nothing fails here");
-        // Only small runs are swept; a snapshot per unit of a large one would dwarf the run.
+        // Only small runs are swept; a snapshot per commit would dominate the cost of a large one.
         if self.rows.len() <= 100 {
             self.units.push((before, self.provider.clone()));
             self.trace.push(trace);
@@ -438,7 +439,7 @@ impl Run {
         self.agenda.insert((at, self.number), input);
     }
 
-    /// The next thing that happens; `false` if nothing will.
+    /// Delivers the next input. Returns `false` if there is none.
     pub fn turn(&mut self) -> bool {
         let Some(((at, _), input)) = self.agenda.pop_first() else { return false };
         self.now = self.now.max(at);
@@ -461,7 +462,7 @@ impl Run {
         panic!("the operation hangs, waiting for {:?}", self.operation.waiting(self.now));
     }
 
-    /// What must hold after every run: the store's rows are the operation's, and the fold of the
+    /// Checks the invariant of every run: the store's rows equal the operation's, and the fold of the
     /// journal.
     pub fn check(&self) {
         let plan = self.operation.plan();
@@ -507,7 +508,7 @@ impl Run {
         self.events.iter().map(line).collect()
     }
 
-    /// As [`story`](Self::story), without what only began or waits.
+    /// Like [`story`](Self::story), without the started and waiting events.
     pub fn ends(&self) -> Vec<String> {
         let over = |line: &String| !line.ends_with("started") && !line.ends_with("waiting");
         self.story().into_iter().filter(over).collect()
@@ -517,7 +518,7 @@ impl Run {
         &self.trace
     }
 
-    /// The rows without what two runs may differ in.
+    /// The rows without the fields that may differ between runs.
     pub fn final_rows(&self) -> Vec<Row> {
         let strip = |row: &Row| {
             let mut row = row.clone();
@@ -543,7 +544,7 @@ fn fold_all(
             Entry::Intent { row, .. } | Entry::Settled { row, .. } => {
                 fold(&mut rows[row], entry, plan, minted);
             }
-            // Any other fact finds its row by itself, or concerns none.
+            // Any other entry finds its own row, or concerns none.
             _ => rows.values_mut().for_each(|row| {
                 fold(row, entry, plan, minted);
             }),

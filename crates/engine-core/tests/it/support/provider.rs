@@ -1,4 +1,4 @@
-//! A provider with a script, and a record of what it was asked.
+//! A scripted provider that records its calls.
 
 use formwork_engine_core::{Answer, Call, CallKind, Found, ReadAnswer};
 use formwork_model::{
@@ -10,18 +10,18 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::World;
 
-/// What the provider answers to one call.
+/// The provider's scripted reply to one call.
 #[derive(Clone, Debug)]
 pub enum Reply {
     /// It fails without effect.
     Fail(OperationErrorCode),
     /// It fails and leaves this object.
     FailLeaving(OperationErrorCode, &'static str),
-    /// It has its effect, and nobody hears of it.
+    /// It takes effect, but the response is lost.
     EffectThenLost,
-    /// It has no effect, and nobody hears of it.
+    /// It has no effect, and the response is lost.
     Lost,
-    /// It never left.
+    /// It is never sent.
     Unsent,
     /// It takes this many polls.
     Slow(u32),
@@ -29,11 +29,11 @@ pub enum Reply {
     SlowThenFail(u32, OperationErrorCode),
     /// It is accepted under the id of this object, and then fails.
     NamedThenFail(&'static str, OperationErrorCode),
-    /// It has its effect, and says that it failed.
+    /// It takes effect, but reports a failure.
     EffectThenFail(OperationErrorCode),
     /// An update changes nothing, and succeeds.
     Ignored,
-    /// An update makes another object.
+    /// An update creates a new object.
     Another(&'static str),
     /// No answer comes at all.
     Silence,
@@ -130,7 +130,7 @@ impl Provider {
 
     fn refuse(&mut self, token: &str, code: OperationErrorCode, left: Option<&str>) -> Answer {
         let answer = refusal(code, left);
-        // What may go better later is not remembered.
+        // Transient failures are not remembered.
         if matches!(code, OperationErrorCode::InvalidRequest | OperationErrorCode::AccessDenied) {
             self.outcomes.insert(token.to_owned(), answer.clone());
         }

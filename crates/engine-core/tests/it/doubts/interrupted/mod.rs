@@ -12,7 +12,7 @@ fn world() -> World {
     World::new().with(|found| found.lookup = LookupRule::ByUnique(vec![Path::of(["name"])]))
 }
 
-/// Kills a run once its first call is out, and recovers it over a provider whose object `a-0` is like this.
+/// Kills a run after its first call is sent, and recovers it with a provider whose object `a-0` is `there`.
 fn recovered(world: &World, there: Option<Json>, orphan_millis: Option<u64>, caller_died: bool) -> Run {
     let run = world.run(Provider::of(world));
     let intent = run.journal.iter().position(|entry| matches!(entry.entry, Entry::Intent { .. }));

@@ -1,4 +1,4 @@
-//! The retry contract: which failures are repeated, and whose an object that already exists is.
+//! The retry contract: which failures are retried, and who owns an object that already exists.
 
 use crate::doubts::certainty;
 use crate::support::{Provider, Reply, Run, World};
@@ -140,7 +140,7 @@ fn already_exists_after_an_unknown_attempt_is_unknown() {
     assert!(run.provider.objects.contains_key("theirs"));
 }
 
-/// The next operation, which only resolves what a run left open.
+/// The next operation, which only resolves the intent that a run left open.
 fn resolving(run: &Run) -> Run {
     let mut next = World::new().with(|found| found.lookup = LookupRule::None);
     next.rows.push(run.row("a").clone());
