@@ -100,7 +100,7 @@ pub(crate) fn has_name_or_namespace(name: &str) -> bool {
 /// exists their files go into the user's cache.
 pub(crate) fn plugins(data_dir: &DataDir) -> BuiltInPlugins {
     let data = data_dir.exists().then(|| data_dir.path().to_owned());
-    let parents = data.into_iter().chain(crate::commands::pkl::cache_directory());
+    let parents = data.into_iter().chain(formwork_client::settings::cache_directory());
     BuiltInPlugins {
         plugins: PLUGINS.iter().map(|(plugin, _)| *plugin).collect(),
         servers: SERVERS.iter().map(|(server, _)| *server).collect(),

@@ -1,6 +1,5 @@
 //! Exit codes and the last words of a command.
 
-use crate::ui;
 use formwork_model::ErrorCode;
 use std::process::ExitCode;
 
@@ -82,12 +81,6 @@ pub(crate) fn usage(error: &clap::Error) -> ExitCode {
     // Nothing better is left to do where even that can't be written.
     let _ = error.print();
     exit.into()
-}
-
-/// Prints an error and gives its exit code.
-pub(crate) fn report(error: &crate::commands::CommandError) -> ExitCode {
-    ui::error::print(error);
-    error.exit().into()
 }
 
 #[cfg(test)]

@@ -6,12 +6,16 @@
 mod args;
 mod built_in;
 mod commands;
-mod env_file;
+mod context;
+mod error;
 mod exit;
+mod interrupt;
+mod log;
 mod parameters;
 mod session;
 mod ui;
 
+use std::path::Path;
 use std::process::ExitCode;
 
 /// A plan is very many small values, made and dropped at once: the system's allocator spends as much
@@ -23,13 +27,17 @@ fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {
         return exit;
     }
-    commands::pkl::limits::choose(args::scan_eval_limits(std::env::args_os()));
-    let invocation = match args::parse(std::env::args_os(), commands::forma::parameters) {
+    context::configure(None, args::scan_eval_limits(std::env::args_os()));
+    let parameters = |file: &Path| formwork_client::forma::parameters(&context::context(), file);
+    let invocation = match args::parse(std::env::args_os(), parameters) {
         Ok(invocation) => invocation,
         Err(error) => return exit::usage(&error),
     };
     match commands::run(invocation) {
         Ok(code) => code.into(),
-        Err(error) => exit::report(&error),
+        Err(error) => {
+            ui::error::print(&error);
+            error.exit().into()
+        }
     }
 }

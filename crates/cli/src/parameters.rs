@@ -1,7 +1,8 @@
 //! Reads parameter values from `--parameter` and `--env-file`.
 
-use crate::env_file::EnvFile;
-use formwork_api::json::{self, JsonError, JsonProblem};
+use formwork_api::json;
+use formwork_client::env_file::EnvFile;
+use formwork_client::files::json_problem;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
@@ -57,21 +58,6 @@ pub(crate) fn parameters(
             }
             Ok(Some(members))
         }
-    }
-}
-
-/// What is wrong with the JSON of a flag. The text may hold secrets: of them only the place is told.
-pub(crate) fn json_problem(error: &JsonError) -> String {
-    match error.problem {
-        JsonProblem::Syntax(_) => {
-            // A flag is one line in most cases, and its line says nothing then.
-            if error.line == 1 {
-                format!("syntax error at column {}", error.column)
-            } else {
-                format!("syntax error at line {}, column {}", error.line, error.column)
-            }
-        }
-        _ => error.to_string(),
     }
 }
 

@@ -1,18 +1,17 @@
 //! The package URIs of Formwork's own schemas. They are names only: nothing is ever downloaded from them.
 
-use super::schemas::{self, FORMAE};
-use super::{Lock, SchemaError};
-use formwork_plugin_host::InstalledSchema;
 use pkl_project::{Client, Declared, FetchError, PackageId, Project};
 use std::sync::Arc;
 
+/// The name of the built-in package.
+pub const FORMAE: &str = "formae";
 /// The host of Formwork's packages. RFC 2606 reserves `.invalid`, so it cannot be registered.
-pub(super) const HOST: &str = "formwork.invalid";
+pub(crate) const HOST: &str = "formwork.invalid";
 /// The host that the first release wrote. Anyone could register it.
 const FORMER_HOST: &str = "formwork.dev";
 
 /// The text with the former host replaced in every URI.
-pub(super) fn modernized(text: &str) -> String {
+pub fn modernized(text: &str) -> String {
     text.replace(&format!("://{FORMER_HOST}/"), &format!("://{HOST}/"))
 }
 
@@ -25,23 +24,12 @@ fn is_own_plugin(id: &PackageId) -> bool {
     is_own_host(id.authority()) && id.name() != FORMAE
 }
 
-/// Whether a dependency names the schema of one of Formwork's plugins by its URI.
-pub(crate) fn is_unpublished(declared: &Declared) -> bool {
-    matches!(declared, Declared::Remote(uri) if is_own_plugin(&uri.id))
-}
-
-/// The installed schema that stands in for such a dependency; `None` for any other.
-///
-/// # Errors
-/// The plugin is not installed.
-pub(crate) fn installed_for(declared: &Declared) -> Result<Option<InstalledSchema>, SchemaError> {
-    let name = match declared {
-        Declared::Remote(uri) if is_own_plugin(&uri.id) => uri.id.name(),
-        _ => return Ok(None),
-    };
-    let schema = schemas::available(&[name.to_owned()].into(), &Lock::default(), None)?.pop();
-    let missing = || SchemaError::NotInstalled { name: name.to_owned(), locked: None };
-    schema.ok_or_else(missing).map(Some)
+/// The name of the plugin, if a dependency names the schema of one of Formwork's plugins by its URI.
+pub(crate) fn unpublished(declared: &Declared) -> Option<&str> {
+    match declared {
+        Declared::Remote(uri) if is_own_plugin(&uri.id) => Some(uri.id.name()),
+        _ => None,
+    }
 }
 
 /// Whether a project imports the schema of one of Formwork's plugins. Its lockfile may then have the other host.

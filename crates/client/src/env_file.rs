@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 /// A parsed env file.
 #[derive(Debug, Default)]
-pub(crate) struct EnvFile(BTreeMap<String, Variable>);
+pub struct EnvFile(BTreeMap<String, Variable>);
 
 #[derive(Debug)]
 struct Variable {
@@ -18,9 +18,11 @@ struct Variable {
 /// A syntax error. It does not quote the line, which may hold a secret.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
-pub(crate) struct EnvFileError {
-    pub(crate) line: usize,
-    pub(crate) reason: &'static str,
+pub struct EnvFileError {
+    /// The line, counted from 1.
+    pub line: usize,
+    /// The mistake.
+    pub reason: &'static str,
 }
 
 const NOT_CLOSED: &str = "the quote is not closed";
@@ -30,7 +32,7 @@ impl EnvFile {
     ///
     /// # Errors
     /// The first syntax error.
-    pub(crate) fn parse(text: &str) -> Result<Self, EnvFileError> {
+    pub fn parse(text: &str) -> Result<Self, EnvFileError> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let mut variables = BTreeMap::new();
         let (mut rest, mut line) = (text.as_str(), 1);
@@ -56,17 +58,17 @@ impl EnvFile {
     }
 
     /// Each variable with its value.
-    pub(crate) fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn variables(&self) -> impl Iterator<Item = (&str, &str)> {
         self.0.iter().map(|(name, variable)| (name.as_str(), variable.value.as_str()))
     }
 
     /// The value of a variable.
-    pub(crate) fn get(&self, name: &str) -> Option<&str> {
+    pub fn get(&self, name: &str) -> Option<&str> {
         self.0.get(name).map(|variable| variable.value.as_str())
     }
 
     /// Warnings about values that may not be what their author meant. `is_used` selects the values to check.
-    pub(crate) fn warnings(&self, is_used: impl Fn(&str) -> bool) -> Vec<String> {
+    pub fn warnings(&self, is_used: impl Fn(&str) -> bool) -> Vec<String> {
         let used = self.0.iter().filter(|(_, variable)| is_used(&variable.value));
         used.filter_map(|(name, Variable { line, written, .. })| {
             let problem = if written.starts_with(['“', '‘', '„']) {

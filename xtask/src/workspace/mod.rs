@@ -2,9 +2,10 @@
 
 pub(crate) mod features;
 mod layers;
+mod modules;
 mod rust_version;
 
-use crate::{TaskError, output};
+use crate::{TaskError, output, root};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use std::path::{Path, PathBuf};
@@ -59,10 +60,12 @@ fn packages<P: DeserializeOwned>(options: &[&str]) -> Result<Vec<P>, TaskError> 
         .map_err(|error| TaskError::Failed { command: "cargo metadata".into(), stderr: error.to_string() })
 }
 
-/// Checks the dependency table, the features of each member, and the minimum Rust version.
+/// Checks the dependency table, the imports between modules, the features of each member, and the minimum Rust
+/// version.
 pub(crate) fn check() -> Result<(), TaskError> {
     let members = members()?;
     let mut problems = layers::problems(&members);
+    problems.extend(modules::problems(&root()));
     problems.extend(features::problems(&members)?);
     problems.extend(rust_version::problems()?);
     if problems.is_empty() { Ok(()) } else { Err(TaskError::Workspace(problems)) }

@@ -55,6 +55,8 @@ pub(crate) use formation::{
     FormationRevision, ListFormations, ParameterArgs, PlanFormation, PlanHash, TemplateArgs, UpdateFormation,
     ValidateFormation,
 };
+pub(crate) use formwork_client::forma::Parameter;
+pub(crate) use formwork_client::settings::Assignment;
 pub(crate) use graph::{Graph, GraphFormat};
 #[cfg(feature = "kubernetes")]
 pub(crate) use import::ManifestFiles;
@@ -63,15 +65,14 @@ pub(crate) use import_terraform::ImportTerraform;
 pub(crate) use only_pkl::calls_pkl;
 pub(crate) use operator::{Admin, Agent, AgentStart, Configure, PruneHistory};
 pub(crate) use pkl::{
-    Assignment, ExternalReader, Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports,
-    PklPackage, PklProject, PklProjects, PklReports, PklResolve, PklRun, PklTest, TestReporter, TraceMode,
+    Pkl, PklAnalyze, PklDownload, PklEval, PklFormat, PklHost, PklImports, PklPackage, PklProject,
+    PklProjects, PklReports, PklResolve, PklRun, PklTest, TestReporter, TraceMode,
 };
 pub(crate) use plugin::{
     Plugin, PluginGoSdk, PluginInfo, PluginInit, PluginInstall, PluginLanguage, PluginList, PluginTest,
     PluginUninstall, PluginVerify, Schema, SchemaDiff,
 };
 pub(crate) use project::{Init, Project};
-pub(crate) use properties::Parameter;
 pub(crate) use provider::Provider;
 #[cfg(feature = "terraform")]
 pub(crate) use provider::{ProviderAdd, ProviderRemove, ProviderSources, ProviderUpgrade};

@@ -3,6 +3,7 @@
 //! Flags of what is not supported yet are taken too, so that they can be refused by name.
 
 use clap::{Args, Subcommand, ValueEnum};
+use formwork_client::settings::{Assignment, ExternalReader};
 use std::path::PathBuf;
 
 /// Commands of the Pkl language.
@@ -220,9 +221,6 @@ pub(crate) struct PklHost {
     /// The time limit for each module, in seconds
     #[arg(short, long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) timeout: Option<u64>,
-    /// The limits that the user has set, if the module is evaluated as a forma.
-    #[arg(skip)]
-    pub(crate) forma_limits: Option<formwork_config::EvalLimits>,
     /// The cache directory for packages [default: `~/.pkl/cache`]
     #[arg(long, value_name = "DIRECTORY")]
     pub(crate) cache_dir: Option<PathBuf>,
@@ -307,21 +305,6 @@ pub(crate) struct PklFormat {
     /// The version of the grammar
     #[arg(long, value_name = "VERSION", default_value_t = 2, value_parser = clap::value_parser!(u8).range(1..=2), hide = true)]
     pub(crate) grammar_version: u8,
-}
-
-/// A name, and what is assigned to it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Assignment {
-    pub(crate) name: String,
-    pub(crate) value: Option<String>,
-}
-
-/// A scheme, and the words of the command that starts its reader.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ExternalReader {
-    pub(crate) scheme: String,
-    pub(crate) executable: String,
-    pub(crate) arguments: Vec<String>,
 }
 
 /// Parses `SCHEME=COMMAND`, whose words are as a shell's.

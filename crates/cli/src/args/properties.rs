@@ -6,22 +6,10 @@
 use super::{Assignment, DEFAULT_FORMA, Static, kebab};
 use clap::builder::Resettable;
 use clap::{Arg, ArgAction, ArgMatches, Command};
+use formwork_client::forma::Parameter;
 use std::collections::HashSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-
-/// A typed property of a forma, which is a flag of the commands on it.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Parameter {
-    /// The flag, without its dashes.
-    pub(crate) flag: String,
-    /// The type of its values.
-    pub(crate) type_name: String,
-    /// What its doc comment says.
-    pub(crate) doc: Option<String>,
-    /// The value if none is given.
-    pub(crate) default: Option<String>,
-}
 
 /// The commands that take a forma, each with the flags that win over a property, which is then set with `-p`.
 /// These lists are closed: an addition would take a flag away from existing formae.

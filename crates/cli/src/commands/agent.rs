@@ -1,10 +1,13 @@
 //! The agent: the process that serves a data directory until it is stopped.
 
-use super::CommandError;
 use crate::args::{Agent, AgentStart, FormaOutput, Global};
+use crate::context::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::{Holder, Host, SessionError, StopRequest, current};
-use crate::ui::say;
+use crate::interrupt::StopRequest;
+use crate::ui::{machine, say};
+use formwork_client::error::SessionError;
+use formwork_client::session::{Holder, Host, current};
 use formwork_config::{Environment, Settings};
 use formwork_server::Tls;
 use rustix::process::{Pid, Signal, kill_process};
@@ -51,7 +54,7 @@ async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, Comma
     let mut said = false;
     // A command that serves itself just now hands over as soon as it is done.
     let host = loop {
-        if let Some(host) = Host::resident(&settings, listen.clone()).await? {
+        if let Some(host) = Host::resident(&context(), &settings, listen.clone()).await? {
             break host;
         }
         match holder(&settings)? {
@@ -79,7 +82,7 @@ async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, Comma
     if is_exposed && settings.trusted_proxies.is_empty() {
         say(format_args!("warning: tokens cross the network unencrypted: pass `--tls-cert` and `--tls-key`"));
     }
-    host.serve_until(&settings, &mut stop).await;
+    host.serve_until(&settings, Box::pin(stop.wait())).await;
     say(format_args!("agent: stopped"));
     Ok(Exit::Done)
 }
@@ -91,7 +94,7 @@ fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
 
 fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
     // People get the same document as programs.
-    let print = |document| super::forma::print(&document, output.output_schema);
+    let print = |document| machine::print(&document, output.output_schema);
     let Some(holder) = holder(settings)? else {
         print(json!({ "running": false }))?;
         return Ok(Exit::Failed);

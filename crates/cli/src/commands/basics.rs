@@ -1,9 +1,8 @@
 //! Projects, tokens, operations: one request each.
 
-use super::CommandError;
-use super::error::SourceText;
 use super::request::{Body, json_flag};
 use crate::args::{CancelOperation, CreateProject, CreateToken, OperationId, Page, UpdateProject};
+use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json};

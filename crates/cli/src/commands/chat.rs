@@ -1,12 +1,14 @@
 //! `chat`: a conversation with a deployed AI agent. Answers go to stdout; prompts and tool calls go to stderr.
 
-use super::CommandError;
 use super::routed::next_frame;
 use crate::args::Chat;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
-use crate::ui::{self, chat::Transcript};
+use crate::ui;
+use crate::ui::chat::Transcript;
 use formwork_api::{Client, HttpMethod};
+use formwork_client::error::FileError;
 use serde_json::{Value, json};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 
@@ -108,7 +110,7 @@ impl Talk {
         let line = reading.await.map_err(io::Error::other).and_then(|read| read);
         let line = line.map_err(|source| CommandError::Read { path: "<stdin>".into(), source })?;
         if line.len() as u64 >= LONGEST_LINE {
-            return Err(CommandError::TooLarge { path: "<stdin>".into(), limit: LONGEST_LINE });
+            return Err(FileError::TooLarge { path: "<stdin>".into(), limit: LONGEST_LINE }.into());
         }
         Ok((!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim().to_owned()))
     }

@@ -1,9 +1,9 @@
 //! Commands: how far they are, which there are, and stopping them.
 
-use super::CommandError;
+use super::answer::{asked, ended, in_query, told, told_as};
 use super::deploy::follow;
-use super::forma::{asked, ended, in_query, told, told_as};
 use crate::args::{self, Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{command as shown, say};

@@ -1,7 +1,7 @@
 //! Completion scripts, and the list of commands.
 
-use super::CommandError;
 use crate::args::{Completions, command_tree};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
 

@@ -1,11 +1,11 @@
 //! `configure`: writes a connection profile to the configuration file.
 
-use super::CommandError;
 use crate::args::{Configure, Global};
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::SessionError;
 use crate::ui::json;
 use formwork_api::ServerUrl;
+use formwork_client::error::SessionError;
 use formwork_config::{ConfigError, Environment, Profiles, name};
 use formwork_diagnostics::text;
 use formwork_files::{Flush, Mode};

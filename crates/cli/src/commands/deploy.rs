@@ -1,16 +1,17 @@
 //! Deploys and teardowns: begin, follow, answer.
 
-use super::CommandError;
 use super::formation::path;
 use super::request::{Body, json_flag, parameter_bag, required_template, template};
 use crate::args::{
     self, ApplyPlan, CreateFormation, Decisions, DeleteFormation, OperationId, ParameterArgs, TemplateArgs,
     UpdateFormation,
 };
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::progress::{Ending, Next, Progress};
-use crate::ui::{json, say, text};
+use crate::ui::text::{self, shell_word};
+use crate::ui::{json, say};
 use formwork_api::view::{Outcome, decode};
 use formwork_api::{ApiError, Client, DeleteResult, ErrorDetail, HttpMethod, OperationAccepted, StreamItem};
 use formwork_diagnostics::clean;
@@ -130,15 +131,6 @@ fn given_again(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
         flags.push_str(" --parameters …");
     }
     flags
-}
-
-/// A text as one word of a shell's command line.
-pub(crate) fn shell_word(text: &str) -> String {
-    let plain = |letter: char| letter.is_alphanumeric() || "._/-+@:,=".contains(letter);
-    if !text.is_empty() && text.chars().all(plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// What `--adopt` and `--discard` say, by logical id; `None` if they say nothing.

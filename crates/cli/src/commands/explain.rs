@@ -3,8 +3,8 @@
 mod agent_errors;
 mod pages;
 
-use super::CommandError;
 use crate::args::Explain;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::json;
 use formwork_model::{DiagnosticCode, ErrorCode, OperationErrorCode, Suggest, WireCode};

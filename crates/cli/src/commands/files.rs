@@ -1,15 +1,16 @@
 //! The bytes of files, price lists, and graphs to be checked: one request each.
 
-use super::CommandError;
 use super::basics::{borrowed, page_query, show, validated};
-use super::request::{Body, json_flag, read};
+use super::request::{Body, json_flag};
 use crate::args::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::json;
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use formwork_api::view::{FileDownload, decode};
 use formwork_api::{Client, HttpMethod};
+use formwork_client::files::read;
 use formwork_platform::MOST_FILE_BYTES;
 use serde_json::json;
 use std::fs::{File, OpenOptions};

@@ -1,9 +1,9 @@
 //! The formation commands that deploy nothing.
 
-use super::CommandError;
 use super::basics::{borrowed, page_query, show, validated};
 use super::request::{Body, parameter_bag, required_template, template};
 use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, plan};

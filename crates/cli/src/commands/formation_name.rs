@@ -1,7 +1,7 @@
 //! Finds formations by name, so that a name works wherever an id does.
 
-use super::CommandError;
 use crate::args::{Drift, Static};
+use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
 use formwork_api::{FormaStack, HttpMethod, Page};

@@ -1,8 +1,8 @@
 //! The dependency graph of a forma or a template.
 
-use super::CommandError;
 use super::request::required_template;
 use crate::args::{Graph, GraphFormat, TemplateArgs};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::graph;

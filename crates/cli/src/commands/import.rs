@@ -1,7 +1,8 @@
 //! `import`: formae from the files of other tools.
 
-use super::{CommandError, kubernetes};
+use super::kubernetes;
 use crate::args::{Global, Import};
+use crate::error::CommandError;
 use crate::exit::Exit;
 
 pub(super) async fn run(global: &Global, command: Import) -> Result<Exit, CommandError> {

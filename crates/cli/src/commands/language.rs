@@ -1,6 +1,8 @@
 //! Whether a file is a forma or a template.
 
-use super::CommandError;
+use crate::error::CommandError;
+use formwork_client::files::{self, extension};
+use formwork_client::forma::DECLARING;
 use serde::de::IgnoredAny;
 use std::collections::HashMap;
 use std::path::Path;
@@ -23,7 +25,7 @@ impl Language {
             Some("yaml" | "yml") => Self::Template,
             // A pipe can be read only once.
             Some("json") if file.is_file() => {
-                super::var_files::text(file).ok().and_then(|text| Self::of_json(&text)).unwrap_or(otherwise)
+                files::text(file).ok().and_then(|text| Self::of_json(&text)).unwrap_or(otherwise)
             }
             Some("pkl") => Self::Forma,
             _ if file.as_os_str() == "-" => Self::Template,
@@ -34,16 +36,11 @@ impl Language {
     fn of_json(text: &str) -> Option<Self> {
         #[expect(clippy::zero_sized_map_values, reason = "a set would be read from an array")]
         let keys: HashMap<String, IgnoredAny> = serde_json::from_str(text).ok()?;
-        if super::forma::DECLARING.iter().any(|key| keys.contains_key(*key)) {
+        if DECLARING.iter().any(|key| keys.contains_key(*key)) {
             return Some(Self::Forma);
         }
         keys.contains_key("resources").then_some(Self::Template)
     }
-}
-
-/// A file's extension, in lower case.
-pub(super) fn extension(file: &Path) -> Option<String> {
-    Some(file.extension()?.to_str()?.to_ascii_lowercase())
 }
 
 /// Rejects files that users of Terraform pass where a forma is expected.
@@ -51,7 +48,7 @@ pub(super) fn extension(file: &Path) -> Option<String> {
 /// # Errors
 /// The file is Terraform's source, or a saved plan.
 pub(super) fn reject_other_files(file: &Path) -> Result<(), CommandError> {
-    let is_json = || file.is_file() && super::var_files::text(file).is_ok_and(|text| text.starts_with('{'));
+    let is_json = || file.is_file() && files::text(file).is_ok_and(|text| text.starts_with('{'));
     let (name, program) = (file.display(), crate::args::program());
     let message = match extension(file).as_deref() {
         Some("tf" | "tofu") => format!(

@@ -1,12 +1,14 @@
 //! The commands that act on this machine even when a server is configured, and could be taken to act on the server.
 
 use crate::args::{Agent, Command, Plugin, Provider, Static};
-use crate::session::remote::note_local;
+use crate::context::context;
+use crate::ui::say;
+use formwork_client::session::remote::Remote;
 
 /// Says so before such a command runs.
 pub(super) fn note(command: &Command) {
     let Command::Static(command) = command else { return };
-    note_local(match command {
+    let advice = match command {
         Static::Plugin(Plugin::List(list)) if !list.server => "for its plugins, pass `--server`",
         Static::Plugin(Plugin::Info(info)) if !info.server => "for its plugin, pass `--server`",
         Static::Provider(Provider::List(_)) => "for its plugins, run `formwork plugin list --server`",
@@ -15,5 +17,8 @@ pub(super) fn note(command: &Command) {
         }
         Static::Agent(Agent::Status(_) | Agent::Stop) => "its `/ready` route shows whether it is running",
         _ => return,
-    });
+    };
+    if let Ok(Some(Remote { url, .. })) = Remote::configured(&context()) {
+        say(format_args!("note: this command acts on this machine, not on the server `{url}`; {advice}"));
+    }
 }

@@ -2,6 +2,7 @@
 
 mod admin;
 mod agent;
+mod answer;
 mod basics;
 mod chat;
 mod command;
@@ -9,11 +10,10 @@ mod completions;
 mod configure;
 mod deploy;
 mod drift;
-pub(crate) mod error;
-pub(crate) mod explain;
+mod explain;
 mod files;
 mod fmt;
-pub(crate) mod forma;
+mod forma;
 mod formation;
 mod formation_name;
 mod graph;
@@ -21,41 +21,27 @@ mod import;
 mod kubernetes;
 mod language;
 mod local_only;
-mod machine;
 mod nearby;
 mod parameter_warnings;
-pub(crate) mod pkl;
+mod pkl;
 mod plugin;
 mod project;
-mod project_id;
 #[cfg(feature = "terraform")]
 mod provider;
 mod request;
 mod resource;
 mod revisions;
 mod routed;
+mod template_values;
 mod users;
-mod var_files;
 
-pub(crate) use deploy::shell_word;
-pub(crate) use error::CommandError;
-
-use crate::args::{Agent, Command, Commands, Invocation, Static, Status};
+use crate::args::{Agent, Command, Commands, Invocation, Schema, Static, Status};
+use crate::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::{Need, Session, remote, telemetry};
-use crate::ui::style;
-
-/// The format of the error document on stdout, if the command has machine output.
-static ERROR_FORMAT: std::sync::OnceLock<Option<crate::args::Machine>> = std::sync::OnceLock::new();
-
-/// Reports an error and ends the process, for a command that cannot be interrupted in any other way.
-fn abort(error: &CommandError) -> ! {
-    if let Some(Some(format)) = ERROR_FORMAT.get() {
-        machine::tell(error, *format);
-    }
-    crate::ui::error::print(error);
-    std::process::exit(error.exit().number(crate::args::called_as_soat()).into())
-}
+use crate::session::Session;
+use crate::ui::{machine, notice, style};
+use formwork_client::session::{Need, telemetry};
 
 /// Runs a command.
 ///
@@ -63,15 +49,10 @@ fn abort(error: &CommandError) -> ! {
 /// What the command fails with; it is printed by the caller.
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
-    pkl::limits::choose(invocation.global.eval_limits);
-    remote::choose_profile(invocation.global.profile.as_deref());
+    context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     local_only::note(&invocation.command);
-    let format = *ERROR_FORMAT.get_or_init(|| machine::format(&invocation.command));
-    let outcome = carried_out(invocation);
-    if let (Err(error), Some(format)) = (&outcome, format) {
-        machine::tell(error, format);
-    }
-    outcome
+    machine::choose(&invocation.command);
+    carried_out(invocation).inspect_err(machine::print_error)
 }
 
 fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
@@ -89,7 +70,7 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
     };
     let runtime = runtime(&command)?;
     let is_agent = matches!(command, Command::Static(Static::Agent(Agent::Start(_))));
-    let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()));
+    let finish_telemetry = telemetry::start((!is_agent).then_some(global.command.as_str()), notice::warn);
     let outcome = runtime.block_on(async {
         match command {
             Command::Static(Static::Agent(command)) => agent::run(&global, command).await,
@@ -104,7 +85,8 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
                 Err(CommandError::Nothing(message.to_owned()))
             }
             Command::Static(Static::Admin(command)) => admin::run(&global, command).await,
-            Command::Static(Static::Schema(command)) => plugin::schema(command).await,
+            Command::Static(Static::Schema(Schema::Diff(arguments))) => plugin::schema_diff(arguments).await,
+            Command::Static(Static::Schema(Schema::FromCrd(arguments))) => kubernetes::from_crd(&arguments),
             Command::Static(Static::Import(command)) => import::run(&global, command).await,
             Command::Static(Static::Project(command)) => project::run(command).await,
             Command::Static(Static::Init(arguments)) => project::init(&arguments).await,

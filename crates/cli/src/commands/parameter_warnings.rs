@@ -1,9 +1,9 @@
 //! Warns when `--parameter` or `--env-file` does not set what its user probably expects.
 
-use super::error::SourceText;
 use crate::args::ParameterArgs;
-use crate::env_file::EnvFile;
+use crate::error::SourceText;
 use crate::ui::say;
+use formwork_client::env_file::EnvFile;
 use formwork_diagnostics::clean;
 use formwork_formation::{Limits, parse};
 use serde_json::{Map, Value};

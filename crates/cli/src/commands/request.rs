@@ -1,20 +1,19 @@
 //! From flags to request bodies.
 
-use super::CommandError;
-use super::error::SourceText;
 use crate::args::{ParameterArgs, TemplateArgs};
-use crate::env_file::EnvFile;
-use crate::parameters::{Variables, json_problem, parameters};
+use crate::error::{CommandError, SourceText};
+use crate::parameters::{Variables, parameters};
 use formwork_api::json;
-use formwork_diagnostics::json_mistake;
+use formwork_client::env_file::EnvFile;
+use formwork_client::error::FileError;
+use formwork_client::files::{json_problem, read, read_text};
 use formwork_diagnostics::text::decode;
 use formwork_formation::{drawable, lost_digits};
 use formwork_model::{SourceFile, SourceMap};
 use formwork_platform::Platform;
 use serde_json::{Map, Value};
 use std::fs::File;
-use std::io::{self, Read as _};
-use std::path::Path;
+use std::io;
 
 /// The most bytes of a template; the server has the same bound.
 const MAX_TEMPLATE: u64 = 16 << 20;
@@ -54,7 +53,7 @@ fn read_template(arguments: &TemplateArgs) -> Result<Option<SourceText>, Command
         return Err(unreadable(&name, text.as_bytes()));
     }
     if text.trim().is_empty() {
-        return Err(CommandError::Empty { path: path.clone() });
+        return Err(FileError::Empty { path: path.clone() }.into());
     }
     Ok(Some(SourceText { name, text }))
 }
@@ -67,45 +66,6 @@ pub(crate) fn required_template(arguments: &TemplateArgs) -> Result<SourceText, 
     template(arguments)?.ok_or_else(|| {
         CommandError::Argument("no template was given: pass `--template-file` or `--template`".to_owned())
     })
-}
-
-/// Reads a text file of at most `limit` bytes.
-///
-/// # Errors
-/// The file cannot be read, is too large, or is neither UTF-8 nor UTF-16.
-pub(super) fn read_text(path: &Path, limit: u64) -> Result<String, CommandError> {
-    let failed = |source: io::Error| CommandError::Read { path: path.to_owned(), source };
-    let bytes = read(File::open(path).map_err(failed)?, path, limit)?;
-    decode(&bytes).map_err(|error| failed(error.into()))
-}
-
-/// Parses the text of a JSON file.
-///
-/// # Errors
-/// A description with the position and the cause, and without any of the text.
-pub(super) fn json_text(text: &str, depth: usize) -> Result<Value, String> {
-    json::parse(text.as_bytes(), depth).map_err(|error| match json_mistake(text, error.line, error.column) {
-        Some(mistake) if matches!(error.problem, json::JsonProblem::Syntax(_)) => {
-            format!("{}: {mistake}", json_problem(&error))
-        }
-        _ => json_problem(&error),
-    })
-}
-
-/// Reads a source to its end.
-///
-/// # Errors
-/// It can't be read, or has more bytes than it may.
-pub(super) fn read(source: impl io::Read, path: &Path, limit: u64) -> Result<Vec<u8>, CommandError> {
-    let mut bytes = Vec::new();
-    source
-        .take(limit + 1)
-        .read_to_end(&mut bytes)
-        .map_err(|source| CommandError::Read { path: path.to_owned(), source })?;
-    if bytes.len() as u64 > limit {
-        return Err(CommandError::TooLarge { path: path.to_owned(), limit });
-    }
-    Ok(bytes)
 }
 
 /// Why a file is no template, also one that a request can't carry (not UTF-8, or with U+0000): the same

@@ -1,8 +1,8 @@
 //! CRUD of the resource types.
 
-use super::CommandError;
 use super::basics::show;
 use crate::args::{ResourceAction, ResourceCall};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use formwork_api::{Client, HttpMethod};

@@ -1,9 +1,9 @@
 //! What a formation's deploys applied, and what changed from one to another.
 
-use super::CommandError;
 use super::basics::{borrowed, page_query, show, show_at};
 use super::formation::path;
 use crate::args::{DiffFormationRevisions, FormationEvents, FormationId, FormationRevision};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::diff::PATIENCE;

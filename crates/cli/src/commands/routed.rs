@@ -1,8 +1,8 @@
 //! The commands of the agent runtime: one request each.
 
-use super::CommandError;
 use super::basics::borrowed;
 use crate::args::RoutedCall;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, text};

@@ -1,8 +1,8 @@
 //! Users, logins, the audit: one request each.
 
-use super::CommandError;
 use super::basics::{borrowed, page_query, show};
 use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use formwork_api::{Client, HttpMethod};

@@ -1,6 +1,6 @@
 //! How a command on the ledger itself fails.
 
-use crate::session::SessionError;
+use formwork_client::error::SessionError;
 use formwork_config::name;
 use formwork_store::admin::AdminError;
 use std::io;
@@ -33,11 +33,11 @@ pub(crate) enum OperatorError {
 }
 
 impl OperatorError {
-    pub(super) fn ledger(doing: String) -> impl Fn(AdminError) -> Self {
+    pub(crate) fn ledger(doing: String) -> impl Fn(AdminError) -> Self {
         move |source| Self::Ledger { doing: doing.clone(), source }
     }
 
-    pub(super) fn file(doing: &'static str, path: &std::path::Path) -> impl Fn(io::Error) -> Self {
+    pub(crate) fn file(doing: &'static str, path: &std::path::Path) -> impl Fn(io::Error) -> Self {
         move |source| Self::File { doing, path: path.to_owned(), source }
     }
 

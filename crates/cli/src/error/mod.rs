@@ -1,9 +1,22 @@
 //! How a command fails, as data; `ui::error` words it.
 
-use crate::env_file::EnvFileError;
+mod admin;
+mod pkl;
+mod plugin;
+#[cfg(feature = "terraform")]
+mod provider;
+
+pub(crate) use admin::OperatorError;
+pub(crate) use pkl::PklError;
+pub(crate) use plugin::PluginError;
+#[cfg(feature = "terraform")]
+pub(crate) use provider::ProviderError;
+
 use crate::exit::Exit;
 use crate::parameters::ParameterError;
 use formwork_api::{ApiError, ClientError, TransportError};
+use formwork_client::env_file::EnvFileError;
+use formwork_client::error::{EvalError, FileError, LoadError, Overrun, SchemaError, SessionError};
 use formwork_http::TlsFailure;
 use formwork_model::{Diagnostics, SourceMap};
 use std::io;
@@ -22,12 +35,9 @@ pub(crate) enum CommandError {
     /// What a forma declares is wrong.
     #[error("the forma is invalid")]
     Forma { diagnostics: Diagnostics, map: Box<SourceMap> },
-    /// A JSON file is not an evaluated forma.
-    #[error("`{}` is not a valid forma: {problem}", path.display())]
-    JsonForma { path: PathBuf, problem: String },
-    /// A project's `formwork.json` holds no valid id.
-    #[error("cannot read the project's id from `{}`: {problem}", path.display())]
-    ProjectId { path: PathBuf, problem: String },
+    /// A file's content cannot be used.
+    #[error(transparent)]
+    File(FileError),
     /// There is no answer.
     #[error(transparent)]
     Transport(#[from] TransportError),
@@ -36,7 +46,7 @@ pub(crate) enum CommandError {
     Config(#[from] formwork_config::ConfigError),
     /// A local process can't be set up.
     #[error(transparent)]
-    Session(#[from] crate::session::SessionError),
+    Session(#[from] SessionError),
     /// A file can't be read.
     #[error("cannot read `{}`", path.display())]
     Read { path: PathBuf, source: io::Error },
@@ -49,12 +59,6 @@ pub(crate) enum CommandError {
     /// A file would be overwritten.
     #[error("`{}` already exists", path.display())]
     Exists { path: PathBuf },
-    /// A file that must not be empty is.
-    #[error("`{}` is empty", path.display())]
-    Empty { path: PathBuf },
-    /// A file is larger than any of its kind may be.
-    #[error("`{}` is larger than the limit of {limit} bytes", path.display())]
-    TooLarge { path: PathBuf, limit: u64 },
     /// A template is in another encoding than UTF-8, which a request can't carry.
     #[error("the template is not UTF-8")]
     Encoding { diagnostics: Diagnostics, map: Box<SourceMap> },
@@ -82,14 +86,14 @@ pub(crate) enum CommandError {
     UnknownCode { code: String, near: Option<String> },
     /// A command on the ledger itself fails.
     #[error(transparent)]
-    Operator(#[from] super::admin::OperatorError),
+    Operator(#[from] OperatorError),
     /// A `plugin` command fails.
     #[error(transparent)]
-    Plugin(#[from] super::plugin::PluginError),
+    Plugin(#[from] PluginError),
     /// A `provider` command fails.
     #[cfg(feature = "terraform")]
     #[error(transparent)]
-    Provider(#[from] super::provider::ProviderError),
+    Provider(#[from] ProviderError),
     /// Stdout can't be written.
     #[error("cannot write the output")]
     Output(#[from] io::Error),
@@ -98,7 +102,10 @@ pub(crate) enum CommandError {
     Runtime(#[source] io::Error),
     /// A `pkl` command fails.
     #[error(transparent)]
-    Pkl(#[from] super::pkl::PklError),
+    Pkl(#[from] PklError),
+    /// An evaluation had to be stopped at a limit.
+    #[error(transparent)]
+    Overrun(#[from] Overrun),
     /// The agent is not there, or can't be started or stopped.
     #[error("{0}")]
     Agent(String),
@@ -117,6 +124,33 @@ impl From<ClientError> for CommandError {
             ClientError::Api(error) => Self::Api { error, source_text: None },
             ClientError::Transport(error) => Self::Transport(error),
         }
+    }
+}
+
+impl From<FileError> for CommandError {
+    fn from(error: FileError) -> Self {
+        match error {
+            FileError::Read { path, source } => Self::Read { path, source },
+            error => Self::File(error),
+        }
+    }
+}
+
+impl From<LoadError> for CommandError {
+    fn from(error: LoadError) -> Self {
+        match error {
+            LoadError::Invalid { diagnostics, map } => Self::Forma { diagnostics, map },
+            LoadError::Eval(error) => Self::Pkl(error.into()),
+            LoadError::File(error) => error.into(),
+            LoadError::Usage(error) => Self::Argument(error.to_string()),
+            LoadError::Plugins(error) => Self::Session(error),
+        }
+    }
+}
+
+impl From<SchemaError> for CommandError {
+    fn from(error: SchemaError) -> Self {
+        Self::Pkl(EvalError::Schemas(error).into())
     }
 }
 
@@ -146,6 +180,7 @@ impl CommandError {
             Self::Config(error) => error.hint(),
             Self::Session(error) => error.hint(),
             Self::Pkl(error) => error.hint().map(str::to_owned),
+            Self::Overrun(error) => Some(error.hint().to_owned()),
             Self::Operator(error) => error.hint(),
             Self::Plugin(error) => error.hint(),
             #[cfg(feature = "terraform")]

@@ -1,29 +1,15 @@
 //! How a `pkl` command fails.
 
+use formwork_client::error::EvalError;
 use std::io;
 use std::path::PathBuf;
 
 /// How a `pkl` command fails.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PklError {
-    /// A module can't be evaluated.
-    #[error("{0}")]
-    Evaluation(#[from] Box<pkl_core::Error>),
-    /// An evaluation had to be stopped at its time limit.
-    #[error("the evaluation timed out after {} second(s)", limit.as_secs_f64())]
-    TimedOut { limit: std::time::Duration },
-    /// An evaluation had to be stopped at its memory limit.
-    #[error("the evaluation needs more than {mebibytes} MiB of memory")]
-    OutOfMemory { mebibytes: usize },
-    /// An environment variable that sets a limit is invalid.
+    /// A module or its project cannot be evaluated.
     #[error(transparent)]
-    Config(Box<formwork_config::ConfigError>),
-    /// A project can't be loaded.
-    #[error("{0}")]
-    Project(pkl_project::LoadError),
-    /// The schemas of a project cannot be restored.
-    #[error(transparent)]
-    Schemas(#[from] crate::commands::project::SchemaError),
+    Eval(#[from] EvalError),
     /// There is no project where one was expected.
     #[error("{0}")]
     NoProject(String),
@@ -33,9 +19,6 @@ pub(crate) enum PklError {
     /// A test module can't be tested.
     #[error("{0}")]
     Test(pkl_test::RunError),
-    /// A header of the flags or settings cannot be sent.
-    #[error("invalid HTTP header: {0}")]
-    Header(String),
     /// The options of a command module make no command line.
     #[error("{0}")]
     Command(String),
@@ -57,27 +40,12 @@ pub(crate) enum PklError {
     /// There is nothing that downloaded packages could be kept in.
     #[error("Cannot download packages because no cache directory is specified.")]
     NoCache,
-    /// A project's dependencies can't be resolved.
-    #[error("{0}")]
-    Resolve(Box<pkl_project::ResolveError<pkl_project::PackageError>>),
-    /// A dependency that isn't there.
-    #[error("{0}")]
-    Dependency(pkl_core::host::ReadError),
     /// The evaluator that is read for can't be answered.
     #[error("{0}")]
     Serve(pkl_external::ServeError),
-    /// An archive can't be searched for modules.
-    #[error("{0}")]
-    ModulePath(pkl_project::ModulePathError),
-    /// The proxy isn't one.
-    #[error(transparent)]
-    Proxy(#[from] formwork_http::ProxyError),
     /// Something of the official command line that there isn't here.
     #[error("{what} is not supported")]
     Unsupported { what: String, hint: Option<&'static str> },
-    /// What may be read isn't given by patterns.
-    #[error("`{flag}` has an invalid pattern")]
-    Pattern { flag: &'static str, source: pkl_core::reader::PatternError },
     /// Standard input is longer than any module may be.
     #[error("standard input is longer than {limit} bytes")]
     TooLong { limit: u64 },
@@ -122,9 +90,7 @@ impl PklError {
     pub(crate) fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Unsupported { hint, .. } => *hint,
-            Self::Schemas(error) => error.hint(),
-            Self::TimedOut { .. } => Some(super::limits::TIME_HINT),
-            Self::OutOfMemory { .. } => Some(super::limits::MEMORY_HINT),
+            Self::Eval(error) => error.hint(),
             Self::IsDirectory { .. } => Some(
                 "to write the files of `output.files` into a directory, pass `--multiple-file-output-path`",
             ),
@@ -135,29 +101,11 @@ impl PklError {
     }
 }
 
-impl From<pkl_project::LoadError> for PklError {
-    fn from(error: pkl_project::LoadError) -> Self {
-        match error {
-            pkl_project::LoadError::Evaluation(error) => Self::Evaluation(error),
-            error => Self::Project(error),
-        }
-    }
-}
-
 impl From<pkl_project::PublishError> for PklError {
     fn from(error: pkl_project::PublishError) -> Self {
         match error {
-            pkl_project::PublishError::Outside(error) => Self::Evaluation(error),
+            pkl_project::PublishError::Outside(error) => Self::Eval(error.into()),
             error => Self::Publish(Box::new(error)),
-        }
-    }
-}
-
-impl From<pkl_test::RunError> for PklError {
-    fn from(error: pkl_test::RunError) -> Self {
-        match error {
-            pkl_test::RunError::Evaluation(error) => Self::Evaluation(error),
-            error @ pkl_test::RunError::Expected { .. } => Self::Test(error),
         }
     }
 }
@@ -165,11 +113,5 @@ impl From<pkl_test::RunError> for PklError {
 impl From<pkl_project::PackageError> for PklError {
     fn from(error: pkl_project::PackageError) -> Self {
         Self::Package(Box::new(error))
-    }
-}
-
-impl From<pkl_core::Error> for PklError {
-    fn from(error: pkl_core::Error) -> Self {
-        Self::Evaluation(Box::new(error))
     }
 }

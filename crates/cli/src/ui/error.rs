@@ -1,11 +1,10 @@
 //! Errors, as people read them: what, where, what would help.
 
-use crate::commands::CommandError;
-use crate::commands::error::SourceText;
-use crate::commands::pkl::PklError;
+use crate::error::{CommandError, PklError, SourceText};
 use crate::ui::style::Styles;
 use crate::ui::{json, say, text};
 use formwork_api::{ApiError, Detail, RelatedPlace, SourcePlace};
+use formwork_client::error::EvalError;
 use formwork_diagnostics::{Color, render_human};
 use formwork_formation::drawable;
 use formwork_model::{
@@ -24,7 +23,7 @@ pub(crate) fn print(error: &CommandError) {
         CommandError::Forma { diagnostics, map } | CommandError::Encoding { diagnostics, map } => {
             diagnostics.iter().for_each(|diagnostic| print_diagnostic(diagnostic, map));
         }
-        CommandError::Pkl(PklError::Evaluation(error)) => print_evaluation(error),
+        CommandError::Pkl(PklError::Eval(EvalError::Evaluation(error))) => print_evaluation(error),
         error => print_causes(error),
     }
     print_hint(error.hint().as_deref());
@@ -39,7 +38,7 @@ fn print_hint(hint: Option<&str>) {
 /// Prints why a `pkl` command could not do one thing of several.
 pub(crate) fn print_pkl(error: &PklError) {
     match error {
-        PklError::Evaluation(error) => print_evaluation(error),
+        PklError::Eval(EvalError::Evaluation(error)) => print_evaluation(error),
         error => print_causes(error),
     }
     print_hint(error.hint());

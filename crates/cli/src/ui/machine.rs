@@ -1,16 +1,34 @@
 //! What a program is told of a command that fails: the one document on stdout is the error then (cli reference,
 //! "A plan, as text").
 
-use super::pkl::PklError;
-use super::{CommandError, forma};
+use super::{json, yaml};
 use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static, Status};
+use crate::error::{CommandError, PklError};
 use formwork_api::{Detail, ErrorBody, ErrorDetail};
+use formwork_client::error::{EvalError, FileError};
 use formwork_model::{Diagnostics, WireCode};
 use std::error::Error;
 use std::io;
+use std::sync::OnceLock;
+
+/// The format of the error document on stdout, if the command has machine output.
+static ERROR_FORMAT: OnceLock<Option<Machine>> = OnceLock::new();
+
+/// Records the command of this process, which decides whether [`print_error`] prints anything.
+pub(crate) fn choose(command: &Command) {
+    ERROR_FORMAT.get_or_init(|| format(command));
+}
+
+/// One document on stdout.
+pub(crate) fn print(document: &serde_json::Value, schema: Machine) -> Result<(), CommandError> {
+    match schema {
+        Machine::Json => Ok(json::print(document)?),
+        Machine::Yaml => Ok(yaml::print(document)?),
+    }
+}
 
 /// What the document of a command is written in, if it is for a program.
-pub(super) fn format(command: &Command) -> Option<Machine> {
+fn format(command: &Command) -> Option<Machine> {
     if let Command::Static(Static::Extract(arguments)) = command {
         return arguments.machine();
     }
@@ -45,9 +63,10 @@ fn output(command: &Command) -> Option<&FormaOutput> {
 }
 
 /// Prints an error as a document. Where that can't be written either, people are told all the same.
-pub(super) fn tell(error: &CommandError, format: Machine) {
+pub(crate) fn print_error(error: &CommandError) {
+    let Some(&Some(format)) = ERROR_FORMAT.get() else { return };
     let document = serde_json::to_value(ErrorBody { error: detail(error) }).unwrap_or_default();
-    let _ = forma::print(&document, format);
+    let _ = print(&document, format);
 }
 
 fn detail(error: &CommandError) -> ErrorDetail {
@@ -62,17 +81,13 @@ fn detail(error: &CommandError) -> ErrorDetail {
             ErrorDetail { meta: Some(details(diagnostics)), ..of(WireCode::ValidationFailed) }
         }
         CommandError::Argument(_)
-        | CommandError::JsonForma { .. }
-        | CommandError::ProjectId { .. }
+        | CommandError::File(FileError::JsonForma { .. } | FileError::ProjectId { .. })
         | CommandError::Parameter(_)
-        | CommandError::Pkl(
-            PklError::Evaluation(_)
-            | PklError::Project(_)
-            | PklError::TimedOut { .. }
-            | PklError::OutOfMemory { .. },
-        ) => of(WireCode::ValidationFailed),
+        | CommandError::Pkl(PklError::Eval(EvalError::Evaluation(_) | EvalError::Project(_)))
+        | CommandError::Overrun(_) => of(WireCode::ValidationFailed),
         CommandError::Nothing(_) => of(WireCode::ResourceNotFound),
-        CommandError::Read { source, .. } | CommandError::Pkl(PklError::Read { source, .. })
+        CommandError::Read { source, .. }
+        | CommandError::Pkl(PklError::Read { source, .. } | PklError::Eval(EvalError::Read { source, .. }))
             if source.kind() == io::ErrorKind::NotFound =>
         {
             of(WireCode::ResourceNotFound)

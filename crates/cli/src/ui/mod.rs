@@ -11,6 +11,8 @@ pub(crate) mod graph;
 pub(crate) mod inventory;
 pub(crate) mod json;
 pub(crate) mod literal;
+pub(crate) mod machine;
+pub(crate) mod notice;
 pub(crate) mod plan;
 pub(crate) mod plan_report;
 pub(crate) mod progress;

@@ -2,7 +2,7 @@
 
 use super::literal;
 use super::value_diff::{self, Entry, Line, Tone};
-use crate::commands::error::SourceText;
+use crate::error::SourceText;
 use crate::ui::style::Styles;
 use crate::ui::text::{self, columns, fitted};
 use formwork_api::view::{self, Plan};

@@ -65,6 +65,15 @@ fn is_active(letter: char) -> bool {
     letter >= ' ' && is_invisible(letter)
 }
 
+/// A text as one word of a shell's command line.
+pub(crate) fn shell_word(text: &str) -> String {
+    let plain = |letter: char| letter.is_alphanumeric() || "._/-+@:,=".contains(letter);
+    if !text.is_empty() && text.chars().all(plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,14 +1,13 @@
 //! Why a project's schemas cannot be restored.
 
-use crate::commands::CommandError;
-use crate::commands::pkl::PklError;
-use crate::session::SessionError;
+use super::session::SessionError;
 use std::io;
 use std::path::{Path, PathBuf};
 
 /// Why a project's schemas cannot be restored.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SchemaError {
+#[allow(missing_docs, reason = "the messages describe the variants and their fields")]
+pub enum SchemaError {
     /// The installed version of a plugin is not the locked one.
     #[error("`{}` requires version {locked} of the plugin `{name}`, but {installed} is installed", lock.display())]
     VersionMismatch { lock: PathBuf, name: String, locked: String, installed: String },
@@ -49,16 +48,18 @@ pub(crate) enum SchemaError {
 }
 
 impl SchemaError {
-    pub(super) fn reading(path: &Path) -> impl Fn(io::Error) -> Self {
+    /// Returns a function that wraps an error in reading this path.
+    pub fn reading(path: &Path) -> impl Fn(io::Error) -> Self {
         move |source| Self::Read { path: path.to_owned(), source }
     }
 
-    pub(super) fn writing(path: &Path) -> impl Fn(io::Error) -> Self {
+    /// Returns a function that wraps an error in writing this path.
+    pub fn writing(path: &Path) -> impl Fn(io::Error) -> Self {
         move |source| Self::Write { path: path.to_owned(), source }
     }
 
     /// The next step for the user.
-    pub(crate) fn hint(&self) -> Option<&'static str> {
+    pub fn hint(&self) -> Option<&'static str> {
         match self {
             Self::VersionMismatch { .. } => Some(
                 "run `formwork init --upgrade` in the project to accept the installed version, or install the \
@@ -82,11 +83,5 @@ impl SchemaError {
             Self::Malformed { .. } => Some("use the same version of Formwork as the server"),
             Self::Lookup(_) | Self::Read { .. } | Self::Write { .. } => None,
         }
-    }
-}
-
-impl From<SchemaError> for CommandError {
-    fn from(error: SchemaError) -> Self {
-        Self::Pkl(PklError::Schemas(error))
     }
 }

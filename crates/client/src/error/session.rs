@@ -11,7 +11,8 @@ use std::path::PathBuf;
 
 /// Why a session can't be opened.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum SessionError {
+#[allow(missing_docs, reason = "the messages describe the variants and their fields")]
+pub enum SessionError {
     #[error(transparent)]
     Endpoint(#[from] EndpointError),
     #[error("cannot use the lock `{}`", path.display())]
@@ -48,7 +49,7 @@ pub(crate) enum SessionError {
 
 impl SessionError {
     /// What would help.
-    pub(crate) fn hint(&self) -> Option<String> {
+    pub fn hint(&self) -> Option<String> {
         match self {
             Self::Endpoint(error) => Some(error.hint().to_owned()),
             Self::Key(error) => error.hint(),

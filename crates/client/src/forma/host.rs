@@ -1,18 +1,21 @@
-//! Formae, evaluated where the command line is.
+//! The evaluator of one forma.
 
-use super::host::{Host, nearest_project, working_directory};
-use super::{PklError, limits};
-use crate::args::{Assignment, PklHost, PklProject};
+use crate::context::Context;
+use crate::error::{EvalError, LoadError, UsageError};
+use crate::pkl::{Host, limits, working_directory};
+use crate::project::definition::nearest_project;
+use crate::settings::{Assignment, EvalOptions, ProjectOptions};
 use formwork_absorb::{Absorbed, Drifted};
-use formwork_forma::{Editable, Forma, FormaError, FormaRequest, evaluate};
+use formwork_forma::{Editable, Forma, FormaError, FormaRequest, Invalid, evaluate};
 use formwork_model::{Diagnostics, Json, ProjectId};
 use indexmap::IndexMap;
 use pkl_core::ModuleSource;
+use pkl_core::reader::file_path;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// An evaluator for one forma.
-pub(crate) struct FormaHost {
+pub struct FormaHost {
     host: Host,
     module: ModuleSource,
 }
@@ -22,13 +25,14 @@ impl FormaHost {
     ///
     /// # Errors
     /// The file or its project can't be read.
-    pub(crate) fn new(
+    pub(super) fn new(
+        context: &Context,
         file: &Path,
         given: &[Assignment],
         command: &str,
         mode: &str,
-    ) -> Result<Self, PklError> {
-        let read = |source| PklError::Read { name: file.display().to_string(), source };
+    ) -> Result<Self, EvalError> {
+        let read = |source| EvalError::Read { name: file.display().to_string(), source };
         let path = std::path::absolute(file).map_err(read)?;
         path.metadata().map_err(read)?;
         let module = ModuleSource::file(&path).map_err(read)?;
@@ -37,9 +41,11 @@ impl FormaHost {
         let mut property = given.to_vec();
         property.extend([known("$cmd", command), known("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
-        let project = PklProject { no_project: project_dir.is_none(), project_dir, ..PklProject::default() };
-        let flags = PklHost { property, forma_limits: Some(limits::chosen()?), ..PklHost::default() };
-        let host = Host::resolving(&flags, &project)?;
+        let project =
+            ProjectOptions { no_project: project_dir.is_none(), project_dir, ..ProjectOptions::default() };
+        let options =
+            EvalOptions { property, forma_limits: Some(limits::chosen(context)?), ..EvalOptions::default() };
+        let host = Host::resolving(context, &options, &project)?;
         Ok(Self { host, module })
     }
 
@@ -47,7 +53,7 @@ impl FormaHost {
     ///
     /// # Errors
     /// All that is wrong with it.
-    pub(crate) fn evaluate(&self, project: &ProjectId) -> Result<(Forma, Diagnostics), FormaError> {
+    pub(super) fn evaluate(&self, project: &ProjectId) -> Result<(Forma, Diagnostics), FormaError> {
         let base = Self::base();
         let request = FormaRequest {
             module: &self.module,
@@ -55,7 +61,7 @@ impl FormaHost {
             project,
             drawn: Some(&self.host.drawn),
         };
-        let mut evaluated = limits::watched(&self.host.limits, || evaluate(&self.host.evaluator, &request));
+        let mut evaluated = self.watched(|| evaluate(&self.host.evaluator, &request));
         if let Err(FormaError::Evaluate(error)) = &mut evaluated {
             limits::add_hint(error);
         }
@@ -69,51 +75,64 @@ impl FormaHost {
     ///
     /// # Errors
     /// It can't be evaluated again.
-    pub(crate) fn absorb<'d>(
-        &self,
-        forma: &Forma,
-        drifted: &'d [Drifted],
-    ) -> Result<Absorbed<'d>, FormaError> {
+    pub fn absorb<'d>(&self, forma: &Forma, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, LoadError> {
         let (base, project) = (Self::base(), ProjectId::from(""));
         let request =
             FormaRequest { module: &self.module, base: base.as_deref(), project: &project, drawn: None };
         let Host { evaluator, drafts, .. } = &self.host;
         formwork_forma::absorb(Editable { forma, request, evaluator, drafts }, drifted)
+            .map_err(|error| self.failure(error))
     }
 
     /// The values that can be given on the command line, by name.
     ///
     /// # Errors
     /// They can't be evaluated.
-    pub(crate) fn properties(&self) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
-        limits::watched(&self.host.limits, || formwork_forma::properties(&self.host.evaluator, &self.module))
+    pub(super) fn properties(&self) -> Result<IndexMap<Arc<str>, Json>, FormaError> {
+        self.watched(|| formwork_forma::properties(&self.host.evaluator, &self.module))
     }
 
     /// The top-level properties of a module that holds plain values.
     ///
     /// # Errors
     /// It cannot be evaluated, or its values are not data.
-    pub(crate) fn values(&self, file: &Path) -> Result<serde_json::Map<String, Json>, PklError> {
-        let tree = limits::watched(&self.host.limits, || self.host.evaluator.evaluate_module(&self.module));
-        let tree = tree.map_err(|error| self.linked(error))?;
-        pkl_core::from_tree(&tree).map_err(|error| PklError::Read {
+    pub(super) fn values(&self, file: &Path) -> Result<serde_json::Map<String, Json>, EvalError> {
+        let tree = self.watched(|| self.host.evaluator.evaluate_module(&self.module));
+        let tree = tree.map_err(|error| self.host.linked(error))?;
+        pkl_core::from_tree(&tree).map_err(|error| EvalError::Read {
             name: file.display().to_string(),
             source: std::io::Error::new(std::io::ErrorKind::InvalidData, error.to_string()),
         })
     }
 
     /// The directory that places are shown relative to.
-    pub(crate) fn base() -> Option<PathBuf> {
+    fn base() -> Option<PathBuf> {
         working_directory(None).ok()
     }
 
     /// Whether the evaluation asked for an external property.
-    pub(crate) fn asked_for(&self, name: &str) -> bool {
-        self.host.asked.has(name)
+    pub(super) fn asked_for(&self, name: &str) -> bool {
+        self.host.asked_for(name)
     }
 
-    /// An error of the evaluation, whose places are shown as the person likes it.
-    pub(crate) fn linked(&self, error: pkl_core::Error) -> PklError {
-        self.host.linked(error)
+    pub(super) fn context(&self) -> &Context {
+        &self.host.context
+    }
+
+    /// Converts an error of this forma, to diagnostics with source locations where that is possible.
+    pub(super) fn failure(&self, error: FormaError) -> LoadError {
+        match error {
+            FormaError::Evaluate(error) => {
+                let text = |uri: &str| formwork_diagnostics::text::read(file_path(uri)?).ok();
+                let stopped = Invalid::stopped(&error, Self::base().as_deref(), text);
+                stopped.map_or_else(|| self.host.linked(*error).into(), LoadError::from)
+            }
+            FormaError::Invalid(invalid) => (*invalid).into(),
+            error => UsageError::Module(Box::new(error)).into(),
+        }
+    }
+
+    fn watched<T>(&self, evaluate: impl FnOnce() -> T) -> T {
+        limits::watched(&self.host.context, &self.host.limits, evaluate)
     }
 }

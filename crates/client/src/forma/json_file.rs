@@ -1,8 +1,8 @@
 //! A forma that is already evaluated, in a JSON file.
 
-use super::with_cause;
-use crate::args::Assignment;
-use crate::commands::{CommandError, request};
+use crate::error::{FileError, LoadError, UsageError, with_cause};
+use crate::files;
+use crate::settings::Assignment;
 use formwork_api::json;
 use formwork_forma::{Forma, wire};
 use formwork_formation::Limits;
@@ -14,26 +14,29 @@ use std::path::Path;
 const MAX_BYTES: u32 = 64 << 20;
 
 /// The members that declare something. Any JSON object without them would read as an empty forma.
-pub(in crate::commands) const DECLARING: [&str; 4] = ["Stacks", "Targets", "Resources", "Policies"];
+pub const DECLARING: [&str; 4] = ["Stacks", "Targets", "Resources", "Policies"];
+
+/// Whether a file's name says that it holds an evaluated forma.
+pub fn is_json(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
+}
 
 /// Reads a forma, with the source location of each value.
 ///
 /// # Errors
 /// The file cannot be read or is not a forma, or properties were given.
-pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, CommandError> {
+pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, LoadError> {
     let name = path.display().to_string();
-    if let Some(Assignment { name: property, .. }) = properties.first() {
-        return Err(CommandError::Argument(format!(
-            "cannot set the property `{property}`: `{name}` is already evaluated. Use the Pkl module instead"
-        )));
+    if let Some(property) = properties.first() {
+        return Err(UsageError::PropertyForJson { name: property.name.clone(), path: path.to_owned() }.into());
     }
-    let text = request::read_text(path, MAX_BYTES.into())?;
+    let text = files::read_text(path, MAX_BYTES.into())?;
     if text.trim().is_empty() {
-        return Err(CommandError::Empty { path: path.to_owned() });
+        return Err(FileError::Empty { path: path.to_owned() }.into());
     }
-    let invalid = |problem: String| CommandError::JsonForma { path: path.to_owned(), problem };
+    let invalid = |problem: String| LoadError::File(FileError::JsonForma { path: path.to_owned(), problem });
     // The line of a syntax error is not drawn, because nothing says yet which of its values are secrets.
-    let value = request::json_text(&text, json::REQUEST_DEPTH - 1).map_err(invalid)?;
+    let value = files::json_text(&text, json::REQUEST_DEPTH - 1).map_err(invalid)?;
     if !DECLARING.iter().any(|member| value.get(member).is_some()) {
         let template = value
             .get("resources")

@@ -2,120 +2,19 @@
 //!
 //! The values may be secrets, so errors and warnings name only variables and lines.
 
-use super::CommandError;
-use super::error::SourceText;
-use super::forma::{self, Evaluated};
-use super::pkl::forma::FormaHost;
-use super::request::parameter_bag;
-use crate::args::{Assignment, ParameterArgs, VarFiles};
+use super::host::FormaHost;
+use crate::context::{Context, Notice};
 use crate::env_file::EnvFile;
-use crate::ui::say;
-use formwork_diagnostics::clean;
+use crate::error::{FileError, LoadError, UsageError};
+use crate::files;
 use formwork_formation::Limits;
-use formwork_model::{Diagnostic, Diagnostics, Segment, Suggest};
+use formwork_model::{Segment, Suggest};
 use indexmap::IndexMap;
 use serde_json::{Map, Value};
-use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-/// Evaluates a forma with the values of its files and of `-p`.
-///
-/// # Errors
-/// A file cannot be read, or the forma cannot be evaluated.
-pub(super) fn evaluate_forma(
-    file: &Path,
-    (files, property): (&VarFiles, &[Assignment]),
-    command: &str,
-    mode: &str,
-) -> Result<(FormaHost, Evaluated), CommandError> {
-    let declared = if files.paths.is_empty() { Vec::new() } else { forma::parameters(file) };
-    let variables = Variables::read(files, declared.into_iter().map(|it| it.flag).collect())?;
-    let from_files = variables.values().filter(|(name, _)| property.iter().all(|it| it.name != *name));
-    let assignment =
-        |(name, value): (&str, &str)| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
-    let all: Vec<Assignment> = from_files.map(assignment).chain(property.iter().cloned()).collect();
-    let host = FormaHost::new(file, &all, command, mode)?;
-    forma::demand_values(file, property)?;
-    let evaluated = forma::evaluated_by(&host, property);
-    // A misspelt name may be why the evaluation failed.
-    variables.warn_of_unused("the forma has no such property", |name| host.asked_for(name));
-    let evaluated = evaluated.map_err(|error| with_source_of_value(error, file, &variables, property))?;
-    Ok((host, evaluated))
-}
-
-/// Adds to an error about a property the file that its value is from, or how to pass one.
-fn with_source_of_value(
-    mut error: CommandError,
-    file: &Path,
-    variables: &Variables<'_>,
-    property: &[Assignment],
-) -> CommandError {
-    let CommandError::Forma { diagnostics, .. } = &mut error else { return error };
-    let is_unhelpful = |it: &Diagnostic| {
-        it.hint.is_none() && (it.place.is_none() || it.message.ends_with("is required, but has no value"))
-    };
-    if !diagnostics.errors().any(is_unhelpful) || diagnostics.left_out() > 0 {
-        return error;
-    }
-    let declared = forma::parameters(file);
-    let hint = |diagnostic: &Diagnostic| {
-        let name = diagnostic.message.split('`').nth(1).filter(|_| is_unhelpful(diagnostic))?;
-        let known = declared.iter().find(|it| it.flag == name)?;
-        if property.iter().any(|it| it.name == name) {
-            return None;
-        }
-        match variables.found.get(name) {
-            Some((path, _)) => Some(format!("the value is set in `{}`", path.display())),
-            None => {
-                known.default.is_none().then(|| format!("pass it with `-p {name}=VALUE` or `--var-file`"))
-            }
-        }
-    };
-    let mut hinted = Diagnostics::default();
-    hinted.extend(diagnostics.iter().map(|it| hint(it).into_iter().fold(it.clone(), Diagnostic::hint)));
-    *diagnostics = hinted;
-    error
-}
-
-/// The parameters of a template from its files, `-p` and `--parameter`, in rising priority. `None` if none of them
-/// is given.
-///
-/// # Errors
-/// A file cannot be read, or a parameter is malformed.
-pub(super) fn template_parameters(
-    template: &SourceText,
-    (files, property): (&VarFiles, &[Assignment]),
-    flags: &ParameterArgs,
-) -> Result<Option<Map<String, Value>>, CommandError> {
-    let from_flags = parameter_bag(flags, Some(template))?;
-    if files.paths.is_empty() && property.is_empty() {
-        return Ok(from_flags);
-    }
-    let document = template_value(template);
-    let declared = document["parameters"].as_object().into_iter().flat_map(Map::keys).cloned().collect();
-    let variables = Variables::read(files, declared)?;
-    if !document.is_null() {
-        variables.warn_of_unused("the template has no such parameter", |_| false);
-    }
-    let known = variables.values().filter(|(name, _)| variables.is_declared(name));
-    let mut all: Map<String, Value> = known.map(|(name, value)| (name.to_owned(), value.into())).collect();
-    for Assignment { name, value } in property {
-        let missing =
-            || CommandError::Argument(format!("the parameter `{name}` needs a value: `-p {name}=VALUE`"));
-        all.insert(name.clone(), value.as_deref().ok_or_else(missing)?.into());
-    }
-    all.extend(from_flags.unwrap_or_default());
-    Ok(Some(all))
-}
-
-/// A template as data; null if it is not well formed, which the server reports.
-pub(super) fn template_value(template: &SourceText) -> Value {
-    let parsed = formwork_formation::parse(&template.name, template.text.as_bytes(), &Limits::default());
-    parsed.map(|document| document.value).unwrap_or_default()
-}
-
-/// The variables of all files.
-struct Variables<'a> {
+/// The variables of several files.
+pub struct Variables<'a> {
     /// The names that the source declares.
     declared: Vec<String>,
     /// Each variable's file and its value as text. A list or an object has no text.
@@ -123,11 +22,15 @@ struct Variables<'a> {
 }
 
 impl<'a> Variables<'a> {
-    fn read(files: &'a VarFiles, declared: Vec<String>) -> Result<Self, CommandError> {
+    /// Reads the files; later ones override earlier ones. A key may be spelt in another style than its declared name.
+    ///
+    /// # Errors
+    /// A file cannot be read, sets a name twice, or sets a declared name to a list or an object.
+    pub fn read(context: &Context, paths: &'a [PathBuf], declared: Vec<String>) -> Result<Self, LoadError> {
         let mut found = IndexMap::new();
-        for path in &files.paths {
+        for path in paths {
             let mut keys = IndexMap::new();
-            for (key, value) in read_file(path)? {
+            for (key, value) in read_file(context, path)? {
                 let name = declared_name(&key, &declared).unwrap_or(&key).to_owned();
                 if let Some(other) = keys.insert(name.clone(), key.clone()) {
                     return Err(invalid(
@@ -156,25 +59,30 @@ impl<'a> Variables<'a> {
         Ok(Self { declared, found })
     }
 
-    fn values(&self) -> impl Iterator<Item = (&str, &str)> {
+    /// The file that sets a variable.
+    pub(super) fn file_of(&self, name: &str) -> Option<&Path> {
+        self.found.get(name).map(|(path, _)| *path)
+    }
+
+    /// The names and values of the variables that are strings, numbers or Booleans.
+    pub fn values(&self) -> impl Iterator<Item = (&str, &str)> {
         self.found.iter().filter_map(|(name, (_, text))| Some((name.as_str(), text.as_deref()?)))
     }
 
-    fn is_declared(&self, name: &str) -> bool {
+    /// Whether the source declares this name.
+    pub fn is_declared(&self, name: &str) -> bool {
         self.declared.iter().any(|declared| declared == name)
     }
 
-    /// It is no error to set too much, because several sources may share a file.
-    fn warn_of_unused(&self, reason: &str, was_read: impl Fn(&str) -> bool) {
+    /// Reports the variables that are neither declared nor read. They are not errors, since sources may share a file.
+    pub fn warn_of_unused(&self, context: &Context, reason: &str, was_read: impl Fn(&str) -> bool) {
         for (name, (path, text)) in &self.found {
             if self.is_declared(name) || text.is_some() && was_read(name) {
                 continue;
             }
             let reason = if was_read(name) { "it is not a string, a number or a Boolean" } else { reason };
             let near = Suggest::default().nearest(name, self.declared.iter().map(String::as_str));
-            let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
-            let warning = format!("`{name}` in `{}` is ignored: {reason}{hint}", path.display());
-            say(format_args!("warning: {}", clean(&warning)));
+            context.notify(Notice::IgnoredVariable { name, file: path, reason, near });
         }
     }
 }
@@ -189,32 +97,21 @@ fn declared_name<'d>(key: &str, declared: &'d [String]) -> Option<&'d str> {
     }
 }
 
-fn read_file(path: &Path) -> Result<Map<String, Value>, CommandError> {
+fn read_file(context: &Context, path: &Path) -> Result<Map<String, Value>, LoadError> {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
-    let parse = match super::language::extension(path).as_deref() {
-        Some("pkl") => return Ok(FormaHost::new(path, &[], "eval", "none")?.values(path)?),
-        Some("json" | "yaml" | "yml") => from_yaml,
-        Some("tfvars") => from_tfvars,
-        Some("env") => from_env,
-        _ if name == ".env" || name.starts_with(".env.") => from_env,
-        _ => {
-            return Err(CommandError::Argument(format!(
-                "cannot tell the format of `{}`. The name of a `--var-file` must end with .pkl, .json, .yaml, .yml, \
-                 .tfvars or .env",
-                path.display()
-            )));
-        }
+    let parsed = match files::extension(path).as_deref() {
+        Some("pkl") => return Ok(FormaHost::new(context, path, &[], "eval", "none")?.values(path)?),
+        Some("json" | "yaml" | "yml") => from_yaml(&files::text(path)?),
+        Some("tfvars") => from_tfvars(&files::text(path)?),
+        Some("env") => from_env(context, &files::text(path)?),
+        _ if name == ".env" || name.starts_with(".env.") => from_env(context, &files::text(path)?),
+        _ => return Err(UsageError::VarFileFormat { path: path.to_owned() }.into()),
     };
-    parse(&text(path)?).map_err(|problem| invalid(path, problem))
+    parsed.map_err(|problem| invalid(path, problem))
 }
 
-/// The text of a file.
-pub(super) fn text(path: &Path) -> Result<String, CommandError> {
-    super::request::read_text(path, formwork_diagnostics::text::MAX_BYTES)
-}
-
-pub(super) fn invalid(path: &Path, problem: String) -> CommandError {
-    CommandError::Read { path: path.to_owned(), source: io::Error::new(io::ErrorKind::InvalidData, problem) }
+fn invalid(path: &Path, problem: String) -> LoadError {
+    FileError::invalid(path, problem).into()
 }
 
 /// Reads YAML or JSON. A decimal number keeps its spelling, so `1.10` and `0644` reach a string property unchanged.
@@ -255,10 +152,10 @@ fn from_tfvars(text: &str) -> Result<Map<String, Value>, String> {
     })
 }
 
-fn from_env(text: &str) -> Result<Map<String, Value>, String> {
+fn from_env(context: &Context, text: &str) -> Result<Map<String, Value>, String> {
     let file = EnvFile::parse(text).map_err(|error| error.to_string())?;
     for warning in file.warnings(|_| true) {
-        say(format_args!("warning: `--var-file`, {}", clean(&warning)));
+        context.notify(Notice::SuspectVariable(&warning));
     }
     Ok(file.variables().map(|(name, value)| (name.to_owned(), value.into())).collect())
 }
@@ -266,7 +163,15 @@ fn from_env(text: &str) -> Result<Map<String, Value>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::Observer;
     use serde_json::json;
+    use std::sync::Arc;
+
+    struct Silent;
+
+    impl Observer for Silent {
+        fn notice(&self, _: Notice<'_>) {}
+    }
 
     #[test]
     fn a_key_may_be_spelt_in_the_style_of_its_file() {
@@ -291,7 +196,7 @@ mod tests {
             from_yaml("a: 1\nb: \"canary\" x\n"),
             from_yaml("{\"a\": 1,\n\"b\": \"canary\" \"c\"}"),
             from_tfvars("a = 1\nb = \"canary\" x\n"),
-            from_env("A=1\ncanary\n"),
+            from_env(&Context::new(Arc::new(Silent)), "A=1\ncanary\n"),
         ] {
             let problem = problem.expect_err("it is malformed");
             assert!(problem.contains("line 2") && !problem.contains("canary"), "{problem}");

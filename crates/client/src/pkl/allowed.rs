@@ -1,7 +1,7 @@
 //! Lists of what may be read, as the command line gives them: regular expressions that match at the beginning
 //! of a URI.
 
-use super::PklError;
+use crate::error::EvalError;
 use pkl_core::reader::Allowed;
 
 /// What resources may begin with if nothing is said. `libext:` calls functions of the program itself, and
@@ -13,7 +13,7 @@ const RESOURCES: [&str; 9] =
 ///
 /// # Errors
 /// A pattern isn't one.
-pub(super) fn modules(patterns: Option<&[String]>) -> Result<Allowed, PklError> {
+pub(super) fn modules(patterns: Option<&[String]>) -> Result<Allowed, EvalError> {
     patterns.map_or(Ok(Allowed::All), |patterns| allowed("--allowed-modules", patterns))
 }
 
@@ -24,7 +24,7 @@ pub(super) fn modules(patterns: Option<&[String]>) -> Result<Allowed, PklError> 
 pub(super) fn resources<'a>(
     patterns: Option<&[String]>,
     schemes: impl Iterator<Item = &'a String>,
-) -> Result<Allowed, PklError> {
+) -> Result<Allowed, EvalError> {
     if let Some(patterns) = patterns {
         allowed("--allowed-resources", patterns)
     } else {
@@ -33,6 +33,6 @@ pub(super) fn resources<'a>(
     }
 }
 
-fn allowed(flag: &'static str, patterns: &[String]) -> Result<Allowed, PklError> {
-    Allowed::patterns(patterns).map_err(|source| PklError::Pattern { flag, source })
+fn allowed(flag: &'static str, patterns: &[String]) -> Result<Allowed, EvalError> {
+    Allowed::patterns(patterns).map_err(|source| EvalError::Pattern { flag, source })
 }

@@ -1,43 +1,30 @@
 //! The time and memory limits of a forma's evaluation.
 //!
 //! The evaluator enforces both, with a source location. It cannot interrupt a blocked read and counts only the memory
-//! of Pkl values, so a watchdog ends the process if an evaluation goes well past a limit.
+//! of Pkl values, so a watchdog tells the observer if an evaluation goes well past a limit.
 
-use super::PklError;
+use crate::context::Context;
+use crate::error::{EvalError, MEMORY_HINT, Overrun, TIME_HINT};
 use formwork_config::{Environment, EvalLimits};
 use pkl_core::{ErrorCode, Limits};
 use rustix::process::{Resource, getrlimit};
 use std::sync::mpsc::{self, RecvTimeoutError};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
-
-pub(super) const TIME_HINT: &str =
-    "look for a loop or a read that never ends, or raise `--eval-timeout` or `FORMWORK_EVAL_TIMEOUT`";
-pub(super) const MEMORY_HINT: &str =
-    "look for a value that keeps growing, or raise `--eval-memory` or `FORMWORK_EVAL_MEMORY` (at most 4GiB)";
 
 /// How often the watchdog checks.
 const INTERVAL: Duration = Duration::from_millis(20);
 /// How long after the time limit the watchdog waits for the evaluator's own error.
 const GRACE: Duration = Duration::from_secs(2);
 
-/// The limits that the command line sets.
-static FLAGS: Mutex<EvalLimits> = Mutex::new(EvalLimits { time: None, memory: None });
-
-/// Records the limits that the command line sets, for every evaluation in this process.
-pub(crate) fn choose(flags: EvalLimits) {
-    *FLAGS.lock().unwrap_or_else(PoisonError::into_inner) = flags;
-}
-
-/// The limits that the command line sets, or else the environment.
-pub(super) fn chosen() -> Result<EvalLimits, PklError> {
-    let flags = *FLAGS.lock().unwrap_or_else(PoisonError::into_inner);
-    flags.or_from(&Environment::from_process()).map_err(|error| PklError::Config(Box::new(error)))
+/// The limits that the context sets, or else the environment.
+pub(crate) fn chosen(context: &Context) -> Result<EvalLimits, EvalError> {
+    let limits = context.eval_limits.or_from(&Environment::from_process());
+    limits.map_err(|error| EvalError::Config(Box::new(error)))
 }
 
 /// The evaluator's limits for a forma. `project_time` is the `timeout` of its `PklProject`.
-pub(super) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> Limits {
+pub(crate) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> Limits {
     // Under `ulimit -v`, the evaluator's stacks and the copies of growing values must fit too.
     let available = getrlimit(Resource::As).current.map_or(u64::MAX, |bytes| bytes / 4);
     let memory = chosen.memory.unwrap_or(available.clamp(EvalLimits::MIN_MEMORY, EvalLimits::MAX_MEMORY));
@@ -49,7 +36,7 @@ pub(super) fn for_forma(chosen: EvalLimits, project_time: Option<Duration>) -> L
 }
 
 /// Adds the way to raise the limit to an error of the evaluator that reports one.
-pub(super) fn add_hint(error: &mut pkl_core::Error) {
+pub(crate) fn add_hint(error: &mut pkl_core::Error) {
     if error.code != ErrorCode::LimitExceeded {
         return;
     }
@@ -60,15 +47,16 @@ pub(super) fn add_hint(error: &mut pkl_core::Error) {
     }
 }
 
-/// Runs an evaluation under the watchdog. No operation is running yet, so ending the process loses nothing.
-pub(super) fn watched<T>(limits: &Limits, evaluate: impl FnOnce() -> T) -> T {
+/// Runs an evaluation under the watchdog. No operation is running yet, so the observer loses nothing by ending
+/// the process.
+pub(crate) fn watched<T>(context: &Context, limits: &Limits, evaluate: impl FnOnce() -> T) -> T {
     let (started, before) = (Instant::now(), resident_bytes());
     let (done, wait) = mpsc::channel::<()>();
     let watch = move || {
         while wait.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
             if let Some(error) = exceeded(limits, started.elapsed(), resident_bytes().saturating_sub(before))
             {
-                crate::commands::abort(&error.into());
+                return context.observer.overrun(error);
             }
         }
     };
@@ -81,11 +69,11 @@ pub(super) fn watched<T>(limits: &Limits, evaluate: impl FnOnce() -> T) -> T {
 }
 
 /// The error for an evaluation that is past a limit by more than the margin in which the evaluator reports it.
-fn exceeded(limits: &Limits, elapsed: Duration, grown: usize) -> Option<PklError> {
+fn exceeded(limits: &Limits, elapsed: Duration, grown: usize) -> Option<Overrun> {
     if grown > limits.memory.saturating_add(limits.memory / 2) {
-        return Some(PklError::OutOfMemory { mebibytes: limits.memory >> 20 });
+        return Some(Overrun::OutOfMemory { mebibytes: limits.memory >> 20 });
     }
-    limits.time.filter(|time| elapsed > time.saturating_add(GRACE)).map(|limit| PklError::TimedOut { limit })
+    limits.time.filter(|time| elapsed > time.saturating_add(GRACE)).map(|limit| Overrun::TimedOut { limit })
 }
 
 /// The process's resident memory, without mapped files; 0 on systems without `/proc`.
@@ -114,7 +102,7 @@ mod tests {
         let check =
             |seconds, mebibytes: usize| exceeded(&limits, Duration::from_secs(seconds), mebibytes << 20);
         assert!(check(11, 140).is_none());
-        assert!(matches!(check(13, 0), Some(PklError::TimedOut { .. })));
-        assert!(matches!(check(0, 151), Some(PklError::OutOfMemory { mebibytes: 100 })));
+        assert!(matches!(check(13, 0), Some(Overrun::TimedOut { .. })));
+        assert!(matches!(check(0, 151), Some(Overrun::OutOfMemory { mebibytes: 100 })));
     }
 }

@@ -1,6 +1,7 @@
 //! External readers: which processes read what, and what they get of the environment.
 
-use super::settings::Effective;
+use crate::settings::effective::Effective;
+use crate::settings::environment;
 use pkl_core::EvaluatorBuilder;
 use pkl_external::{Command, ExternalModuleReader, ExternalResourceReader, Process};
 use std::collections::BTreeMap;
@@ -49,5 +50,5 @@ fn environment(settings: &Effective) -> BTreeMap<OsString, OsString> {
     let is_needed =
         |name: &OsString| name.to_str().is_some_and(|name| NEEDED.contains(&name) || name.starts_with("LC_"));
     let given = settings.environment.iter().flatten().map(|(name, value)| (name.into(), value.into()));
-    super::environment::all().filter(|(name, _)| is_needed(name)).chain(given).collect()
+    environment::all().filter(|(name, _)| is_needed(name)).chain(given).collect()
 }

@@ -3,7 +3,7 @@
 //! It may be removed at any time. A tree is used only for the very source that it was parsed from, and a file
 //! that can't be read or written is as good as none: nothing is said of it.
 
-use super::environment;
+use crate::settings::environment;
 use formwork_files::{Flush, Mode};
 use pkl_core::Evaluator;
 use pkl_project::Sha256;

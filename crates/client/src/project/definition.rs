@@ -2,13 +2,26 @@
 //!
 //! It is scanned, not evaluated: it cannot be evaluated until the schemas that it imports are restored.
 
-use super::schemas::{DIRECTORY, FORMAE};
+use super::schemas::DIRECTORY;
+use crate::addresses::{self, FORMAE};
 use formwork_forma::package;
+use pkl_project::PROJECT_FILE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+/// Whether a directory is the root of a project. A broken link counts as a `PklProject`.
+pub fn is_project(directory: &Path) -> bool {
+    directory.join(PROJECT_FILE).symlink_metadata().is_ok()
+}
+
+/// The nearest directory from here upwards that has a project.
+pub fn nearest_project(directory: &Path) -> Option<PathBuf> {
+    directory.ancestors().find(|at| at.join(PROJECT_FILE).is_file()).map(Path::to_owned)
+}
 
 /// The `PklProject` of a new project that imports the copied schemas of these plugins.
-pub(super) fn with_copies<'a>(plugins: impl Iterator<Item = &'a str>) -> String {
+pub fn with_copies<'a>(plugins: impl Iterator<Item = &'a str>) -> String {
     let mut lines = format!("  // `formwork init` restores `{DIRECTORY}/` from the installed plugins.\n");
     for name in std::iter::once(FORMAE).chain(plugins) {
         let _ = writeln!(lines, "  {}", dependency(name));
@@ -17,8 +30,8 @@ pub(super) fn with_copies<'a>(plugins: impl Iterator<Item = &'a str>) -> String 
 }
 
 /// The `PklProject` of a new project that depends on published packages, by name.
-pub(super) fn with_packages(uris: &BTreeMap<String, String>) -> String {
-    let formae = format!("package://{}/pkl/{FORMAE}@{}", super::addresses::HOST, package::VERSION);
+pub fn with_packages(uris: &BTreeMap<String, String>) -> String {
+    let formae = format!("package://{}/pkl/{FORMAE}@{}", addresses::HOST, package::VERSION);
     let mut lines = format!("  [\"{FORMAE}\"] {{ uri = \"{formae}\" }}\n");
     for (name, uri) in uris {
         let _ = writeln!(lines, "  [{name:?}] {{ uri = {uri:?} }}");
@@ -31,12 +44,12 @@ fn with_dependencies(lines: &str) -> String {
 }
 
 /// The entry of `dependencies` that imports a copied schema.
-pub(super) fn dependency(name: &str) -> String {
+pub fn dependency(name: &str) -> String {
     format!("[\"{name}\"] = import(\"{DIRECTORY}/{name}/PklProject\")")
 }
 
 /// The names of the copied schemas that a project imports.
-pub(super) fn imported_copies(text: &str) -> BTreeSet<String> {
+pub fn imported_copies(text: &str) -> BTreeSet<String> {
     let code = without_comments(text);
     let name = |string: &str| {
         let path = string.trim_start_matches("./").strip_prefix(DIRECTORY)?;
@@ -46,13 +59,13 @@ pub(super) fn imported_copies(text: &str) -> BTreeSet<String> {
 }
 
 /// Whether a project has an entry of this name, in any form.
-pub(super) fn declares(text: &str, name: &str) -> bool {
+pub fn declares(text: &str, name: &str) -> bool {
     without_comments(text).contains(&format!("[\"{name}\"]"))
 }
 
 /// The text with one more dependency. Every existing line stays. `None` if the `dependencies` block does not start on
 /// a line of its own.
-pub(super) fn with_dependency(text: &str, name: &str) -> Option<String> {
+pub fn with_dependency(text: &str, name: &str) -> Option<String> {
     let code = without_comments(text);
     let line_end = if text.contains("\r\n") { "\r\n" } else { "\n" };
     let entry = format!("  {}{line_end}", dependency(name));

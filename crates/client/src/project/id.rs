@@ -1,12 +1,14 @@
 //! A project's id, in `formwork.json` beside its `PklProject`. A stack remembers the id of the project that applied it.
 
-use super::{CommandError, request};
+use super::definition::is_project;
+use crate::error::FileError;
+use crate::files;
 use formwork_api::json;
 use formwork_control::Origin;
 use std::path::{Path, PathBuf};
 
 /// The file that holds the id.
-pub(super) const FILE: &str = "formwork.json";
+pub const FILE: &str = "formwork.json";
 /// The most bytes of that file.
 const MAX_BYTES: u64 = 64 << 10;
 /// The most characters of a name that comes from a directory.
@@ -14,11 +16,11 @@ const MAX_NAME: usize = 60;
 
 /// Where a command was run from.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Source {
+pub struct Source {
     /// The id of the project, if it has one.
-    pub(super) project: Option<String>,
+    pub project: Option<String>,
     /// The forma: relative to a project that has an id, so that all its clones agree, and otherwise absolute.
-    pub(super) file: Option<String>,
+    pub file: Option<String>,
 }
 
 impl Source {
@@ -26,7 +28,7 @@ impl Source {
     ///
     /// # Errors
     /// Its project's id cannot be read.
-    pub(super) fn of_file(file: &Path) -> Result<Self, CommandError> {
+    pub fn of_file(file: &Path) -> Result<Self, FileError> {
         let directory = file.parent().filter(|parent| !parent.as_os_str().is_empty());
         let directory = resolved(directory.unwrap_or(Path::new(".")))?;
         let path = directory.join(file.file_name().unwrap_or_default());
@@ -39,29 +41,29 @@ impl Source {
     ///
     /// # Errors
     /// The id of the working directory's project cannot be read.
-    pub(super) fn of_working_directory() -> Result<Self, CommandError> {
+    pub fn of_working_directory() -> Result<Self, FileError> {
         // A directory that was deleted is in no project.
         let Ok(directory) = std::env::current_dir() else { return Ok(Self::default()) };
         Ok(Self { project: find(&directory)?.map(|(_, id)| id), file: None })
     }
 }
 
-fn resolved(directory: &Path) -> Result<PathBuf, CommandError> {
-    directory.canonicalize().map_err(|source| CommandError::Read { path: directory.to_owned(), source })
+fn resolved(directory: &Path) -> Result<PathBuf, FileError> {
+    directory.canonicalize().map_err(|source| FileError::Read { path: directory.to_owned(), source })
 }
 
 /// The directory and the id of the nearest project, unless that has no id.
-fn find(directory: &Path) -> Result<Option<(&Path, String)>, CommandError> {
-    let Some(root) = directory.ancestors().find(|at| super::project::is_project(at)) else { return Ok(None) };
+fn find(directory: &Path) -> Result<Option<(&Path, String)>, FileError> {
+    let Some(root) = directory.ancestors().find(|at| is_project(at)) else { return Ok(None) };
     let path = root.join(FILE);
-    let text = match request::read_text(&path, MAX_BYTES) {
-        Err(CommandError::Read { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {
+    let text = match files::read_text(&path, MAX_BYTES) {
+        Err(FileError::Read { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {
             return Ok(None);
         }
         read => read?,
     };
-    let invalid = |problem: String| CommandError::ProjectId { path: path.clone(), problem };
-    let document = request::json_text(&text, json::REQUEST_DEPTH).map_err(invalid)?;
+    let invalid = |problem: String| FileError::ProjectId { path: path.clone(), problem };
+    let document = files::json_text(&text, json::REQUEST_DEPTH).map_err(invalid)?;
     let id = document["id"].as_str().ok_or_else(|| invalid("it has no string `id`".to_owned()))?;
     match Origin::id_problem(id) {
         Some(problem) => Err(invalid(format!("`id` {problem}"))),
@@ -73,13 +75,12 @@ fn find(directory: &Path) -> Result<Option<(&Path, String)>, CommandError> {
 ///
 /// # Errors
 /// The directory does not exist.
-pub(super) fn name_of(directory: &Path) -> Result<String, CommandError> {
+pub fn name_of(directory: &Path) -> Result<String, FileError> {
     Ok(plain_name(&resolved(directory)?.file_name().unwrap_or_default().to_string_lossy()))
 }
 
 /// The same for a directory that may not exist yet.
-#[cfg(feature = "kubernetes")]
-pub(super) fn name_of_new(directory: &Path) -> Result<String, CommandError> {
+pub fn name_of_new(directory: &Path) -> Result<String, FileError> {
     match directory.file_name().filter(|_| !directory.exists()) {
         Some(name) => Ok(plain_name(&name.to_string_lossy())),
         None => name_of(directory),
@@ -94,7 +95,7 @@ fn plain_name(name: &str) -> String {
 }
 
 /// The content of [`FILE`] for a new project: its name, so that people recognise the id, and a random part.
-pub(super) fn new_file(name: &str) -> String {
+pub fn new_file(name: &str) -> String {
     let name = if name.is_ascii() { name } else { "project" };
     let id = format!("{name}-{}", formwork_secret::hex(&formwork_secret::random_bytes::<6>()));
     format!("{:#}\n", serde_json::json!({ "id": id }))
@@ -144,7 +145,7 @@ mod tests {
         assert_eq!(of("nested/main.pkl").expect("read"), Source { project: None, file: Some(absolute) });
         for broken in ["", "[]", r#"{"Id": "a"}"#, r#"{"id": "a b"}"#] {
             write(FILE, broken);
-            assert!(matches!(of("envs/prod.pkl"), Err(CommandError::ProjectId { .. })), "{broken}");
+            assert!(matches!(of("envs/prod.pkl"), Err(FileError::ProjectId { .. })), "{broken}");
         }
     }
 }

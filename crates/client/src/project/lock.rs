@@ -1,6 +1,6 @@
 //! `formwork.lock`: the plugins of a project, their versions, and the checksums of its providers.
 
-use super::SchemaError;
+use crate::error::SchemaError;
 use formwork_plugin_host::{InstalledSchema, PluginIndex};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,73 +8,79 @@ use std::io;
 use std::path::Path;
 
 /// The name of the file, beside `PklProject`.
-pub(crate) const FILE: &str = "formwork.lock";
+pub const FILE: &str = "formwork.lock";
 
 /// The content of `formwork.lock`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Lock {
+pub struct Lock {
     plugins: BTreeMap<String, LockedPlugin>,
 }
 
 /// A plugin in the lock file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LockedPlugin {
-    pub(crate) version: String,
+pub struct LockedPlugin {
+    /// The exact version.
+    pub version: String,
     /// Set if the plugin is that of a Terraform or OpenTofu provider.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) provider: Option<LockedProvider>,
+    pub provider: Option<LockedProvider>,
 }
 
 /// What another machine needs to install the same provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct LockedProvider {
+pub struct LockedProvider {
     /// Its full address.
-    pub(crate) source: String,
-    pub(crate) origin: ProviderOrigin,
+    pub source: String,
+    /// The kind of source that it was first installed from.
+    pub origin: ProviderOrigin,
     /// The versions that an upgrade may choose.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) constraint: Option<String>,
+    pub constraint: Option<String>,
     /// The variables that were added with `--env`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) environment: Vec<String>,
+    pub environment: Vec<String>,
     /// The checksums of the acceptable packages, in Terraform's notation.
-    pub(crate) hashes: BTreeSet<String>,
+    pub hashes: BTreeSet<String>,
 }
 
 /// The kind of source that a provider was first installed from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum ProviderOrigin {
+pub enum ProviderOrigin {
+    /// A program on this machine.
     Path,
+    /// A directory or a server that mirrors a registry.
     Mirror,
+    /// A registry.
     Registry,
 }
 
 /// Where an installed provider came from. Its plugin's index keeps this.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Provenance {
-    pub(crate) provider: LockedProvider,
+pub struct Provenance {
+    /// Its entry for a lock file.
+    pub provider: LockedProvider,
     /// The checksums of the installed package itself.
-    pub(crate) package: Vec<String>,
+    pub package: Vec<String>,
     /// The fingerprint of the key that signed it.
-    pub(crate) signed_by: Option<String>,
+    pub signed_by: Option<String>,
 }
 
 impl Provenance {
     /// The provenance of an indexed plugin, if it is a provider's.
-    pub(crate) fn of(index: &PluginIndex) -> Option<Self> {
+    pub fn of(index: &PluginIndex) -> Option<Self> {
         Self::deserialize(&index.provenance).ok()
     }
 
     /// Whether the installed package has one of these checksums.
-    pub(crate) fn is_in(&self, hashes: &BTreeSet<String>) -> bool {
+    pub fn is_in(&self, hashes: &BTreeSet<String>) -> bool {
         self.package.iter().any(|hash| hashes.contains(hash))
     }
 }
 
 impl LockedPlugin {
     /// Whether an installed plugin is the locked one.
-    pub(crate) fn admits(&self, version: &str, provenance: Option<&Provenance>) -> bool {
+    pub fn admits(&self, version: &str, provenance: Option<&Provenance>) -> bool {
         let has_package = |locked: &LockedProvider| provenance.is_some_and(|it| it.is_in(&locked.hashes));
         self.version == version && self.provider.as_ref().is_none_or(has_package)
     }
@@ -83,7 +89,7 @@ impl LockedPlugin {
 impl Lock {
     /// The lock of these installed schemas. It keeps the entries of `old` that admit them, with their checksums of
     /// other platforms.
-    pub(super) fn of<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
+    pub fn of<'a>(schemas: impl Iterator<Item = &'a InstalledSchema>, old: &Self) -> Self {
         let entry = |schema: &InstalledSchema| {
             let provenance = schema.index.as_ref().and_then(Provenance::of);
             let kept = old.entry(&schema.name).filter(|it| it.admits(&schema.version, provenance.as_ref()));
@@ -94,19 +100,19 @@ impl Lock {
     }
 
     /// The same lock with these entries added or replaced.
-    pub(super) fn with(mut self, entries: &[(String, LockedPlugin)]) -> Self {
+    #[must_use]
+    pub fn with(mut self, entries: &[(String, LockedPlugin)]) -> Self {
         self.plugins.extend(entries.iter().cloned());
         self
     }
 
     /// The entry of a plugin.
-    pub(crate) fn entry(&self, name: &str) -> Option<&LockedPlugin> {
+    pub fn entry(&self, name: &str) -> Option<&LockedPlugin> {
         self.plugins.get(name)
     }
 
     /// All entries, by the plugins' names.
-    #[cfg(feature = "terraform")]
-    pub(crate) fn entries(&self) -> impl Iterator<Item = (&str, &LockedPlugin)> {
+    pub fn entries(&self) -> impl Iterator<Item = (&str, &LockedPlugin)> {
         self.plugins.iter().map(|(name, entry)| (name.as_str(), entry))
     }
 
@@ -114,7 +120,7 @@ impl Lock {
     ///
     /// # Errors
     /// The file cannot be read or parsed.
-    pub(crate) fn read(root: &Path) -> Result<Option<Self>, SchemaError> {
+    pub fn read(root: &Path) -> Result<Option<Self>, SchemaError> {
         let path = root.join(FILE);
         let text = match formwork_diagnostics::text::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -127,14 +133,14 @@ impl Lock {
     ///
     /// # Errors
     /// The file cannot be written.
-    pub(super) fn write(&self, root: &Path) -> Result<(), SchemaError> {
+    pub fn write(&self, root: &Path) -> Result<(), SchemaError> {
         let path = root.join(FILE);
         let text = format!("{:#}\n", serde_json::json!(self));
         formwork_files::rewrite(&path, text.as_bytes()).map_err(SchemaError::writing(&path))
     }
 
     /// The locked version of a plugin.
-    pub(super) fn version(&self, name: &str) -> Option<&str> {
+    pub fn version(&self, name: &str) -> Option<&str> {
         self.plugins.get(name).map(|plugin| plugin.version.as_str())
     }
 }

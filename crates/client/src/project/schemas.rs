@@ -3,22 +3,23 @@
 //! **Architecture invariant:** restoring changes nothing outside that directory, and follows no link in it.
 
 use super::lock::{self, Lock, Provenance};
-use super::{SchemaError, addresses, definition, served};
-use crate::session::{SessionError, plugins};
+use super::{definition, served};
+use crate::addresses::{self, FORMAE};
+use crate::context::Context;
+use crate::error::{SchemaError, SessionError};
+use crate::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_files::{DRAFT_PREFIX, Draft, Flush, Mode};
 use formwork_forma::package;
 use formwork_plugin_host::InstalledSchema;
-use pkl_project::{LOCKFILE, PROJECT_FILE};
+use pkl_project::{Declared, LOCKFILE, PROJECT_FILE};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The name of the directory, beside `PklProject`.
-pub(super) const DIRECTORY: &str = ".formwork-schemas";
-/// The name of the built-in package.
-pub(super) const FORMAE: &str = "formae";
+pub const DIRECTORY: &str = ".formwork-schemas";
 
 /// The directory ignores itself, so the user's own `.gitignore` is never edited.
 const GITIGNORE: &str = "# Formwork restores this directory and discards changes to it.\n*\n";
@@ -38,7 +39,7 @@ type Files = BTreeMap<PathBuf, Vec<u8>>;
 ///
 /// # Errors
 /// A plugin is not installed in the locked version, or a file cannot be read or written.
-pub(crate) fn restore(root: &Path) -> Result<(), SchemaError> {
+pub fn restore(context: &Context, root: &Path) -> Result<(), SchemaError> {
     // Loading the project reports a `PklProject` that cannot be read.
     let Ok(text) = formwork_diagnostics::text::read(root.join(PROJECT_FILE)) else { return Ok(()) };
     let names = definition::imported_copies(&text);
@@ -46,7 +47,7 @@ pub(crate) fn restore(root: &Path) -> Result<(), SchemaError> {
         return Ok(());
     }
     let lock = Lock::read(root)?.unwrap_or_default();
-    copy(root, &select(root, &names, &lock, &available(&names, &lock, Some(root))?)?)
+    copy(root, &select(root, &names, &lock, &available(context, &names, &lock, Some(root))?)?)
 }
 
 /// Whether the project in `root` has a copy of `@formae` that Formwork maintains.
@@ -59,7 +60,8 @@ pub(crate) fn has_copies(root: &Path) -> bool {
 ///
 /// # Errors
 /// The data directory cannot be located, its `plugins.json` is invalid, or the server cannot be asked.
-pub(super) fn available(
+pub fn available(
+    context: &Context,
     names: &BTreeSet<String>,
     lock: &Lock,
     restoring: Option<&Path>,
@@ -68,14 +70,14 @@ pub(super) fn available(
         let provenance = schema.index.as_ref().and_then(Provenance::of);
         lock.entry(&schema.name).is_none_or(|entry| entry.admits(&schema.version, provenance.as_ref()))
     };
-    let mut schemas = installed(names)?;
+    let mut schemas = installed(context, names)?;
     for name in names.iter().filter(|name| *name != FORMAE) {
         let own = schemas.iter().position(|schema| schema.name == *name);
         if own.is_some_and(|own| is_admitted(&schemas[own])) {
             continue;
         }
         let digest = restoring.and_then(|root| copied_digest(root, name));
-        let downloaded = match served::download(name, digest.as_deref()) {
+        let downloaded = match served::download(context, name, digest.as_deref()) {
             Ok(Some(downloaded)) => downloaded,
             Err(error) if own.is_none() => return Err(error),
             // The mismatch of this machine's version is the better message.
@@ -91,10 +93,24 @@ pub(super) fn available(
     Ok(schemas)
 }
 
-fn installed(names: &BTreeSet<String>) -> Result<Vec<InstalledSchema>, SchemaError> {
+/// The installed schema that stands in for a dependency on one of Formwork's plugins; `None` for any other.
+///
+/// # Errors
+/// The plugin is not installed.
+pub(crate) fn installed_for(
+    context: &Context,
+    declared: &Declared,
+) -> Result<Option<InstalledSchema>, SchemaError> {
+    let Some(name) = addresses::unpublished(declared) else { return Ok(None) };
+    let schema = available(context, &[name.to_owned()].into(), &Lock::default(), None)?.pop();
+    let missing = || SchemaError::NotInstalled { name: name.to_owned(), locked: None };
+    schema.ok_or_else(missing).map(Some)
+}
+
+fn installed(context: &Context, names: &BTreeSet<String>) -> Result<Vec<InstalledSchema>, SchemaError> {
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let data_dir = DataDir::locate(&Environment::from_process()).map_err(SessionError::Config);
-    let found = data_dir.and_then(|data_dir| plugins::installed_schemas(&data_dir, &names));
+    let found = data_dir.and_then(|data_dir| plugins::installed_schemas(context, &data_dir, &names));
     found.map_err(|error| SchemaError::Lookup(Box::new(error)))
 }
 
@@ -102,7 +118,7 @@ fn installed(names: &BTreeSet<String>) -> Result<Vec<InstalledSchema>, SchemaErr
 ///
 /// # Errors
 /// One is not installed, or `lock` has another version of it.
-pub(super) fn select<'a>(
+pub fn select<'a>(
     root: &Path,
     names: &BTreeSet<String>,
     lock: &Lock,
@@ -134,7 +150,7 @@ pub(super) fn select<'a>(
 }
 
 /// Makes the next [`copy`] compare every file of these schemas.
-pub(super) fn distrust(root: &Path, schemas: &[&InstalledSchema]) {
+pub fn distrust(root: &Path, schemas: &[&InstalledSchema]) {
     for schema in schemas.iter().filter(|schema| is_current(root, schema)) {
         // If it cannot be removed, neither could a changed file be replaced.
         let _ = fs::remove_file(root.join(DIRECTORY).join(&schema.name).join(DIGEST_FILE));
@@ -164,7 +180,7 @@ fn copied_digest(root: &Path, name: &str) -> Option<String> {
 ///
 /// # Errors
 /// A file cannot be read or written.
-pub(super) fn copy(root: &Path, schemas: &[&InstalledSchema]) -> Result<(), SchemaError> {
+pub fn copy(root: &Path, schemas: &[&InstalledSchema]) -> Result<(), SchemaError> {
     let mut files = Files::from([(PathBuf::from(".gitignore"), GITIGNORE.into())]);
     files.extend(package::files().map(|(path, text)| (Path::new(FORMAE).join(path), text.into())));
     let (current, stale): (Vec<&InstalledSchema>, Vec<_>) =

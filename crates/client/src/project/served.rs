@@ -1,25 +1,26 @@
 //! The schemas of plugins that only the configured server has.
 
-use super::SchemaError;
+use crate::context::Context;
+use crate::error::SchemaError;
 use crate::session::remote::Remote;
 use formwork_api::{Client, ClientError, PluginSchema};
 use formwork_plugin_host::{InstalledSchema, PluginIndex};
 use serde::Deserialize as _;
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Component, Path};
-use std::sync::{Arc, Mutex, PoisonError};
-
-/// The complete schemas that this command has downloaded. It often needs one twice, and a provider's is large.
-static DOWNLOADED: Mutex<BTreeMap<String, Arc<PluginSchema>>> = Mutex::new(BTreeMap::new());
+use std::sync::{Arc, PoisonError};
 
 /// The server's schema of a plugin; without its files if they have this digest. `None` if there is no server, or it has
 /// no such plugin.
 ///
 /// # Errors
 /// The server cannot be asked.
-pub(super) fn download(name: &str, digest: Option<&str>) -> Result<Option<Arc<PluginSchema>>, SchemaError> {
-    let mut downloaded = DOWNLOADED.lock().unwrap_or_else(PoisonError::into_inner);
+pub fn download(
+    context: &Context,
+    name: &str,
+    digest: Option<&str>,
+) -> Result<Option<Arc<PluginSchema>>, SchemaError> {
+    let mut downloaded = context.downloaded.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(known) = downloaded.get(name) {
         return Ok(Some(Arc::clone(known)));
     }
@@ -28,7 +29,7 @@ pub(super) fn download(name: &str, digest: Option<&str>) -> Result<Option<Arc<Pl
     {
         return Ok(None);
     }
-    let remote = Remote::configured().map_err(|error| SchemaError::Lookup(Box::new(error)))?;
+    let remote = Remote::configured(context).map_err(|error| SchemaError::Lookup(Box::new(error)))?;
     let Some(remote) = remote else { return Ok(None) };
     let query = digest.map(|digest| ("digest", digest));
     let schema: Arc<PluginSchema> = match remote

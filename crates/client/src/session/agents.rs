@@ -8,6 +8,7 @@ pub(super) use absent::Agents;
 
 #[cfg(feature = "agents")]
 mod present {
+    use crate::context::{Context, Notice};
     use formwork_agent_runtime::{Runtime, RuntimeParts, jobs};
     use formwork_config::Environment;
     use formwork_control::Control;
@@ -28,7 +29,8 @@ mod present {
             owner: OwnerId,
         ) -> Self {
             let environment = Environment::from_process();
-            let http = Client::new(crate::session::proxies(&environment).except_loopback(), Roots::default());
+            let http =
+                Client::new(crate::settings::proxies(&environment).except_loopback(), Roots::default());
             let variables = Box::new(move |name: &str| environment.secret(name));
             Self(Runtime::new(RuntimeParts { control: control.clone(), store, key, owner, http, variables }))
         }
@@ -43,9 +45,9 @@ mod present {
         }
 
         /// Takes up queued work, for ever.
-        pub(crate) async fn serve(&self) {
+        pub(crate) async fn serve(&self, context: &Context) {
             if let Some(notice) = jobs::paused_notice(&self.0).await {
-                crate::ui::say(format_args!("agent: {notice}"));
+                context.notify(Notice::AgentsPaused(&notice));
             }
             self.0.serve().await;
         }
@@ -64,6 +66,7 @@ mod present {
 #[cfg(not(feature = "agents"))]
 #[allow(clippy::unused_self, clippy::unused_async, reason = "the same methods as with the feature")]
 mod absent {
+    use crate::context::Context;
     use formwork_control::Control;
     use formwork_model::{InstanceKey, OwnerId};
     use formwork_server::ServerOptions;
@@ -86,7 +89,7 @@ mod absent {
             false
         }
 
-        pub(crate) async fn serve(&self) {
+        pub(crate) async fn serve(&self, _: &Context) {
             std::future::pending::<()>().await;
         }
 

@@ -2,13 +2,14 @@
 
 use super::agents::Agents;
 use super::background::{keep_up, purge};
-use super::interrupt::StopRequest;
 use super::jobs::Jobs;
 use super::lock::{DataLock, Holder};
+use super::need::Need;
 use super::recovery::Awaited;
 use super::schema_source::InstalledSchemas;
-use super::{Need, SessionError, log, plugins, stores, telemetry};
-use crate::ui::say;
+use super::{plugins, stores, telemetry};
+use crate::context::{BoxFuture, Context, Notice};
+use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Database, Environment, Settings};
 use formwork_control::{Control, ControlOptions, CustomTypes, OutsideTypes, Surroundings};
@@ -19,6 +20,7 @@ use formwork_plugin_host::Plugins;
 use formwork_server::{Exposure, Listeners, ServerOptions, Shutdown, Tls};
 use formwork_store::Store;
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
@@ -36,7 +38,8 @@ const AWAITED: Duration = Duration::from_secs(1);
 const UNEXPLAINED: Duration = Duration::from_secs(1);
 
 /// A process that serves its data directory, or nothing but itself.
-pub(crate) struct Host {
+pub struct Host {
+    context: Context,
     control: Arc<Control>,
     agents: Agents,
     client: Client,
@@ -61,47 +64,65 @@ impl Host {
     ///
     /// # Errors
     /// Anything that stands in the way.
-    pub(crate) async fn open(settings: &Settings, need: Need) -> Result<Option<Self>, SessionError> {
+    pub(super) async fn open(
+        context: &Context,
+        settings: &Settings,
+        need: Need,
+    ) -> Result<Option<Self>, SessionError> {
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
-            return Self::nowhere(settings).await.map(Some);
+            return Self::nowhere(context, settings).await.map(Some);
         }
-        Self::serve(settings, Holder::command(now_millis(), need.recovers()), None).await
+        Self::serve(context, settings, Holder::command(now_millis(), need.recovers()), None).await
     }
 
     /// Becomes the agent of the data directory. `None`: another process is.
     ///
     /// # Errors
     /// Anything that stands in the way.
-    pub(crate) async fn resident(
-        settings: &Settings,
+    pub fn resident<'a>(
+        context: &'a Context,
+        settings: &'a Settings,
         listen: Option<(SocketAddr, Option<Tls>)>,
-    ) -> Result<Option<Self>, SessionError> {
-        let Some(host) = Self::serve(settings, Holder::resident(now_millis()), listen).await? else {
-            return Ok(None);
-        };
-        host.recover(false).await?;
-        Ok(Some(host))
+    ) -> BoxFuture<'a, Result<Option<Self>, SessionError>> {
+        Box::pin(async move {
+            let Some(host) = Self::serve(context, settings, Holder::resident(now_millis()), listen).await?
+            else {
+                return Ok(None);
+            };
+            host.recover(false).await?;
+            Ok(Some(host))
+        })
     }
 
     /// Serves nobody but this command, and keeps nothing.
-    async fn nowhere(settings: &Settings) -> Result<Self, SessionError> {
-        let (plugins, types) = outside_types(custom_types(settings)?, settings).await?;
+    async fn nowhere(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
+        let (plugins, types) = outside_types(context, custom_types(settings)?, settings).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
         let (store, key) = (stores::nowhere(), InstanceKey::generate());
         let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
         control.admin_token(&token, "nowhere").await?;
         let client = in_process(&control, &agents, token.clone());
-        Ok(Self { control, agents, client, token, server: Mutex::new(None), plugins, lock: None })
+        Ok(Self {
+            context: context.clone(),
+            control,
+            agents,
+            client,
+            token,
+            server: Mutex::new(None),
+            plugins,
+            lock: None,
+        })
     }
 
     async fn serve(
+        context: &Context,
         settings: &Settings,
         holder: Holder,
         listen: Option<(SocketAddr, Option<Tls>)>,
     ) -> Result<Option<Self>, SessionError> {
-        log::install(settings.log);
+        context.observer.start_logging(settings.log);
         let custom = custom_types(settings)?;
         settings.data_dir.prepare().map_err(SessionError::Config)?;
         let path = settings.data_dir.agent_lock();
@@ -110,8 +131,8 @@ impl Host {
         if is_shared(settings) {
             lock.bind_to_place();
         }
-        let (plugins, types) = outside_types(custom, settings).await?;
-        let store = stores::open(settings).await?;
+        let (plugins, types) = outside_types(context, custom, settings).await?;
+        let store = stores::open(context, settings).await?;
         let key = stores::instance_key(settings, &*store).await?;
         plugins.keep_receipts_in(&settings.data_dir.path().join("receipts"), &key);
         let mut options = options(lock.holder.owner());
@@ -129,7 +150,16 @@ impl Host {
         }
         let server = Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings)));
         let client = in_process(&control, &agents, token.clone());
-        Ok(Some(Self { control, agents, client, token, server, plugins, lock: Some(lock) }))
+        Ok(Some(Self {
+            context: context.clone(),
+            control,
+            agents,
+            client,
+            token,
+            server,
+            plugins,
+            lock: Some(lock),
+        }))
     }
 
     /// Takes over what a dead process left unfinished, and says so. `wait`: until it is finished, as the
@@ -137,10 +167,10 @@ impl Host {
     ///
     /// # Errors
     /// The store can't be read or written.
-    pub(crate) async fn recover(&self, wait: bool) -> Result<(), SessionError> {
+    pub(super) async fn recover(&self, wait: bool) -> Result<(), SessionError> {
         let recovered = recover(&self.control, self.holder()).await?;
         for operation in recovered {
-            say(format_args!("recovering operation {operation}, which was interrupted"));
+            self.context.notify(Notice::Recovering(operation.as_str()));
             if wait {
                 tokio::select! {
                     waited = self.control.wait(&operation) => waited?,
@@ -149,7 +179,7 @@ impl Host {
                     }
                     () = self.say_what_is_awaited(&operation) => {}
                 }
-                say(format_args!("recovered operation {operation}"));
+                self.context.notify(Notice::Recovered(operation.as_str()));
             }
         }
         Ok(())
@@ -161,18 +191,18 @@ impl Host {
         loop {
             tokio::time::sleep(AWAITED).await;
             for line in awaited.news(&self.control.waiting(operation), Timestamp(now_millis())) {
-                say(format_args!("{line}"));
+                self.context.notify(Notice::Waiting(&line));
             }
         }
     }
 
     /// Whether it serves a store that is gone with it.
-    pub(crate) fn keeps_nothing(&self) -> bool {
+    pub(super) fn keeps_nothing(&self) -> bool {
         self.lock.is_none()
     }
 
     /// Waits until it gives an operation up unfinished; for ever if that ends.
-    pub(crate) async fn given_up(&self, operation: &str) {
+    pub(super) async fn given_up(&self, operation: &str) {
         self.control.given_up(&operation.into()).await;
     }
 
@@ -181,27 +211,31 @@ impl Host {
     }
 
     /// Where it listens besides its Unix socket.
-    pub(crate) fn url(&self) -> Option<String> {
+    pub fn url(&self) -> Option<String> {
         self.server.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.url.clone()
     }
 
-    pub(crate) fn client(&self) -> &Client {
+    pub(super) fn client(&self) -> &Client {
         &self.client
     }
 
     /// What the administrator's requests to it are sent with.
-    pub(crate) fn token(&self) -> Secret<String> {
+    pub(super) fn token(&self) -> Secret<String> {
         self.token.clone()
     }
 
     /// Waits until its operations, and those of clients it served meanwhile, are done; then stops.
-    pub(crate) async fn leave(&self) {
+    pub(super) fn leave(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.finish_work())
+    }
+
+    async fn finish_work(&self) {
         let began = Instant::now();
         let mut said = false;
         while !self.control.running().is_empty() || self.agents.is_busy() {
             if !said && began.elapsed() > UNEXPLAINED {
                 said = true;
-                say(format_args!("this process is still running an operation, and will exit when it ends"));
+                self.context.notify(Notice::StillRunning);
             }
             tokio::time::sleep(LOOK).await;
         }
@@ -212,14 +246,22 @@ impl Host {
     /// Serves until told to stop; what is in flight may end within a bound. Meanwhile it takes over
     /// what others leave: another machine's process that died, or an operation of its own that had to
     /// be given up while the store was away.
-    pub(crate) async fn serve_until(self, settings: &Settings, stop: &mut StopRequest) {
+    pub fn serve_until<'a>(
+        self,
+        settings: &'a Settings,
+        stop: BoxFuture<'a, ()>,
+    ) -> Pin<Box<dyn Future<Output = ()> + 'a>> {
+        Box::pin(self.run(settings, stop))
+    }
+
+    async fn run(self, settings: &Settings, stop: BoxFuture<'_, ()>) {
         let owner = self.holder().filter(|_| is_shared(settings)).map(Holder::owner);
         let jobs = Jobs::new(&self.control, owner);
         tokio::select! {
-            () = stop.wait() => {}
+            () = stop => {}
             () = self.keep_recovering() => {}
             () = Box::pin(keep_up(&self.control, settings, &jobs)) => {}
-            () = Box::pin(self.agents.serve()) => {}
+            () = Box::pin(self.agents.serve(&self.context)) => {}
         }
         jobs.release().await;
         self.stop().await;
@@ -243,12 +285,16 @@ impl Host {
     }
 
     /// Purges what its project keeps no longer.
-    pub(crate) async fn purge(&self) {
+    pub(super) async fn purge(&self) {
         purge(&self.control).await;
     }
 
     /// Brings what runs to rest, within a bound.
-    pub(crate) async fn stop(&self) {
+    pub(super) fn stop(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.shut_down())
+    }
+
+    async fn shut_down(&self) {
         let server = self.server.lock().unwrap_or_else(PoisonError::into_inner).take();
         let serving = async {
             match server {
@@ -328,10 +374,11 @@ async fn recover(control: &Control, holder: Option<&Holder>) -> Result<Vec<Opera
 
 /// What is served outside of this process: the types that the operator registered, and those of plugins.
 async fn outside_types(
+    context: &Context,
     custom: CustomTypes,
     settings: &Settings,
 ) -> Result<(Arc<Plugins>, OutsideTypes), SessionError> {
-    let plugins = plugins::load(&settings.data_dir).await?;
+    let plugins = plugins::load(context, &settings.data_dir).await?;
     let types = OutsideTypes { custom, plugins: plugins::types(&plugins) };
     Ok((plugins, types))
 }

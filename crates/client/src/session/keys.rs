@@ -1,6 +1,6 @@
 //! The instance key: where it is, and whether it is the store's.
 
-use super::SessionError;
+use crate::error::SessionError;
 use formwork_config::{Settings, name};
 use formwork_files::{Draft, Flush, Mode};
 use formwork_model::InstanceKey;
@@ -9,7 +9,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 /// The variable or the file that the key comes from, for a message.
-pub(crate) fn place(settings: &Settings) -> String {
+pub fn place(settings: &Settings) -> String {
     match &settings.instance_key {
         Some(_) => format!("the variable `{}`", name::INSTANCE_KEY),
         None => format!("`{}`", settings.data_dir.instance_key().display()),
@@ -17,12 +17,12 @@ pub(crate) fn place(settings: &Settings) -> String {
 }
 
 /// The file in which a rotation keeps the new key until the store uses it.
-pub(crate) fn pending(settings: &Settings) -> PathBuf {
+pub fn pending(settings: &Settings) -> PathBuf {
     settings.data_dir.instance_key().with_extension("key.new")
 }
 
 /// The key of the environment, or else of the data directory, if there is one.
-pub(crate) fn configured(settings: &Settings) -> Result<Option<InstanceKey>, SessionError> {
+pub fn configured(settings: &Settings) -> Result<Option<InstanceKey>, SessionError> {
     Ok(match &settings.instance_key {
         Some(hex) => Some(InstanceKey::from_hex(hex.expose())?),
         None => InstanceKey::load(&settings.data_dir.instance_key())?,
@@ -34,7 +34,7 @@ pub(crate) fn configured(settings: &Settings) -> Result<Option<InstanceKey>, Ses
 ///
 /// # Errors
 /// It can't be read or made, or it is not the store's.
-pub(crate) fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey, SessionError> {
+pub fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey, SessionError> {
     let path = settings.data_dir.instance_key();
     let (key, id) = match (configured(settings)?, named) {
         (None, None) => return Ok(InstanceKey::load_or_create(&path)?),
@@ -58,7 +58,7 @@ pub(crate) fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<Inst
 }
 
 /// Writes a key file durably, in place of any other.
-pub(crate) fn write(path: &Path, key: &InstanceKey) -> io::Result<()> {
+pub fn write(path: &Path, key: &InstanceKey) -> io::Result<()> {
     let mut draft = Draft::beside(path, Mode::Private)?;
     draft.write_all(key.to_hex().expose().as_bytes())?;
     draft.write_all(b"\n")?;

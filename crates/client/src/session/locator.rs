@@ -1,8 +1,11 @@
 //! Finds the process that serves the data directory. This is repeated for each request, because a command's process
 //! exits when the command ends and any process can be killed. If no process serves it, this one does.
 
+use super::host::Host;
 use super::lock::current;
-use super::{Host, Need, SessionError};
+use super::need::Need;
+use crate::context::Context;
+use crate::error::SessionError;
 use formwork_api::{Client, Endpoint, Locate, Located, TransportError};
 use formwork_config::Settings;
 use formwork_model::Secret;
@@ -23,6 +26,7 @@ const TRIES_TO_RECOVER: u32 = 300;
 
 /// A data directory, and what a command needs of it.
 pub(super) struct Site {
+    context: Context,
     settings: Settings,
     need: Need,
     /// This process, once it has become the server.
@@ -32,8 +36,8 @@ pub(super) struct Site {
 }
 
 impl Site {
-    pub(super) fn new(settings: Settings, need: Need) -> Self {
-        Self { settings, need, host: SetOnce::new(), entered: AtomicBool::new(false) }
+    pub(super) fn new(context: Context, settings: Settings, need: Need) -> Self {
+        Self { context, settings, need, host: SetOnce::new(), entered: AtomicBool::new(false) }
     }
 
     pub(super) fn host(&self) -> Option<&Host> {
@@ -80,7 +84,7 @@ impl Site {
             if let Some(client) = self.neighbour(demanding).await? {
                 return Ok(client);
             }
-            match Host::open(&self.settings, self.need).await? {
+            match Host::open(&self.context, &self.settings, self.need).await? {
                 Some(host) => self.settle(host).await?,
                 // Another process is just starting or leaving.
                 None => tokio::time::sleep(PAUSE).await,

@@ -11,28 +11,30 @@ use std::path::Path;
 
 /// Who holds a data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Holder {
-    pub(crate) pid: u32,
+pub struct Holder {
+    /// The process id.
+    pub pid: u32,
     /// Which data directory: random, made once, and kept in the lock's file from holder to holder.
     #[serde(default)]
-    pub(crate) directory: String,
+    pub directory: String,
     /// Milliseconds since the epoch.
-    pub(crate) since: i64,
+    pub since: i64,
     /// Whether it was started to stay (`agent start`).
-    pub(crate) resident: bool,
+    pub resident: bool,
     /// Whether it takes over what a dead process left unfinished; one that only reads does not.
-    pub(crate) recovers: bool,
-    pub(crate) version: String,
+    pub recovers: bool,
+    /// The version of Formwork.
+    pub version: String,
 }
 
 impl Holder {
     /// This process, as the agent.
-    pub(crate) fn resident(since: i64) -> Self {
+    pub fn resident(since: i64) -> Self {
         Self { resident: true, ..Self::command(since, true) }
     }
 
     /// This process, for the time of one command.
-    pub(crate) fn command(since: i64, recovers: bool) -> Self {
+    pub fn command(since: i64, recovers: bool) -> Self {
         Self {
             pid: std::process::id(),
             directory: String::new(),
@@ -45,13 +47,13 @@ impl Holder {
 
     /// The owner under which it holds leases: never the same for two processes. Process ids alone
     /// would not do: those of two containers that share a database can be the same.
-    pub(crate) fn owner(&self) -> OwnerId {
+    pub(super) fn owner(&self) -> OwnerId {
         OwnerId::from(format!("{}/{}@{}", self.directory, self.pid, self.since))
     }
 
     /// Whether an owner served the same data directory before. It is dead then, since the lock is
     /// ours now; owners of other directories can't be judged from here, so their leases must run out.
-    pub(crate) fn succeeds(&self, owner: &OwnerId) -> bool {
+    pub(super) fn succeeds(&self, owner: &OwnerId) -> bool {
         let before = owner.as_str().split_once('/').map(|(directory, _)| directory);
         before == Some(self.directory.as_str()) && *owner != self.owner()
     }
@@ -59,9 +61,9 @@ impl Holder {
 
 /// A data directory that this process holds; given up when it is dropped.
 #[derive(Debug)]
-pub(crate) struct DataLock {
+pub struct DataLock {
     file: File,
-    pub(crate) holder: Holder,
+    pub(super) holder: Holder,
 }
 
 impl DataLock {
@@ -69,7 +71,7 @@ impl DataLock {
     ///
     /// # Errors
     /// The file can't be opened or written.
-    pub(crate) fn take(path: &Path, holder: Holder) -> io::Result<Result<Self, Option<Holder>>> {
+    pub fn take(path: &Path, holder: Holder) -> io::Result<Result<Self, Option<Holder>>> {
         let mut file =
             OpenOptions::new().read(true).write(true).create(true).truncate(false).mode(0o600).open(path)?;
         match flock(&file, FlockOperation::NonBlockingLockExclusive) {
@@ -88,7 +90,7 @@ impl DataLock {
 
     /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
     /// id, but its lock says nothing about the original's process, which may be using the same store.
-    pub(crate) fn bind_to_place(&mut self) {
+    pub(super) fn bind_to_place(&mut self) {
         let machine = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
         let machine =
             machine.unwrap_or_else(|_| rustix::system::uname().nodename().to_string_lossy().into_owned());
@@ -112,7 +114,7 @@ impl DataLock {
 ///
 /// # Errors
 /// The file can't be opened.
-pub(crate) fn current(path: &Path) -> io::Result<Option<Holder>> {
+pub fn current(path: &Path) -> io::Result<Option<Holder>> {
     let mut file = match OpenOptions::new().read(true).open(path) {
         Ok(file) => file,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),

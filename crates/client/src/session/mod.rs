@@ -3,67 +3,34 @@
 
 mod agents;
 mod background;
-mod error;
 mod host;
-mod interrupt;
 mod jobs;
-pub(crate) mod keys;
+pub mod keys;
 mod locator;
 mod lock;
-pub(crate) mod log;
-pub(crate) mod plugins;
+mod need;
+pub mod plugins;
 mod recovery;
-pub(crate) mod remote;
+pub mod remote;
 mod schema_source;
-pub(crate) mod stores;
-pub(crate) mod telemetry;
+pub mod stores;
+pub mod telemetry;
 
-pub(crate) use error::SessionError;
-pub(crate) use host::Host;
-pub(crate) use interrupt::StopRequest;
-pub(crate) use lock::{DataLock, Holder, current};
+pub use host::Host;
+pub use lock::{DataLock, Holder, current};
+pub use need::Need;
 
-use crate::args::{self, Global};
-use crate::exit::Exit;
+use crate::context::{BoxFuture, Context};
+use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
-use formwork_http::Proxies;
-use interrupt::Interrupts;
 use locator::{Requests, Site};
-use std::cell::Cell;
 use std::sync::Arc;
 
-/// The proxies that `HTTPS_PROXY` and its relatives name.
-pub(crate) fn proxies(environment: &Environment) -> Proxies {
-    Proxies::from_variables(|name| environment.secret(name).map(|value| value.expose().clone()))
-}
-
-/// What a command needs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Need {
-    /// No store at all: it only checks.
-    Nothing,
-    /// What is stored, unchanged: on no store it creates none.
-    Read,
-    /// What is stored, and that operations go on whose process is dead.
-    Follow,
-    /// To change something.
-    Write,
-}
-
-impl Need {
-    /// Whether a process that serves itself for this takes over what a dead one left unfinished.
-    fn recovers(self) -> bool {
-        matches!(self, Self::Follow | Self::Write)
-    }
-}
-
-/// A connection for one command.
-pub(crate) struct Session {
+/// A connection to a server. Call [`Session::leave`] before dropping it, or its operations are interrupted.
+pub struct Session {
     client: Client,
     place: Place,
-    progress: args::Progress,
-    interrupts: Cell<u32>,
 }
 
 enum Place {
@@ -78,44 +45,45 @@ impl Session {
     ///
     /// # Errors
     /// The configuration can't be used, or this process can't serve itself.
-    pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, crate::commands::CommandError> {
+    pub fn connect(context: &Context, need: Need) -> BoxFuture<'_, Result<Self, SessionError>> {
+        Box::pin(Self::open(context, need))
+    }
+
+    async fn open(context: &Context, need: Need) -> Result<Self, SessionError> {
         let environment = Environment::from_process();
         let profiles = Profiles::read(&environment)?;
-        let request = ConnectionRequest { profile: global.profile.as_deref() };
+        let request = ConnectionRequest { profile: context.profile.as_deref() };
         let token = match Connection::resolve(request, &environment, &profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
                 let client = remote::Remote::new(&base_url, token, ca_cert.as_deref(), &environment)?.client;
-                return Ok(Self::new(client, Place::Elsewhere, global));
+                return Ok(Self::new(client, Place::Elsewhere));
             }
             Connection::Local { token } => token,
         };
         let settings = Settings::from_environment(&environment)?;
-        let site = Arc::new(Site::new(settings, need));
+        let site = Arc::new(Site::new(context.clone(), settings, need));
         site.enter().await?;
         let client = Client::located(Arc::new(Requests(site.clone()))).with_bearer(site.token(token)?);
-        Ok(Self::new(client, Place::Here(site), global))
+        Ok(Self::new(client, Place::Here(site)))
     }
 
-    fn new(client: Client, place: Place, global: &Global) -> Self {
+    fn new(client: Client, place: Place) -> Self {
         let client = client.with_traceparent(telemetry::traceparent());
-        Self { client, place, progress: global.progress, interrupts: Cell::new(0) }
+        Self { client, place }
     }
 
-    pub(crate) fn client(&self) -> &Client {
+    /// The client that sends the session's requests.
+    pub fn client(&self) -> &Client {
         &self.client
     }
 
-    pub(crate) fn progress(&self) -> args::Progress {
-        self.progress
-    }
-
     /// Whether there is no store: what was planned in it can't be carried out elsewhere.
-    pub(crate) fn keeps_nothing(&self) -> bool {
+    pub fn keeps_nothing(&self) -> bool {
         self.host().is_some_and(Host::keeps_nothing)
     }
 
     /// Whether this process carries out what it asks for.
-    pub(crate) fn is_embedded(&self) -> bool {
+    pub fn is_embedded(&self) -> bool {
         self.host().is_some()
     }
 
@@ -127,34 +95,9 @@ impl Session {
         }
     }
 
-    /// Ctrl-C, as it is pressed.
-    #[expect(clippy::unused_self, reason = "interrupts belong to the command that follows something")]
-    pub(crate) fn interrupts(&self) -> Interrupts {
-        Interrupts::new()
-    }
-
-    pub(crate) fn was_interrupted(&self) -> bool {
-        self.interrupts.get() > 0
-    }
-
-    /// Ctrl-C while an operation is followed. Elsewhere, it detaches. Here, the first asks the
-    /// operation to stop (`None`: go on following), the second leaves at once and leaves the
-    /// operation to be recovered.
-    pub(crate) async fn interrupted(&self, operation: &str) -> Option<Exit> {
-        self.interrupts.set(self.interrupts.get() + 1);
-        match (self.host(), self.interrupts.get()) {
-            (Some(_), 1) => {
-                // It may be over already; then its end is on the way.
-                let _ = self.client.cancel_operation(operation, false).await;
-                None
-            }
-            _ => Some(Exit::Interrupted),
-        }
-    }
-
     /// Waits until this process gives an operation up that it carries out; for ever if it ends, or
     /// is carried out elsewhere.
-    pub(crate) async fn given_up(&self, operation: &str) -> SessionError {
+    pub async fn given_up(&self, operation: &str) -> SessionError {
         match &self.place {
             Place::Elsewhere => std::future::pending().await,
             Place::Here(site) => site.hosting().await.given_up(operation).await,
@@ -162,21 +105,17 @@ impl Session {
         SessionError::GivenUp { operation: operation.to_owned() }
     }
 
-    /// Ends the session. A process that serves itself stays until its operations, and those of
-    /// clients it served meanwhile, are done; one that was left by a second Ctrl-C goes now.
-    pub(crate) async fn leave(self) {
-        let hurry = self.interrupts.get() > 1;
-        let Some(host) = self.host().filter(|_| !hurry) else { return };
-        let mut interrupts = Interrupts::new();
-        tokio::select! {
-            () = host.leave() => return,
-            () = interrupts.next() => {}
+    /// Ends the session. If this process is the server, it first finishes its operations and those of other clients.
+    pub async fn leave(&self) {
+        if let Some(host) = self.host() {
+            host.leave().await;
         }
-        // Who does not want to wait leaves the rest to whoever follows it, or to be recovered: at a step's
-        // end, so that nothing is in doubt, or now.
-        tokio::select! {
-            () = host.stop() => {}
-            () = interrupts.next() => {}
+    }
+
+    /// Ends the session as soon as the running steps have ended. Unfinished operations are left to be recovered.
+    pub async fn stop(&self) {
+        if let Some(host) = self.host() {
+            host.stop().await;
         }
     }
 }

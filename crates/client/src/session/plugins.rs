@@ -1,6 +1,8 @@
 //! The plugins of this machine, as the environment and the operator's file say.
 
-use super::SessionError;
+use crate::context::{BoxFuture, Context};
+use crate::error::SessionError;
+use crate::packages;
 use formwork_config::{DataDir, Environment, PluginEntry, PluginSettings};
 use formwork_control::{InstalledPlugin, PluginTypes};
 use formwork_forma::extract::PklWriter;
@@ -17,12 +19,16 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// The operator's file can't be used. What is wrong with a plugin is for the plugin to say.
-pub(crate) async fn load(data_dir: &DataDir) -> Result<Arc<Plugins>, SessionError> {
-    let settings = settings(data_dir)?;
-    let cache = data_dir.exists().then(|| settings.cache.clone());
-    let options =
-        HostOptions { built_in: crate::built_in::plugins(data_dir), ..host_options(settings, cache) };
-    Ok(Plugins::load(options).await)
+pub fn load<'a>(
+    context: &'a Context,
+    data_dir: &'a DataDir,
+) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
+    Box::pin(async move {
+        let settings = settings(data_dir)?;
+        let cache = data_dir.exists().then(|| settings.cache.clone());
+        let options = HostOptions { built_in: (context.built_in)(data_dir), ..host_options(settings, cache) };
+        Ok(Plugins::load(options).await)
+    })
 }
 
 /// Looks at one plugin in a directory of its own, of which nothing is kept. It gets some variables besides those that
@@ -30,27 +36,29 @@ pub(crate) async fn load(data_dir: &DataDir) -> Result<Arc<Plugins>, SessionErro
 ///
 /// # Errors
 /// As of [`load`].
-pub(crate) async fn load_from(
-    data_dir: &DataDir,
-    directory: &Path,
-    name: &str,
+pub fn load_from<'a>(
+    data_dir: &'a DataDir,
+    directory: &'a Path,
+    name: &'a str,
     variables: BTreeMap<String, Secret<String>>,
     overhear: Overhear,
-) -> Result<Arc<Plugins>, SessionError> {
-    let mut settings = settings(data_dir)?;
-    settings.directories = vec![directory.to_owned()];
-    let entry = settings.plugins.entry(name.to_owned()).or_default();
-    entry.disabled = false;
-    entry.environment.extend(variables);
-    let options = HostOptions { overhear: Some(overhear), ..host_options(settings, None) };
-    Ok(Plugins::load(options).await)
+) -> BoxFuture<'a, Result<Arc<Plugins>, SessionError>> {
+    Box::pin(async move {
+        let mut settings = settings(data_dir)?;
+        settings.directories = vec![directory.to_owned()];
+        let entry = settings.plugins.entry(name.to_owned()).or_default();
+        entry.disabled = false;
+        entry.environment.extend(variables);
+        let options = HostOptions { overhear: Some(overhear), ..host_options(settings, None) };
+        Ok(Plugins::load(options).await)
+    })
 }
 
 /// The names of the plugins that `plugins.json` has entries for.
 ///
 /// # Errors
 /// As of [`load`].
-pub(crate) fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError> {
+pub fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError> {
     Ok(settings(data_dir)?.plugins.into_keys().collect())
 }
 
@@ -58,7 +66,7 @@ pub(crate) fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError
 ///
 /// # Errors
 /// As of [`load`].
-pub(crate) fn directories(data_dir: &DataDir) -> Result<Vec<PathBuf>, SessionError> {
+pub fn directories(data_dir: &DataDir) -> Result<Vec<PathBuf>, SessionError> {
     Ok(settings(data_dir)?.directories)
 }
 
@@ -91,7 +99,7 @@ fn host_options(mut settings: PluginSettings, cache: Option<PathBuf>) -> HostOpt
         offered: settings.offered,
         working_directory: std::env::current_dir().ok(),
         plugins: settings.plugins.into_iter().map(|(name, entry)| (name, options(entry))).collect(),
-        packages: crate::commands::pkl::schema_packages(),
+        packages: packages::for_schemas(),
         ..HostOptions::new(settings.sockets)
     }
 }
@@ -120,7 +128,7 @@ fn options(entry: PluginEntry) -> PluginOptions {
 }
 
 /// Their types, as the use cases take them.
-pub(crate) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
+pub(super) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
     let schemas = Arc::new(plugins.schemas());
     PluginTypes {
         installed: plugins.all().iter().map(installed).collect(),
@@ -147,10 +155,11 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
 /// # Errors
 /// As of [`load`].
 pub(crate) fn installed_schemas(
+    context: &Context,
     data_dir: &DataDir,
     names: &[&str],
 ) -> Result<Vec<InstalledSchema>, SessionError> {
-    let built_in = crate::built_in::plugins(data_dir);
+    let built_in = (context.built_in)(data_dir);
     Ok(InstalledSchema::named(&HostOptions { built_in, ..host_options(settings(data_dir)?, None) }, names))
 }
 
@@ -158,7 +167,10 @@ pub(crate) fn installed_schemas(
 ///
 /// # Errors
 /// As of [`load`].
-pub(crate) fn versioned_schemas(data_dir: &DataDir) -> Result<SchemaPackages, SessionError> {
-    let built_in = crate::built_in::plugins(data_dir);
+pub(crate) fn versioned_schemas(
+    context: &Context,
+    data_dir: &DataDir,
+) -> Result<SchemaPackages, SessionError> {
+    let built_in = (context.built_in)(data_dir);
     Ok(SchemaPackages::versioned(&HostOptions { built_in, ..host_options(settings(data_dir)?, None) }))
 }

@@ -1,26 +1,20 @@
 //! The configured server, for commands that open no session but may need one of its plugins.
 
-use super::{SessionError, proxies, telemetry};
+use super::telemetry;
+use crate::context::Context;
+use crate::error::SessionError;
+use crate::settings::proxies;
 use formwork_api::{Client, ClientError, HttpMethod, ServerUrl, TransportError};
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles};
 use formwork_http::Roots;
 use formwork_model::Secret;
 use serde::de::DeserializeOwned;
 use std::path::Path;
-use std::sync::OnceLock;
-
-/// The `--profile` of this process. Schemas are needed deep inside Pkl's host, far from the arguments.
-static PROFILE: OnceLock<String> = OnceLock::new();
-
-pub(crate) fn choose_profile(profile: Option<&str>) {
-    if let Some(profile) = profile {
-        let _ = PROFILE.set(profile.to_owned());
-    }
-}
 
 /// A server that somebody else runs.
-pub(crate) struct Remote {
-    pub(crate) url: ServerUrl,
+pub struct Remote {
+    /// Its address.
+    pub url: ServerUrl,
     pub(super) client: Client,
 }
 
@@ -41,9 +35,9 @@ impl Remote {
     ///
     /// # Errors
     /// The configuration cannot be used.
-    pub(crate) fn configured() -> Result<Option<Self>, SessionError> {
+    pub fn configured(context: &Context) -> Result<Option<Self>, SessionError> {
         let environment = Environment::from_process();
-        let request = ConnectionRequest { profile: PROFILE.get().map(String::as_str) };
+        let request = ConnectionRequest { profile: context.profile.as_deref() };
         match Connection::resolve(request, &environment, &Profiles::read(&environment)?)? {
             Connection::Local { .. } => Ok(None),
             Connection::Remote { base_url, token, ca_cert } => {
@@ -56,11 +50,7 @@ impl Remote {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub(crate) fn get<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        query: &[(&str, &str)],
-    ) -> Result<T, ClientError> {
+    pub fn get<T: DeserializeOwned>(&self, path: &str, query: &[(&str, &str)]) -> Result<T, ClientError> {
         let ask = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             let runtime = runtime
@@ -71,14 +61,5 @@ impl Remote {
         let answer = answer.unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
         let unexpected = |source| TransportError::Unexpected { status: answer.status, source: Some(source) };
         Ok(serde_json::from_value(answer.body.unwrap_or_default()).map_err(unexpected)?)
-    }
-}
-
-/// If a server is configured, says that the command acts on this machine all the same.
-pub(crate) fn note_local(advice: &str) {
-    if let Ok(Some(Remote { url, .. })) = Remote::configured() {
-        crate::ui::say(format_args!(
-            "note: this command acts on this machine, not on the server `{url}`; {advice}"
-        ));
     }
 }

@@ -1,7 +1,8 @@
 //! The store that the settings name.
 
-use super::SessionError;
-use formwork_config::{Database, Settings, name};
+use crate::context::{Context, Notice};
+use crate::error::SessionError;
+use formwork_config::{Database, Settings};
 use formwork_model::InstanceKey;
 use formwork_store::{
     MemOptions, MemStore, PostgresOptions, PostgresStore, SqliteOptions, SqliteStore, Store,
@@ -14,10 +15,10 @@ use std::sync::Arc;
 ///
 /// # Errors
 /// It can't be opened.
-pub(super) async fn open(settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
+pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<dyn Store>, SessionError> {
     Ok(match &settings.database {
         Database::Sqlite(path) => {
-            check_files(settings)?;
+            check_files(context, settings)?;
             Arc::new(SqliteStore::open(path, &SqliteOptions::default())?)
         }
         Database::Postgres(url) => {
@@ -39,17 +40,11 @@ pub(super) async fn open(settings: &Settings) -> Result<Arc<dyn Store>, SessionE
 ///
 /// # Errors
 /// It is one.
-pub(crate) fn check_files(settings: &Settings) -> Result<(), SessionError> {
+pub fn check_files(context: &Context, settings: &Settings) -> Result<(), SessionError> {
     let Database::Sqlite(path) = &settings.database else { return Ok(()) };
     let marker = settings.data_dir.postgres_marker();
     if *path == settings.data_dir.database() && marker.exists() {
-        crate::ui::say(format_args!(
-            "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
-             Set the variable, or delete `{}` to use SQLite",
-            name::DATABASE_URL,
-            path.display(),
-            marker.display()
-        ));
+        context.notify(Notice::SqliteAfterPostgres { ledger: path, marker: &marker });
     }
     Ok(SqliteStore::check_files(path, settings.data_dir.instance_key().exists())?)
 }

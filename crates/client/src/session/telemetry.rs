@@ -15,13 +15,15 @@ struct Current {
 }
 
 /// Ends the recording, given whether the command failed.
-type Finish = Box<dyn FnOnce(bool)>;
+pub type Finish = Box<dyn FnOnce(bool)>;
 
-/// Starts recording. `command` is the name of the command, or `None` for the agent.
-pub(crate) fn start(command: Option<&str>) -> Finish {
+/// Starts recording. `command` is the name of the command, or `None` for the agent. `warn` receives the
+/// problems of exporting traces. Only the first call in a process has an effect on sessions.
+pub fn start(command: Option<&str>, warn: fn(&str)) -> Finish {
     let environment = Environment::from_process();
     let traceparent = environment.text(name::TRACEPARENT).ok().flatten().map(str::to_owned);
-    let (current, finish) = recording(&environment, command, Current { traceparent, ..Current::default() });
+    let (current, finish) =
+        recording(&environment, command, warn, Current { traceparent, ..Current::default() });
     // A process runs one command.
     let _ = CURRENT.set(current);
     finish
@@ -41,22 +43,24 @@ pub(super) fn traceparent() -> Option<&'static str> {
 }
 
 #[cfg(not(feature = "telemetry"))]
-fn recording(_: &Environment, _: Option<&str>, idle: Current) -> (Current, Finish) {
+fn recording(_: &Environment, _: Option<&str>, _: fn(&str), idle: Current) -> (Current, Finish) {
     (idle, Box::new(|_| {}))
 }
 
 #[cfg(feature = "telemetry")]
-fn recording(environment: &Environment, command: Option<&str>, idle: Current) -> (Current, Finish) {
+fn recording(
+    environment: &Environment,
+    command: Option<&str>,
+    warn: fn(&str),
+    idle: Current,
+) -> (Current, Finish) {
     use formwork_config::Otlp;
     use formwork_telemetry::{Lifetime, Span, Telemetry, Traces};
 
-    fn warn(message: &str) {
-        crate::ui::say(format_args!("warning: {}", formwork_diagnostics::clean(message)));
-    }
     let lifetime = if command.is_some() { Lifetime::Command } else { Lifetime::Agent };
     let traces = || -> Result<_, Box<dyn std::error::Error>> {
         let Some(otlp) = Otlp::from_environment(environment)? else { return Ok(None) };
-        Ok(Some(Traces::new(&otlp, super::proxies(environment), lifetime, warn)?))
+        Ok(Some(Traces::new(&otlp, crate::settings::proxies(environment), lifetime, warn)?))
     };
     // The variables may be set for other programs, so they never stop a command.
     let traces = traces().unwrap_or_else(|error| {

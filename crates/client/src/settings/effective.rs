@@ -3,9 +3,9 @@
 
 use super::environment;
 use super::headers::Headers;
-use super::host::normal;
+use super::options::{Assignment, EvalOptions, ExternalReader};
 use super::user_settings::Person;
-use crate::args::{Assignment, ExternalReader, PklHost, TraceMode};
+use crate::files::normal;
 use indexmap::IndexMap;
 use pkl_external::Command;
 use pkl_project::{Http, Settings};
@@ -18,42 +18,42 @@ const SET: &str = "true";
 
 /// How modules are evaluated. Paths are absolute.
 #[derive(Clone, Debug)]
-pub(super) struct Effective {
-    pub(super) allowed_modules: Option<Vec<String>>,
-    pub(super) allowed_resources: Option<Vec<String>>,
-    pub(super) root: Option<PathBuf>,
-    pub(super) module_path: Vec<PathBuf>,
-    pub(super) properties: BTreeMap<String, String>,
+pub(crate) struct Effective {
+    pub(crate) allowed_modules: Option<Vec<String>>,
+    pub(crate) allowed_resources: Option<Vec<String>>,
+    pub(crate) root: Option<PathBuf>,
+    pub(crate) module_path: Vec<PathBuf>,
+    pub(crate) properties: BTreeMap<String, String>,
     /// `None` for those of the process.
-    pub(super) environment: Option<BTreeMap<String, String>>,
-    pub(super) timeout: Option<Duration>,
+    pub(crate) environment: Option<BTreeMap<String, String>>,
+    pub(crate) timeout: Option<Duration>,
     /// `None` to keep packages in memory only.
-    pub(super) cache: Option<PathBuf>,
-    pub(super) proxy: Option<String>,
-    pub(super) no_proxy: Vec<String>,
-    pub(super) rewrites: Vec<(String, String)>,
-    pub(super) headers: Headers,
-    pub(super) authorities: Vec<PathBuf>,
+    pub(crate) cache: Option<PathBuf>,
+    pub(crate) proxy: Option<String>,
+    pub(crate) no_proxy: Vec<String>,
+    pub(crate) rewrites: Vec<(String, String)>,
+    pub(crate) headers: Headers,
+    pub(crate) authorities: Vec<PathBuf>,
     /// Processes that read the modules of a scheme.
-    pub(super) module_readers: BTreeMap<String, Command>,
+    pub(crate) module_readers: BTreeMap<String, Command>,
     /// Processes that read the resources of a scheme.
-    pub(super) resource_readers: BTreeMap<String, Command>,
-    pub(super) trace_mode: pkl_core::host::TraceMode,
+    pub(crate) resource_readers: BTreeMap<String, Command>,
+    pub(crate) trace_mode: pkl_core::host::TraceMode,
     /// Whether the program's own `formae` package stands for all others.
-    pub(super) mirrors: bool,
+    pub(crate) mirrors: bool,
     /// Whether a project without an up-to-date `PklProject.deps.json` is resolved in memory.
-    pub(super) resolves: bool,
+    pub(crate) resolves: bool,
 }
 
 impl Effective {
     /// What the flags say, else the settings of the project, which is in a directory, else those of the person.
-    pub(super) fn new(
-        host: &PklHost,
+    pub(crate) fn new(
+        options: &EvalOptions,
         directory: &Path,
         project: Option<(&Settings, &Path)>,
         person: &Person,
     ) -> Self {
-        let said = Said::by_flags(host, directory);
+        let said = Said::by_flags(options, directory);
         let said = project.map_or(said.clone(), |(settings, root)| said.or(Said::by_project(settings, root)));
         let said = said.or(Said::by_person(person));
         let cache =
@@ -74,11 +74,11 @@ impl Effective {
             no_proxy: said.no_proxy.unwrap_or_default(),
             rewrites: said.rewrites.unwrap_or_default(),
             headers: said.headers.unwrap_or_default(),
-            authorities: authorities(&host.ca_certificates, directory),
+            authorities: authorities(&options.ca_certificates, directory),
             module_readers: said.module_readers.unwrap_or_default(),
             resource_readers: said.resource_readers.unwrap_or_default(),
             trace_mode: said.trace_mode.unwrap_or_default(),
-            mirrors: !host.no_mirror,
+            mirrors: !options.no_mirror,
             resolves: false,
         }
     }
@@ -112,28 +112,25 @@ struct Said {
 }
 
 impl Said {
-    fn by_flags(host: &PklHost, directory: &Path) -> Self {
+    fn by_flags(options: &EvalOptions, directory: &Path) -> Self {
         let absolute = |path: &PathBuf| normal(&directory.join(path));
-        let in_cache = host.cache_dir.as_ref().map(|path| Keep::In(absolute(path)));
+        let in_cache = options.cache_dir.as_ref().map(|path| Keep::In(absolute(path)));
         Self {
-            allowed_modules: host.allowed_modules.clone(),
-            allowed_resources: host.allowed_resources.clone(),
-            root: host.root_dir.as_ref().map(absolute),
-            module_path: unless_empty(&host.module_path, |paths| paths.iter().map(absolute).collect()),
-            properties: unless_empty(&host.property, |given| assignments(given, SET)),
-            environment: unless_empty(&host.env_var, |given| assignments(given, "")),
-            timeout: host.timeout.map(Duration::from_secs),
-            cache: if host.no_cache { Some(Keep::Nowhere) } else { in_cache },
-            proxy: host.http_proxy.clone(),
-            no_proxy: host.http_no_proxy.clone(),
-            rewrites: unless_empty(&host.http_rewrite, <[_]>::to_vec),
-            headers: unless_empty(&host.http_header, Headers::of_flags),
-            module_readers: unless_empty(&host.external_module_reader, readers),
-            resource_readers: unless_empty(&host.external_resource_reader, readers),
-            trace_mode: host.trace_mode.map(|mode| match mode {
-                TraceMode::Compact => pkl_core::host::TraceMode::Compact,
-                TraceMode::Pretty => pkl_core::host::TraceMode::Pretty,
-            }),
+            allowed_modules: options.allowed_modules.clone(),
+            allowed_resources: options.allowed_resources.clone(),
+            root: options.root_dir.as_ref().map(absolute),
+            module_path: unless_empty(&options.module_path, |paths| paths.iter().map(absolute).collect()),
+            properties: unless_empty(&options.property, |given| assignments(given, SET)),
+            environment: unless_empty(&options.env_var, |given| assignments(given, "")),
+            timeout: options.timeout,
+            cache: if options.no_cache { Some(Keep::Nowhere) } else { in_cache },
+            proxy: options.http_proxy.clone(),
+            no_proxy: options.http_no_proxy.clone(),
+            rewrites: unless_empty(&options.http_rewrite, <[_]>::to_vec),
+            headers: unless_empty(&options.http_header, Headers::of_flags),
+            module_readers: unless_empty(&options.external_module_reader, readers),
+            resource_readers: unless_empty(&options.external_resource_reader, readers),
+            trace_mode: options.trace_mode,
         }
     }
 

@@ -1,18 +1,17 @@
 //! The headers that flags and settings ask for.
 
+use crate::error::EvalError;
 use formwork_pkl_http::Header;
 use indexmap::IndexMap;
 use pkl_project::HeaderValues;
 
-use super::PklError;
-
 /// Headers, or what is wrong with each.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Headers(Vec<Result<Header, String>>);
+pub(crate) struct Headers(Vec<Result<Header, String>>);
 
 impl Headers {
     /// Those of `--http-header`. They are not parsed with the other flags, whose errors repeat what was typed.
-    pub(super) fn of_flags(given: &[String]) -> Self {
+    pub(crate) fn of_flags(given: &[String]) -> Self {
         let header = |text: &String| {
             let parts =
                 text.split_once('=').and_then(|(pattern, rest)| Some((pattern, rest.split_once(':')?)));
@@ -23,7 +22,7 @@ impl Headers {
     }
 
     /// Those of `http.headers`.
-    pub(super) fn of_settings(given: IndexMap<String, IndexMap<String, HeaderValues>>) -> Self {
+    pub(crate) fn of_settings(given: IndexMap<String, IndexMap<String, HeaderValues>>) -> Self {
         let mut all = Vec::new();
         for (pattern, headers) in given {
             for (name, values) in headers {
@@ -41,7 +40,7 @@ impl Headers {
     ///
     /// # Errors
     /// One is invalid.
-    pub(super) fn checked(&self) -> Result<Vec<Header>, PklError> {
-        self.0.iter().cloned().collect::<Result<_, _>>().map_err(PklError::Header)
+    pub(crate) fn checked(&self) -> Result<Vec<Header>, EvalError> {
+        self.0.iter().cloned().collect::<Result<_, _>>().map_err(EvalError::Header)
     }
 }

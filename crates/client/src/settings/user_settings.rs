@@ -1,9 +1,8 @@
 //! The user's settings for all Pkl commands: a module that amends `pkl:settings`.
 
-use super::PklError;
 use super::environment;
-use super::module::has_scheme;
-use pkl_core::reader::{FileReader, file_path};
+use crate::error::EvalError;
+use pkl_core::reader::{FileReader, file_path, scheme};
 use pkl_core::{Error, ErrorCode, Evaluator, ModuleSource, SourcePlace, from_tree};
 use pkl_project::Http;
 use serde::Deserialize;
@@ -12,10 +11,10 @@ use std::path::Path;
 /// What a person has set.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Person {
+pub(crate) struct Person {
     /// How requests are made.
     #[serde(deserialize_with = "or_default")]
-    pub(super) http: Http,
+    pub(crate) http: Http,
     editor: Option<Editor>,
 }
 
@@ -35,10 +34,10 @@ impl Person {
     ///
     /// # Errors
     /// They can't be evaluated, or the module is no settings module.
-    pub(super) fn load(given: Option<&str>, directory: &Path) -> Result<Self, PklError> {
-        let read = |source| PklError::Read { name: "the settings".to_owned(), source };
+    pub(crate) fn load(given: Option<&str>, directory: &Path) -> Result<Self, EvalError> {
+        let read = |source| EvalError::Read { name: "the settings".to_owned(), source };
         let module = match given {
-            Some(name) if has_scheme(name) => ModuleSource::Uri(name.to_owned()),
+            Some(name) if scheme(name).is_some() => ModuleSource::Uri(name.to_owned()),
             Some(path) => ModuleSource::file(directory.join(path)).map_err(read)?,
             None => match environment::shared("settings.pkl").filter(|path| path.is_file()) {
                 Some(path) => ModuleSource::file(path).map_err(read)?,
@@ -60,7 +59,7 @@ impl Person {
     }
 
     /// An error whose places are shown so that the person's editor opens them.
-    pub(super) fn linked(&self, mut error: Error) -> Error {
+    pub(crate) fn linked(&self, mut error: Error) -> Error {
         if let Some(editor) = &self.editor {
             for frame in &mut error.trace {
                 if !frame.place.uri.starts_with("pkl:") {

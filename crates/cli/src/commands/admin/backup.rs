@@ -1,8 +1,11 @@
 //! `admin backup`, `admin verify` and `admin restore`.
 
-use super::{OperatorError, counted, lock, open, place, print};
-use crate::session::{SessionError, keys, stores};
+use super::{counted, lock, open, place, print};
+use crate::context::context;
+use crate::error::OperatorError;
 use formwork_api::Time;
+use formwork_client::error::SessionError;
+use formwork_client::session::{keys, stores};
 use formwork_config::Settings;
 use formwork_files::{Draft, Flush, Mode};
 use formwork_model::InstanceKey;
@@ -15,7 +18,7 @@ use std::path::Path;
 const STANDARD: &str = "-";
 
 pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<(), OperatorError> {
-    match stores::check_files(settings) {
+    match stores::check_files(&context(), settings) {
         Err(problem) if as_is => {
             print(&format!("warning: {problem}. The backup will lack recent changes, and may be empty."));
         }

@@ -1,19 +1,18 @@
 //! What only an operator does. All but one of these commands work on the ledger itself, and not through a server.
 
 mod backup;
-mod error;
 mod prune;
 mod rotate;
 
-pub(crate) use error::OperatorError;
-
-use super::CommandError;
 use super::basics::show;
 use crate::args::{Admin, Global};
+use crate::error::{CommandError, OperatorError};
 use crate::exit::Exit;
-use crate::session::{DataLock, Holder, Need, Session, SessionError};
+use crate::session::Session;
 use crate::ui::say;
 use formwork_api::HttpMethod;
+use formwork_client::error::SessionError;
+use formwork_client::session::{DataLock, Holder, Need};
 use formwork_config::{Connection, ConnectionRequest, Database, Environment, Profiles, Settings, name};
 use formwork_engine::{Clock as _, SystemClock};
 use formwork_store::admin::{Access, AdminError, Ledger};

@@ -1,8 +1,10 @@
 //! `admin prune`.
 
-use super::{OperatorError, counted, open, place, print, try_lock};
+use super::{counted, open, place, print, try_lock};
 use crate::args::PruneHistory;
-use crate::session::stores;
+use crate::context::context;
+use crate::error::OperatorError;
+use formwork_client::session::stores;
 use formwork_config::{Database, Settings};
 use formwork_store::SqliteStore;
 use formwork_store::admin::{Access, Prune, Pruned};
@@ -10,7 +12,7 @@ use formwork_store::admin::{Access, Prune, Pruned};
 pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(), OperatorError> {
     let PruneHistory { older_than, audit, dry_run } = *arguments;
     let failed = OperatorError::ledger(format!("prune {}", place(settings)));
-    stores::check_files(settings)?;
+    stores::check_files(&context(), settings)?;
     let run = |access, dry_run| {
         let prune = Prune { older_than_millis: older_than, audit, dry_run };
         open(settings, access).and_then(|mut ledger| ledger.prune(prune)).map_err(&failed)

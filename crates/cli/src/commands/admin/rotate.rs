@@ -3,9 +3,12 @@
 //! The new key is on disk before the ledger uses it, and takes the old key's place only afterwards. So wherever the
 //! command is killed, one of the two files has the ledger's key, and the next start finds out which.
 
-use super::{OperatorError, counted, lock, open, place, print};
-use crate::session::{SessionError, keys, stores};
+use super::{counted, lock, open, place, print};
+use crate::context::context;
+use crate::error::OperatorError;
 use crate::ui::say;
+use formwork_client::error::SessionError;
+use formwork_client::session::{keys, stores};
 use formwork_config::{Database, Settings, name};
 use formwork_model::InstanceKey;
 use formwork_store::SqliteStore;
@@ -19,7 +22,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
     }
     let failed = OperatorError::ledger(format!("rotate the key of {}", place(settings)));
     let _lock = lock(settings)?;
-    stores::check_files(settings)?;
+    stores::check_files(&context(), settings)?;
     let record = open(settings, Access::Read).and_then(|mut ledger| ledger.instance()).map_err(&failed)?;
     let id =
         record.and_then(|record| record.key_id.parse().ok()).ok_or_else(|| failed(AdminError::NoLedger))?;

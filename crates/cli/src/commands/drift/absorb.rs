@@ -2,8 +2,8 @@
 
 use super::source::Source;
 use crate::args::Drift;
-use crate::commands::CommandError;
 use crate::commands::forma::{answers_yes, is_attended};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{absorb as shown, error, plan, say};

@@ -3,8 +3,8 @@
 mod absorb;
 mod source;
 
-use super::CommandError;
 use crate::args::Drift;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{drift, json};

@@ -1,15 +1,15 @@
 //! The source that drift is held against: a forma, or a formation's template.
 
 use crate::args::{self, Drift, TemplateArgs};
-use crate::commands::deploy::shell_word;
-use crate::commands::error::SourceText;
-use crate::commands::forma::{self, Evaluated};
-use crate::commands::pkl::forma::FormaHost;
 use crate::commands::request::{Body, required_template, unreadable};
-use crate::commands::{CommandError, var_files};
+use crate::commands::{forma, template_values};
+use crate::context::context;
+use crate::error::{CommandError, SourceText};
 use crate::session::Session;
+use crate::ui::text::shell_word;
 use formwork_absorb::{Absorbed, Drifted};
 use formwork_api::HttpMethod;
+use formwork_client::forma::{Evaluated, FormaHost, FormaInput, evaluate, reevaluate};
 use formwork_formation::{Document, Limits};
 use formwork_model::Place;
 use serde_json::Value;
@@ -78,9 +78,7 @@ impl Source {
 
     pub(super) fn absorb<'d>(&self, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, CommandError> {
         match &self.language {
-            Language::Forma(host, evaluated) => {
-                host.absorb(&evaluated.forma, drifted).map_err(|error| forma::failed(host, error))
-            }
+            Language::Forma(host, evaluated) => Ok(host.absorb(&evaluated.forma, drifted)?),
             Language::Template(SourceText { name, text }, _) => {
                 formwork_formation::absorb(name, text, drifted).map_err(|_| unreadable(name, text.as_bytes()))
             }
@@ -94,12 +92,10 @@ impl Source {
         arguments: &Drift,
         absorbed: Option<&Absorbed<'_>>,
     ) -> Result<Value, CommandError> {
-        let project = arguments.project_id.as_ref();
+        let project = arguments.project_id.as_deref();
         match (&self.language, absorbed.and_then(|absorbed| absorbed.files.first())) {
             (Language::Forma(_, evaluated), None) => forma::planned(session, evaluated, project).await,
-            (Language::Forma(host, _), Some(_)) => {
-                forma::planned(session, &forma::evaluated_by(host, &[])?, project).await
-            }
+            (Language::Forma(host, _), Some(_)) => forma::planned(session, &reevaluate(host)?, project).await,
             (Language::Template(SourceText { name, text }, _), edited) => {
                 let text = edited.map_or(text, |file| &file.after).clone();
                 plan_template(session, arguments, SourceText { name: name.clone(), text }).await
@@ -130,8 +126,14 @@ impl Source {
 
 impl Language {
     fn forma(file: &Path, arguments: &Drift) -> Result<Self, CommandError> {
-        let given = (&arguments.var_files, arguments.property.as_slice());
-        let (host, evaluated) = var_files::evaluate_forma(file, given, "apply", "reconcile")?;
+        let input = FormaInput {
+            file,
+            var_files: &arguments.var_files.paths,
+            properties: &arguments.property,
+            command: "apply",
+            mode: "reconcile",
+        };
+        let (host, evaluated) = evaluate(&context(), &input)?;
         if let Some(stack) = arguments.stack()
             && evaluated.forma.resources.iter().all(|it| *it.stack != *stack)
         {
@@ -159,7 +161,7 @@ async fn plan_template(
     let body = Body::default()
         .with("formation_id", arguments.formation())
         .with("template", Some(template.text.as_str()))
-        .with("parameters", var_files::template_parameters(&template, given, &arguments.parameters)?)
+        .with("parameters", template_values::template_parameters(&template, given, &arguments.parameters)?)
         .build();
     let client = session.client().clone().with_timeout(None);
     let answer = client.request(HttpMethod::Post, "/formations/plan", &[], Some(&body)).await;

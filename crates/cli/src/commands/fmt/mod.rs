@@ -2,11 +2,13 @@
 
 mod yaml;
 
+use super::pkl;
 use super::request::unreadable;
-use super::{CommandError, pkl, var_files};
 use crate::args::{Fmt, Pkl, PklFormat};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::{error, json, say};
+use formwork_client::files;
 use formwork_diagnostics::clean;
 use formwork_formation::Limits;
 use serde_json::Value;
@@ -73,12 +75,12 @@ fn is_pkl(path: &Path) -> bool {
 }
 
 fn is_data(path: &Path) -> bool {
-    matches!(super::language::extension(path).as_deref(), Some("yaml" | "yml" | "json"))
+    matches!(files::extension(path).as_deref(), Some("yaml" | "yml" | "json"))
 }
 
 /// Whether a file declares typed resources. Other YAML and JSON belongs to other tools.
 fn is_template(path: &Path) -> bool {
-    let value = var_files::text(path).ok().and_then(|text| parse(&text)).unwrap_or_default();
+    let value = files::text(path).ok().and_then(|text| parse(&text)).unwrap_or_default();
     value["resources"]
         .as_object()
         .is_some_and(|all| !all.is_empty() && all.values().all(|it| it["type"].is_string()))
@@ -91,7 +93,7 @@ fn parse(text: &str) -> Option<Value> {
 /// Formats a YAML or JSON file, and prints its name if it differed. Returns whether it did.
 fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
     let name = path.display().to_string();
-    let text = var_files::text(path)?;
+    let text = files::text(path)?;
     let value = parse(&text).ok_or_else(|| unreadable(&name, text.as_bytes()))?;
     let is_json = serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
     let formatted = if is_json { json::pretty(&value) + "\n" } else { yaml::format(&text) };

@@ -1,13 +1,19 @@
 //! `extract`: what exists, as a forma.
 
-use super::{asked, in_query, print, word};
+use super::word;
 use crate::args::{ExtractAs, FormaExtract};
-use crate::commands::{CommandError, pkl, project};
+use crate::commands::answer::{asked, in_query};
+use crate::commands::{pkl, project};
+use crate::context::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::{Session, plugins};
+use crate::session::Session;
+use crate::ui::machine::print;
 use crate::ui::{json, say, text};
 use clap::ValueEnum;
 use formwork_api::{ExtractReport, ExtractedForma, HttpMethod};
+use formwork_client::project::definition::is_project;
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use std::collections::BTreeSet;
 use std::fs;
@@ -133,7 +139,7 @@ impl<'a> Destination<'a> {
 
     /// Makes a project of a directory that is none, and answers the command that it still needs.
     async fn make_project(&self, written: &ExtractedForma) -> Result<Option<String>, CommandError> {
-        if project::is_project(self.directory) {
+        if is_project(self.directory) {
             let has = pkl::dependencies(self.directory)?;
             let lacks: Vec<&str> =
                 written.packages.iter().filter(|it| !has.contains(it)).map(String::as_str).collect();
@@ -145,7 +151,7 @@ impl<'a> Destination<'a> {
             project::make_remote(self.directory, &written.published)?;
             return Ok(Some(format!("formwork pkl project resolve {}", word(self.directory))));
         }
-        let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
+        let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
         let made = project::make(self.directory, plugins.all(), &written.packages);
         plugins.stop().await;
         made.map(|()| None)

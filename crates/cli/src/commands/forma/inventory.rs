@@ -1,8 +1,8 @@
 //! What formae made.
 
-use super::{asked, in_query, told, told_as};
 use crate::args::{FormaDiscover, FormaSync, Inventory};
-use crate::commands::CommandError;
+use crate::commands::answer::{asked, in_query, told, told_as};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{inventory as shown, say, sync as seen};

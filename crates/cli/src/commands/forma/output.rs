@@ -1,14 +1,14 @@
 //! `output`: the outputs of a stack or a formation.
 
-use super::{asked, told};
 use crate::args::ShowOutput;
-use crate::commands::CommandError;
-use crate::commands::project_id::Source;
+use crate::commands::answer::{asked, told};
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, say, text, value_diff};
 use formwork_api::view::{FormationOutputs, decode};
 use formwork_api::{HttpMethod, Page, PropertyChange, StackOutputs};
+use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::io::IsTerminal as _;

@@ -1,7 +1,7 @@
 //! Plans in files: only their owner may read them, and there is never half of one.
 
-use crate::commands::CommandError;
-use crate::commands::request;
+use crate::error::CommandError;
+use formwork_client::files::read_text;
 use formwork_files::{Flush, Mode};
 use std::fs;
 use std::path::Path;
@@ -32,7 +32,7 @@ pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     if !fs::metadata(path).map_err(unread)?.is_file() {
         return Err(CommandError::NoFile { path: path.to_owned() });
     }
-    request::read_text(path, LIMIT)
+    Ok(read_text(path, LIMIT)?)
 }
 
 #[cfg(test)]

@@ -1,15 +1,17 @@
 //! `state list`, `state show`, `state mv` and `state rm`.
 
 use super::work::{Route, StateEdit, Work};
-use super::{asked, request, told};
 use crate::args::{State, StateApproval, StateScope};
-use crate::commands::project_id::Source;
-use crate::commands::{CommandError, formation_name};
+use crate::commands::answer::{asked, told};
+use crate::commands::formation_name;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{json, literal, plan, table, value_diff};
 use formwork_api::view::decode;
 use formwork_api::{FormaCommandKind, HttpMethod, PropertyChange, StateCommand, StateEntry, StateMove};
+use formwork_client::forma::request;
+use formwork_client::project::id::Source;
 use formwork_diagnostics::clean;
 use serde_json::Value;
 use std::fmt::Write as _;

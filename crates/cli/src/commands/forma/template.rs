@@ -1,24 +1,27 @@
 //! `plan`, `apply` and `destroy` for a template. The formation routes are made to answer like those of a forma, so
 //! that [`Work`] shows, asks and follows in the same way for both.
 
+use super::in_project;
 use super::template_plan::{self, SavedPlan};
 use super::work::{Route, Work};
-use super::{asked, in_project, request};
 use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
-use crate::commands::deploy::{shell_word, unknown_outcomes};
-use crate::commands::error::SourceText;
+use crate::commands::answer::asked;
+use crate::commands::deploy::unknown_outcomes;
 use crate::commands::formation_name::{self, Found};
-use crate::commands::project_id::Source;
 use crate::commands::request::{Body, required_template};
-use crate::commands::{CommandError, var_files};
+use crate::commands::template_values;
+use crate::error::{CommandError, SourceText};
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::plan;
+use crate::ui::text::shell_word;
 use formwork_api::view::{FormaResult, decode};
 use formwork_api::{
     ApiError, Client, ErrorDetail, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, OnDependents,
     OnFailure, OperationAccepted,
 };
+use formwork_client::forma::request;
+use formwork_client::project::id::Source;
 use formwork_model::{SourceFile, SourceMap};
 use formwork_platform::Platform;
 use serde_json::{Map, Value, json};
@@ -68,7 +71,7 @@ pub(super) async fn apply(
     let template = read(file)?;
     let name = required_name(&arguments.template)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let parameters = var_files::template_parameters(&template, given, &arguments.template.parameters)?;
+    let parameters = template_values::template_parameters(&template, given, &arguments.template.parameters)?;
     let existing = formation_name::find(session, name, arguments.project_id.as_deref()).await?;
     let drawn = drawn(&template);
     let deploy = Deploy {

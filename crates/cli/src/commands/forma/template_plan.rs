@@ -1,8 +1,10 @@
 //! A formation's plan in the shape of a forma's, and the file that it is saved in.
 
 use super::template::Deploy;
-use crate::commands::{CommandError, var_files};
+use crate::commands::template_values;
+use crate::error::CommandError;
 use formwork_api::{Client, PropertyChange};
+use formwork_client::error::FileError;
 use formwork_model::sha256_hex;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -42,8 +44,8 @@ impl SavedPlan {
         let file: Value = serde_json::from_str(text).unwrap_or_default();
         let saved =
             Self::deserialize(&file["content"]).ok().filter(|_| file[MARK] == checksum(&file["content"]));
-        let damaged =
-            || var_files::invalid(path, "the plan was edited or damaged; save a new one".to_owned());
+        let problem = "the plan was edited or damaged; save a new one";
+        let damaged = || CommandError::from(FileError::invalid(path, problem.to_owned()));
         saved.map(Some).ok_or_else(damaged)
     }
 
@@ -67,7 +69,7 @@ pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
             items(change, list).for_each(|item| locate(item.get_mut("place"), file));
         }
     }
-    let new = var_files::template_value(&deploy.template);
+    let new = template_values::template_value(&deploy.template);
     let old = deploy.existing.as_ref().map_or(&Value::Null, |existing| &existing.template);
     let mut settings = differences("output", &old["outputs"], &new["outputs"]);
     settings.extend(differences("metadata", &old["metadata"], &new["metadata"]));

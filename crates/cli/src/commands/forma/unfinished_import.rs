@@ -2,7 +2,7 @@
 //! them a second time.
 
 use crate::args;
-use crate::commands::CommandError;
+use crate::error::CommandError;
 use std::path::{Path, PathBuf};
 
 /// The marker's path: the forma's, with `.importing` appended.

@@ -1,17 +1,20 @@
 //! `validate`: every check of a forma or a template that needs no provider.
 
+use super::evaluated;
 use super::template::{self, reject_template_flags};
 use super::template_plan::locate_details;
-use super::{Evaluated, asked, evaluated, told};
 use crate::args::{DEFAULT_FORMA, Validate};
+use crate::commands::answer::{asked, told};
 use crate::commands::language::Language;
 use crate::commands::request::Body;
-use crate::commands::{CommandError, var_files};
+use crate::commands::template_values;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
 use crate::ui::{error, json, say};
 use formwork_api::view::decode;
 use formwork_api::{ApiError, ErrorDetail, GraphForma, HttpMethod, Validation};
+use formwork_client::forma::Evaluated;
 use formwork_diagnostics::clean;
 use formwork_forma::wire::{self, Places};
 use formwork_model::{Severity, WireCode};
@@ -47,7 +50,7 @@ async fn validate_forma(session: &Session, arguments: &Validate, file: &Path) ->
 async fn validate_template(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
     let source = template::read(file)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let parameters = var_files::template_parameters(&source, given, &arguments.parameters)?;
+    let parameters = template_values::template_parameters(&source, given, &arguments.parameters)?;
     let body =
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let map = template::drawn(&source);

@@ -1,18 +1,20 @@
 //! The way of a forma, a plan or a query from what would be done to its end.
 
 use super::parked::Parked;
+use super::plan_file;
 use super::template::FormationChange;
-use super::{answered, plan_file, print};
 use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
-use crate::commands::CommandError;
+use crate::commands::answer::{answered, asked, ended};
 use crate::commands::deploy::{follow, unknown_outcomes};
-use crate::commands::project_id::Source;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
+use crate::ui::machine::print;
 use crate::ui::progress::Next;
 use crate::ui::{error, inventory as shown, plan, plan_report, say};
 use formwork_api::FormaCommand;
 use formwork_api::view::{FormaResult, decode};
+use formwork_client::project::id::Source;
 use formwork_model::{OperationStatus, Severity, SourceMap, WireCode};
 use serde_json::Value;
 use std::io::{IsTerminal as _, Write as _};
@@ -258,8 +260,7 @@ impl Work<'_> {
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
-            return super::asked(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn)
-                .await;
+            return asked(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn).await;
         }
         let client = session.client().clone().with_timeout(None);
         let Some(parked) = parked else {
@@ -324,23 +325,4 @@ pub(in crate::commands) fn answers_yes(question: &str) -> Result<bool, CommandEr
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
     Ok(matches!(answer.trim(), "y" | "Y" | "yes"))
-}
-
-/// How a command ends whose operation ended so.
-pub(in crate::commands) fn ended(session: &Session, succeeded: bool, failure: Option<&str>) -> Exit {
-    match (succeeded, failure) {
-        (true, _) => Exit::Done,
-        (false, Some("DRIFTED")) => Exit::Drifted,
-        (false, Some("CANCELED")) if session.was_interrupted() => Exit::Interrupted,
-        (false, _) => Exit::Failed,
-    }
-}
-
-/// Sends a forma. What is wrong with it is drawn in its files.
-pub(super) async fn submit(
-    session: &Session,
-    request: &FormaCommand,
-    drawn: &Arc<SourceMap>,
-) -> Result<Value, CommandError> {
-    answered(session.client().clone().with_timeout(None).submit_command(request).await, drawn)
 }

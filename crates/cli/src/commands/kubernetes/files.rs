@@ -1,7 +1,7 @@
 //! Finds and reads the manifests that a command line names.
 
 use crate::args::ManifestFiles;
-use crate::commands::CommandError;
+use crate::error::CommandError;
 use formwork_diagnostics::{clean, text};
 use formwork_plugin_kubernetes::kinds::MINORS;
 use formwork_plugin_kubernetes::manifests::{self, Manifest, Problem};

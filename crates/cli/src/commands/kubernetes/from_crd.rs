@@ -2,7 +2,7 @@
 
 use super::files;
 use crate::args::SchemaFromCrd;
-use crate::commands::CommandError;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::{json, text};
 use formwork_plugin_kubernetes::crd;

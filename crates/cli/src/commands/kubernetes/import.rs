@@ -3,11 +3,14 @@
 use super::files;
 use crate::args::ImportManifests;
 use crate::commands::forma::Destination;
-use crate::commands::{CommandError, project_id, shell_word};
+use crate::context::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::plugins;
-use crate::ui::{json, say, text};
+use crate::ui::text::{self, shell_word};
+use crate::ui::{json, say};
 use formwork_api::{ExtractedFile, ExtractedForma};
+use formwork_client::project::id as project_id;
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_files::{Flush, Mode};
 use formwork_forma::Schemas as _;
@@ -42,7 +45,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
         say(format_args!("warning: {}", formwork_diagnostics::clean(&warning.to_string())));
     }
     let count = resources.len();
-    let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
+    let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
     let written = write(&plugins, resources, target, &stack, minor, arguments.adopt);
     plugins.stop().await;
     let (Extracted { files, reports }, packages) = written?;

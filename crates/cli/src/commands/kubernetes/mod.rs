@@ -15,7 +15,7 @@ pub(super) use {from_crd::from_crd, import::import_manifests};
 #[cfg(not(feature = "kubernetes"))]
 mod absent {
     use crate::args::{ImportManifests, SchemaFromCrd};
-    use crate::commands::CommandError;
+    use crate::error::CommandError;
     use crate::exit::Exit;
     use std::future::{Ready, ready};
 

@@ -1,8 +1,8 @@
 //! `pkl download-package`: packages into the cache.
 
-use super::PklError;
-use super::host::Host;
+use super::evaluator;
 use crate::args::PklDownload;
+use crate::error::PklError;
 use pkl_project::{PackageError, PackageId, PackageUri, Packages, Sha256};
 use std::collections::HashSet;
 
@@ -10,7 +10,7 @@ use std::collections::HashSet;
 const MOST_PACKAGES: usize = 10_000;
 
 pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
-    let host = Host::new(&arguments.host, &arguments.project, None)?;
+    let host = evaluator::in_project(&arguments.host, &arguments.project, None)?;
     if !host.packages.has_cache() {
         return Err(PklError::NoCache);
     }

@@ -1,19 +1,20 @@
 //! `pkl eval`: what modules put out.
 
-use super::PklError;
+use super::evaluator;
 use super::files::Files;
-use super::host::Host;
 use super::module::Module;
 use super::output::Output;
 use super::timings::{Spent, Timings};
 use crate::args::PklEval;
+use crate::error::PklError;
+use formwork_client::pkl::Host;
 use pkl_core::{Error, Session};
 use std::time::Instant;
 
 pub(super) fn run(arguments: &PklEval) -> Result<(), PklError> {
     let timings = Timings::new(arguments.modules.timings);
     let format = arguments.modules.format.as_deref();
-    let host = Host::new(&arguments.host, &arguments.project, format)?;
+    let host = evaluator::in_project(&arguments.host, &arguments.project, format)?;
     let modules = Module::all(&arguments.modules.modules, &host)?;
     match &arguments.multiple_file_output_path {
         Some(directory) => {

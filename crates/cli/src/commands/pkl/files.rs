@@ -1,8 +1,8 @@
 //! The files of `output.files`: written into one directory, and nowhere else.
 
-use super::PklError;
-use super::host::normal;
 use super::output::write_stdout;
+use crate::error::PklError;
+use formwork_client::files::normal;
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;

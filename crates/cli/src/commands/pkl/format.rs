@@ -1,9 +1,9 @@
 //! `pkl format`: files in the language's common style.
 
-use super::PklError;
 use super::module::stdin_text;
 use super::output::write_stdout;
 use crate::args::PklFormat;
+use crate::error::PklError;
 use crate::exit::Exit;
 use crate::ui;
 use pkl_parser::Diagnostic;

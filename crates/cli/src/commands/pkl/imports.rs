@@ -1,11 +1,12 @@
 //! `pkl analyze imports`: the graph of what modules import.
 
-use super::PklError;
-use super::host::Host;
+use super::evaluator;
 use super::module::{Module, STDIN_URI};
 use super::output::{write_file, write_stdout};
 use super::timings::{Spent, Timings};
 use crate::args::PklImports;
+use crate::error::PklError;
+use formwork_client::files::normal;
 use pkl_core::ModuleSource;
 use pkl_data::literal;
 use std::fmt::Write as _;
@@ -14,7 +15,7 @@ use std::time::Instant;
 pub(super) fn run(arguments: &PklImports) -> Result<(), PklError> {
     let timings = Timings::new(arguments.modules.timings);
     let format = arguments.modules.format.as_deref();
-    let host = Host::new(&arguments.host, &arguments.project, format)?;
+    let host = evaluator::in_project(&arguments.host, &arguments.project, format)?;
     let names = arguments.modules.modules.iter();
     let uris = names.map(|name| Module::uri_of(name, &host)).collect::<Result<Vec<_>, _>>()?;
     let source = ModuleSource::Text { uri: STDIN_URI.to_owned(), text: program(&uris) };
@@ -27,7 +28,7 @@ pub(super) fn run(arguments: &PklImports) -> Result<(), PklError> {
     let (text, spent) = analysed.map_err(|error| host.linked(error))?;
     timings.module("pkl:analyze", spent);
     match &arguments.output_path {
-        Some(path) => write_file(&super::host::normal(&host.directory.join(path)), &text)?,
+        Some(path) => write_file(&normal(&host.directory.join(path)), &text)?,
         None => write_stdout("", &text)?,
     }
     timings.total();

@@ -2,40 +2,25 @@
 //!
 //! **Architecture invariant:** they need neither an engine nor a ledger, and never connect to one.
 
-mod allowed;
 mod download;
-mod environment;
-pub(crate) mod error;
 mod eval;
+mod evaluator;
 mod files;
-pub(crate) mod forma;
 mod format;
-mod headers;
-mod host;
 mod imports;
-pub(crate) mod limits;
 mod module;
 mod output;
 mod package;
-mod packages;
 mod project;
-mod properties;
 mod reader;
-mod readers;
 mod run;
-mod settings;
 mod test;
 mod timings;
-mod trees;
-mod user_settings;
 
-pub(crate) use environment::cache as cache_directory;
-pub(crate) use error::PklError;
-pub(crate) use packages::for_schemas as schema_packages;
 pub(crate) use project::{dependencies, lock};
 
-use super::CommandError;
 use crate::args::{Pkl, PklAnalyze, PklProjects};
+use crate::error::CommandError;
 use crate::exit::Exit;
 
 /// Runs one of them.

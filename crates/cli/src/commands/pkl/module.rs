@@ -1,9 +1,10 @@
 //! Modules as the command line names them.
 
-use super::PklError;
-use super::host::{Host, normal};
+use crate::error::PklError;
+use formwork_client::files::normal;
+use formwork_client::pkl::Host;
 use pkl_core::ModuleSource;
-use pkl_core::reader::{file_path, percent_decode};
+use pkl_core::reader::{file_path, percent_decode, scheme};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
@@ -94,18 +95,13 @@ impl Module {
 /// The module that a path, a URI, or a name in a dependency stands for.
 fn named(name: &str, host: &Host) -> Result<ModuleSource, PklError> {
     if let Some(notation) = name.strip_prefix('@') {
-        return host.dependency(notation).map(ModuleSource::Uri);
+        return Ok(ModuleSource::Uri(host.dependency(notation)?));
     }
-    if has_scheme(name) {
+    if scheme(name).is_some() {
         return Ok(ModuleSource::Uri(name.to_owned()));
     }
     let path = normal(&host.directory.join(name));
     ModuleSource::file(path).map_err(|source| PklError::Read { name: name.to_owned(), source })
-}
-
-/// Whether a name of the command line is a URI and no path.
-pub(super) fn has_scheme(name: &str) -> bool {
-    pkl_core::reader::scheme(name).is_some()
 }
 
 fn read_stdin() -> Result<ModuleSource, PklError> {

@@ -1,8 +1,8 @@
 //! Where the outputs of modules go: stdout, or files named after the modules.
 
-use super::PklError;
-use super::host::normal;
 use super::module::Module;
+use crate::error::PklError;
+use formwork_client::files::normal;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::io::{self, Write};

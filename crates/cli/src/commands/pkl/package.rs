@@ -1,19 +1,20 @@
 //! `pkl project package`: what is published of projects.
 
-use super::PklError;
-use super::host::{Host, normal};
 use super::module::Module;
 use super::output::{write_file, write_stdout};
-use super::{project, test};
+use super::{evaluator, project, test};
 use crate::args::{PklPackage, PklProject};
+use crate::error::PklError;
 use crate::exit::Exit;
+use formwork_client::files::normal;
+use formwork_client::pkl::Host;
 use pkl_project::{Artifacts, LOCKFILE, Lockfile, Project, Publication};
 use std::io;
 use std::path::{Path, PathBuf};
 
 /// Tests the projects, prepares them, and writes what is to be published only if all of them can be.
 pub(super) fn run(arguments: &PklPackage) -> Result<(), PklError> {
-    let host = Host::without_project(&arguments.host, None)?;
+    let host = evaluator::without_project(&arguments.host)?;
     let projects = project::projects(&host, &arguments.host, &arguments.directories)?;
     for (root, project) in &projects {
         run_tests(arguments, root, project)?;
@@ -35,7 +36,7 @@ fn run_tests(arguments: &PklPackage, root: &Path, project: &Project) -> Result<(
     };
     let within =
         PklProject { project_dir: Some(root.to_owned()), omit_project_settings: false, no_project: false };
-    let host = Host::new(&arguments.host, &within, None)?;
+    let host = evaluator::in_project(&arguments.host, &within, None)?;
     let names = package.api_tests.iter().map(|test| root.join(test).display().to_string());
     let modules = Module::all(&names.collect::<Vec<_>>(), &host)?;
     match test::run_modules(&host, &modules, &arguments.tests)? {

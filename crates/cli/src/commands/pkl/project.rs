@@ -1,20 +1,22 @@
 //! `pkl project`: what is done with projects as a whole.
 
-use super::PklError;
-use super::host::{Host, nearest_project, normal, working_directory};
+use super::evaluator;
 use super::output::{write_file, write_stdout};
 use crate::args::{PklHost, PklResolve};
-use crate::commands::project::addresses;
-use pkl_project::{LOCKFILE, Lockfile, PROJECT_FILE, Project};
+use crate::error::PklError;
+use formwork_client::files::normal;
+use formwork_client::pkl::{Host, working_directory};
+use formwork_client::project::definition::nearest_project;
+use pkl_project::{LOCKFILE, PROJECT_FILE, Project};
 use std::path::{Path, PathBuf};
 
 const NONE_VISIBLE: &str = "No project visible to the working directory. Ensure there is a PklProject file in the workspace, or provide an explicit project directory as an argument.";
 
 /// `pkl project resolve`: writes the chosen versions beside each project, and prints where.
 pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
-    let host = Host::without_project(&arguments.host, None)?;
+    let host = evaluator::without_project(&arguments.host)?;
     for (root, project) in projects(&host, &arguments.host, &arguments.directories)? {
-        let lockfile = resolved(&host, project)?;
+        let lockfile = host.resolve(project)?;
         let path = root.join(LOCKFILE);
         write_file(&path, lockfile.to_json().as_bytes())?;
         write_stdout("", format!("{}\n", path.display()).as_bytes())?;
@@ -27,16 +29,10 @@ pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
 /// # Errors
 /// There is no project, or no choice.
 pub(crate) fn lock(directory: &Path) -> Result<(), PklError> {
-    let host = Host::without_project(&PklHost::default(), None)?;
+    let host = evaluator::without_project(&PklHost::default())?;
     let root = normal(&working_directory(Some(directory))?);
-    let lockfile = resolved(&host, project(&host, &root)?)?;
+    let lockfile = host.resolve(project(&host, &root)?)?;
     write_file(&root.join(LOCKFILE), lockfile.to_json().as_bytes())
-}
-
-/// A project's lockfile. It omits the URIs that installed schemas stand in for, whose paths differ between machines.
-fn resolved(host: &Host, mut project: Project) -> Result<Lockfile, PklError> {
-    project.dependencies.retain(|_, declared| !addresses::is_unpublished(declared));
-    pkl_project::resolve_with(&host.packages, &project).map_err(|error| PklError::Resolve(Box::new(error)))
 }
 
 /// The names of what the project in a directory depends on.
@@ -44,7 +40,7 @@ fn resolved(host: &Host, mut project: Project) -> Result<Lockfile, PklError> {
 /// # Errors
 /// It can't be evaluated.
 pub(crate) fn dependencies(directory: &Path) -> Result<Vec<String>, PklError> {
-    let host = Host::without_project(&PklHost::default(), None)?;
+    let host = evaluator::without_project(&PklHost::default())?;
     let project = project(&host, &normal(&working_directory(Some(directory))?))?;
     Ok(project.dependencies.into_keys().collect())
 }
@@ -70,5 +66,5 @@ fn project(host: &Host, root: &Path) -> Result<Project, PklError> {
         let message = format!("Directory {} does not contain a PklProject file.", root.display());
         return Err(PklError::NoProject(message));
     }
-    host.load_project(root)
+    Ok(host.load_project(root)?)
 }

@@ -1,6 +1,6 @@
 //! `pkl reader`: being another evaluator's external reader, over standard input and output.
 
-use super::PklError;
+use crate::error::PklError;
 use formwork_forma::library::LibraryReader;
 use formwork_forma::package::PackageReader;
 use formwork_forma::tfvars::TfvarsReader;

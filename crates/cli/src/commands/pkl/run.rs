@@ -2,23 +2,23 @@
 
 mod line;
 
-use pkl_core::reader::file_uri;
-
-use super::PklError;
-use super::host::{Host, normal};
+use super::evaluator;
 use super::module::Module;
 use super::output::{write_file, write_stdout};
 use crate::args::PklRun;
+use crate::error::PklError;
 use crate::exit::Exit;
 use crate::ui::{say, text};
+use formwork_client::files::normal;
 use line::Unread;
+use pkl_core::reader::file_uri;
 
 /// Runs the module with the rest of the command line.
 ///
 /// # Errors
 /// The module is no command, or fails.
 pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
-    let host = Host::new(&arguments.host, &arguments.project, arguments.format.as_deref())?;
+    let host = evaluator::in_project(&arguments.host, &arguments.project, arguments.format.as_deref())?;
     let module = Module::all(&arguments.line[..1], &host)?.remove(0);
     let unreadable = |source| PklError::Read { name: "the working directory".to_owned(), source };
     let directory = format!("{}/", file_uri(&host.directory).map_err(unreadable)?.trim_end_matches('/'));

@@ -1,14 +1,15 @@
 //! `pkl test`: runs test modules, prints what came of them, and keeps their examples.
 
-use super::PklError;
-use super::host::Host;
+use super::evaluator;
 use super::module::Module;
 use super::output::{write_file, write_stdout};
 use crate::args::{PklReports, PklTest, TestReporter};
+use crate::error::PklError;
 use crate::exit::Exit;
+use formwork_client::pkl::Host;
 use pkl_core::ModuleSource;
 use pkl_core::reader::file_path;
-use pkl_test::{Expected, ModuleResults, Tested, junit, report};
+use pkl_test::{Expected, ModuleResults, RunError, Tested, junit, report};
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
@@ -22,7 +23,7 @@ const AGGREGATE: &str = "pkl-tests";
 /// # Errors
 /// Nothing can be run, or what came of it can't be written.
 pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
-    let host = Host::new(&arguments.host, &arguments.project, arguments.format.as_deref())?;
+    let host = evaluator::in_project(&arguments.host, &arguments.project, arguments.format.as_deref())?;
     let names =
         if arguments.modules.is_empty() { tests_of_project(&host)? } else { arguments.modules.clone() };
     let exit = run_modules(&host, &Module::all(&names, &host)?, &arguments.reports)?;
@@ -106,7 +107,10 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
     };
     let files = Expected { uri: uri(&expected), text, actual_uri: uri(&actual) };
     let tested = pkl_test::run(&host.evaluator, &module.source, &files);
-    let tested = tested.map_err(|error| host.linked(error))?;
+    let tested = tested.map_err(|error| match error {
+        RunError::Evaluation(error) => host.linked(*error).into(),
+        error @ RunError::Expected { .. } => PklError::Test(error),
+    })?;
     keep(&tested, expected.as_deref(), actual.as_deref())?;
     Ok(tested.results)
 }

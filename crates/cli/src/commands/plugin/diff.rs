@@ -1,12 +1,11 @@
 //! `schema diff`: what is otherwise in another version of a provider's API.
 
-use super::PluginError;
 use super::installed::{installed, named};
 use crate::args::SchemaDiff as Arguments;
-use crate::commands::CommandError;
-use crate::commands::pkl::schema_packages;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, text};
+use formwork_client::packages;
 use formwork_forma::Schemas as _;
 use formwork_forma::versions::{SchemaDiff, TypeDiff};
 use formwork_plugin_host::{Plugin, Plugins, SchemaDiffError, schema_diff};
@@ -14,7 +13,7 @@ use formwork_rules::Wildcards;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-pub(super) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
+pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     let directory = if let Some(path) = &arguments.path {
         path.clone()
     } else {
@@ -25,7 +24,8 @@ pub(super) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     };
     let (from, to) = (arguments.from.clone(), arguments.to.clone());
     let compared =
-        tokio::task::spawn_blocking(move || schema_diff(&directory, &schema_packages(), &from, &to)).await;
+        tokio::task::spawn_blocking(move || schema_diff(&directory, &packages::for_schemas(), &from, &to))
+            .await;
     let stopped = |error: tokio::task::JoinError| SchemaDiffError::Unreadable {
         version: arguments.from.clone(),
         reason: error.to_string(),

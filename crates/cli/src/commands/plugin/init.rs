@@ -1,8 +1,8 @@
 //! `plugin init` and `plugin go-sdk`: source trees, written whole or not at all.
 
-use super::PluginError;
 use crate::args::{PluginGoSdk, PluginInit, PluginLanguage};
-use crate::commands::{CommandError, nearby};
+use crate::commands::nearby;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, text};
 use formwork_diagnostics::clean;

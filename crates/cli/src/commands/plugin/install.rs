@@ -1,12 +1,12 @@
 //! `plugin install` and `plugin uninstall`.
 
-use super::PluginError;
 use crate::args::{PluginInstall, PluginUninstall};
 use crate::built_in;
-use crate::commands::CommandError;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::session::{StopRequest, plugins};
+use crate::interrupt::StopRequest;
 use crate::ui::{json, say};
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
 use formwork_plugin_host::{Overhear, PreparedPlugin, installed_versions};

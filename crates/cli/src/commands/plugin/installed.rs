@@ -1,11 +1,11 @@
 //! `plugin list` and `plugin info`: what is installed on this machine, as the agent that runs here would use it.
 
-use super::PluginError;
 use crate::args::{Consumer, Machine, PluginInfo, PluginList};
-use crate::commands::CommandError;
+use crate::context::context;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::session::plugins;
 use crate::ui::{json, table, text};
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_diagnostics::clean;
 use formwork_model::{Json, Suggest, TypeName, TypeRules as _};
@@ -20,7 +20,7 @@ const MOST_DESCRIBED: usize = 50;
 /// The plugins of this machine; whoever asks has to stop them.
 pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
     let data_dir = DataDir::locate(&Environment::from_process())?;
-    Ok(plugins::load(&data_dir).await?)
+    Ok(plugins::load(&context(), &data_dir).await?)
 }
 
 pub(super) async fn list(arguments: &PluginList) -> Result<Exit, CommandError> {
@@ -64,7 +64,7 @@ pub(super) fn print_summaries(
 ) -> Result<Exit, CommandError> {
     if arguments.json || arguments.output.output_consumer == Consumer::Machine {
         let format = if arguments.json { Machine::Json } else { arguments.output.output_schema };
-        crate::commands::forma::print(&Json::from(summaries), format)?;
+        crate::ui::machine::print(&Json::from(summaries), format)?;
         return Ok(Exit::Done);
     }
     json::print_text(&table::of_items(columns, &summaries, "no plugins are installed"))?;

@@ -1,7 +1,6 @@
 //! `plugin`: what is installed on this machine, and what a plugin's author needs; `schema`: what its types are.
 
 mod diff;
-mod error;
 mod init;
 mod install;
 mod installed;
@@ -9,12 +8,12 @@ mod on_server;
 mod test;
 mod verify;
 
-pub(crate) use error::PluginError;
+pub(crate) use diff::run as schema_diff;
 #[cfg(feature = "terraform")]
 pub(crate) use install::{mention_agent, user_directory};
 
-use super::CommandError;
-use crate::args::{Plugin as Command, Schema};
+use crate::args::Plugin as Command;
+use crate::error::CommandError;
 use crate::exit::Exit;
 
 pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
@@ -29,12 +28,5 @@ pub(crate) async fn run(command: Command) -> Result<Exit, CommandError> {
         Command::Init(arguments) => init::run(&arguments),
         Command::VerifySchema(arguments) => verify::run(arguments).await,
         Command::Test(arguments) => test::run(arguments).await,
-    }
-}
-
-pub(crate) async fn schema(command: Schema) -> Result<Exit, CommandError> {
-    match command {
-        Schema::Diff(arguments) => diff::run(arguments).await,
-        Schema::FromCrd(arguments) => super::kubernetes::from_crd(&arguments),
     }
 }

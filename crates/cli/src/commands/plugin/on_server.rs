@@ -2,17 +2,18 @@
 
 use super::installed::squeezed;
 use crate::args::{PluginInfo, PluginList};
-use crate::commands::CommandError;
+use crate::context::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::remote::Remote;
 use crate::ui::{json, text};
 use formwork_api::{Client, InstalledPlugin};
+use formwork_client::session::remote::Remote;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
 fn server() -> Result<Remote, CommandError> {
     let message = "`--server` needs a server: set `FORMWORK_URL`, or pass `--profile`";
-    Remote::configured()?.ok_or_else(|| CommandError::Argument(message.to_owned()))
+    Remote::configured(&context())?.ok_or_else(|| CommandError::Argument(message.to_owned()))
 }
 
 fn summary(plugin: &InstalledPlugin, types: &Value) -> Value {

@@ -1,11 +1,12 @@
 //! `plugin test`: a plugin tried out as its users would use it, whether it is installed or not.
 
-use super::PluginError;
 use crate::args::PluginTest;
-use crate::commands::CommandError;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
-use crate::session::{StopRequest, log, plugins};
+use crate::interrupt::StopRequest;
+use crate::log;
 use crate::ui::{json, say, text};
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment, Settings, is_private_variable};
 use formwork_model::Json;
 use formwork_plugin_conformance::conformance::{Finding, Listener, Verdict};

@@ -1,11 +1,10 @@
 //! `plugin verify-schema`: all that is wrong with a plugin's files.
 
-use super::PluginError;
 use crate::args::PluginVerify;
-use crate::commands::CommandError;
-use crate::commands::pkl::schema_packages;
+use crate::error::{CommandError, PluginError};
 use crate::exit::Exit;
 use crate::ui::{json, text};
+use formwork_client::packages;
 use formwork_diagnostics::clean;
 use formwork_model::Json;
 use formwork_plugin_host::{Mistake, Verified, VerifyError, verify};
@@ -15,7 +14,7 @@ use std::io;
 
 pub(super) async fn run(arguments: PluginVerify) -> Result<Exit, CommandError> {
     let path = arguments.path.clone();
-    let verified = tokio::task::spawn_blocking(move || verify(&path, &schema_packages())).await;
+    let verified = tokio::task::spawn_blocking(move || verify(&path, &packages::for_schemas())).await;
     let stopped = |error| VerifyError::Read { path: arguments.path.clone(), source: io::Error::other(error) };
     let verified = verified.map_err(stopped).and_then(|verified| verified).map_err(PluginError::Verify)?;
     if arguments.json {

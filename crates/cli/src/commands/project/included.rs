@@ -1,9 +1,9 @@
 //! The plugins that `--include` selects.
 
-use super::served;
-use crate::commands::CommandError;
-use crate::commands::plugin::PluginError;
+use crate::context::context;
+use crate::error::{CommandError, PluginError};
 use formwork_api::PluginSchema;
+use formwork_client::project::served;
 use formwork_forma::extract::ConfigDescriptor;
 use formwork_model::Suggest;
 use formwork_plugin_host::Plugin;
@@ -47,7 +47,7 @@ pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Includ
         let plugin = installed.iter().find(|plugin| plugin.name == *name).or_else(by_namespace);
         let found = if let Some(plugin) = plugin {
             schema_of(plugin)?
-        } else if let Some(schema) = served::download(&name.to_ascii_lowercase(), None)? {
+        } else if let Some(schema) = served::download(&context(), &name.to_ascii_lowercase(), None)? {
             of_server(name.to_ascii_lowercase(), &schema)
         } else {
             let known = installed.iter().map(|plugin| plugin.name.as_str());

@@ -1,28 +1,26 @@
 //! `init` and `project init`: create a project that can be shared, or restore its schemas.
 
-pub(super) mod addresses;
-mod definition;
-mod error;
 mod included;
-mod lock;
 #[cfg(feature = "terraform")]
 mod providers;
-pub(super) mod schemas;
-mod served;
 mod starter;
 
-pub(crate) use error::SchemaError;
-#[cfg(feature = "terraform")]
-pub(crate) use lock::{FILE as LOCK_FILE, LockedProvider, Provenance, ProviderOrigin};
-pub(crate) use lock::{Lock, LockedPlugin};
 #[cfg(feature = "terraform")]
 pub(crate) use providers::{pin, unpin};
 
-use super::{CommandError, pkl, project_id, shell_word};
+use super::pkl;
 use crate::args::{Init, Project};
+use crate::context::context;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::plugins;
-use crate::ui::{json, text};
+use crate::ui::json;
+use crate::ui::text::{self, shell_word};
+use formwork_client::addresses::{self, FORMAE};
+use formwork_client::error::SchemaError;
+use formwork_client::project::definition::{self, is_project};
+use formwork_client::project::lock::{self, Lock, LockedPlugin};
+use formwork_client::project::{id as project_id, schemas};
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_forma::package;
 use formwork_plugin_host::Plugin;
@@ -106,15 +104,10 @@ pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> 
     put(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
 }
 
-/// Whether a directory is the root of a project.
-pub(super) fn is_project(directory: &Path) -> bool {
-    exists(&directory.join(PROJECT_FILE))
-}
-
 async fn with_plugins<T>(
     select: impl FnOnce(&[Plugin]) -> Result<T, CommandError>,
 ) -> Result<T, CommandError> {
-    let plugins = plugins::load(&DataDir::locate(&Environment::from_process())?).await?;
+    let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
     let selected = select(plugins.all());
     plugins.stop().await;
     selected
@@ -191,7 +184,7 @@ fn update(
              again:\n\n  {}\n",
             shown(directory),
             schemas::DIRECTORY,
-            definition::dependency(schemas::FORMAE),
+            definition::dependency(FORMAE),
         );
         return Ok(Updated { summary, advice });
     }
@@ -201,7 +194,7 @@ fn update(
     };
     let (wanted, unlocked) = (old.clone().unwrap_or_default().with(pinned), Lock::default());
     let required = if upgrade { &unlocked } else { &wanted };
-    let available = schemas::available(&names, required, None)?;
+    let available = schemas::available(&context(), &names, required, None)?;
     let selected = schemas::select(directory, &names, required, &available)?;
     schemas::distrust(directory, &selected);
     schemas::copy(directory, &selected)?;
@@ -214,7 +207,7 @@ fn update(
         new.write(directory)?;
     }
     let mut message = format!("The schemas in {} are up to date:\n", shown(directory));
-    let mut versions = vec![(schemas::FORMAE, package::VERSION)];
+    let mut versions = vec![(FORMAE, package::VERSION)];
     versions.extend(selected.iter().map(|schema| (schema.name.as_str(), schema.version.as_str())));
     for (name, version) in versions {
         let previous = old.as_ref().and_then(|old| old.version(name)).filter(|old| *old != version);
@@ -224,7 +217,7 @@ fn update(
     // Resolving may download other dependencies and replaces their checksums, so it happens only when needed.
     let resolved = fs::read_to_string(directory.join(LOCKFILE)).unwrap_or_default();
     let has_copy = |name: &String| resolved.contains(&format!("\"{}/{name}\"", schemas::DIRECTORY));
-    let has_formae = resolved.contains(&format!("/{}@{}\"", schemas::FORMAE, package::VERSION));
+    let has_formae = resolved.contains(&format!("/{FORMAE}@{}\"", package::VERSION));
     if has_changed || !has_formae || !names.iter().all(has_copy) {
         pkl::lock(directory)?;
     }
@@ -266,7 +259,7 @@ fn add_plugins(
 fn create_directory(directory: &Path) -> Result<String, CommandError> {
     let failed = |source| CommandError::Write { path: directory.to_owned(), source };
     fs::create_dir_all(directory).map_err(failed)?;
-    project_id::name_of(directory)
+    Ok(project_id::name_of(directory)?)
 }
 
 /// Whether a path is taken, even by a broken link.

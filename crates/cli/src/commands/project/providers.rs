@@ -1,6 +1,10 @@
 //! Adds providers' plugins to a project, and removes them.
 
-use super::{CommandError, LockedPlugin, SchemaError, definition, included, update, with_plugins};
+use super::{included, update, with_plugins};
+use crate::error::CommandError;
+use formwork_client::error::SchemaError;
+use formwork_client::project::definition;
+use formwork_client::project::lock::LockedPlugin;
 use pkl_project::PROJECT_FILE;
 use std::path::Path;
 

@@ -1,6 +1,6 @@
 //! The environment variables that a provider gets.
 
-use super::ProviderError;
+use crate::error::ProviderError;
 use formwork_config::is_private_variable;
 
 /// The variables of every provider, besides the `PATH`, `HOME`, `TMPDIR` and `LANG` of every plugin.

@@ -1,12 +1,14 @@
 //! Installs one provider: chooses its version, fetches it, reads its schema and generates its plugin.
 
-use super::{InstalledProvider, ProviderError, environment, installed, sources};
+use super::{InstalledProvider, environment, installed, sources};
 use crate::args::ProviderSources;
 use crate::built_in;
-use crate::commands::CommandError;
-use crate::commands::plugin::{PluginError, user_directory};
-use crate::commands::project::{LOCK_FILE, LockedPlugin, LockedProvider, Provenance, ProviderOrigin};
+use crate::commands::plugin::user_directory;
+use crate::error::{CommandError, PluginError, ProviderError};
 use crate::ui::say;
+use formwork_client::project::lock::{
+    FILE as LOCK_FILE, LockedPlugin, LockedProvider, Provenance, ProviderOrigin,
+};
 use formwork_config::Environment;
 use formwork_plugin_host::{GeneratedPlugin, PluginIndex, PreparedPlugin, installed_versions, uninstall};
 use formwork_plugin_terraform::installed::{Installed, Settings};

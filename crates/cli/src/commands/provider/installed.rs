@@ -1,8 +1,8 @@
 //! The providers that are installed on this machine.
 
-use crate::commands::CommandError;
-use crate::commands::project::{LockedPlugin, Provenance};
-use crate::session::plugins;
+use crate::error::CommandError;
+use formwork_client::project::lock::{LockedPlugin, Provenance};
+use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_plugin_host::{PluginIndex, indexed_plugins};
 use formwork_plugin_terraform::installed::Installed;

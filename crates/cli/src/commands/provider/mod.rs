@@ -1,22 +1,22 @@
 //! `provider`: installs Terraform and OpenTofu providers as plugins, and pins them in `formwork.lock`.
 
 mod environment;
-mod error;
 mod install;
 mod installed;
 mod remove;
 mod report;
 mod sources;
 
-pub(crate) use error::ProviderError;
 pub(crate) use install::{Request, ensure};
 pub(crate) use installed::{InstalledProvider, installed};
 
-use super::CommandError;
-use super::project::{self, Lock, LockedPlugin};
+use super::project;
 use crate::args::{Global, Provider as Command, ProviderAdd, ProviderSources, ProviderUpgrade};
+use crate::error::{CommandError, ProviderError};
 use crate::exit::Exit;
-use crate::session::StopRequest;
+use crate::interrupt::StopRequest;
+use formwork_client::project::definition::is_project;
+use formwork_client::project::lock::{Lock, LockedPlugin};
 use formwork_provider_install::{Address, Constraint};
 use install::Outcome;
 use std::path::{Path, PathBuf};
@@ -64,7 +64,7 @@ impl Project {
     fn find() -> Result<Self, CommandError> {
         let here =
             std::env::current_dir().map_err(|source| CommandError::Read { path: ".".into(), source })?;
-        let root = here.ancestors().find(|at| project::is_project(at));
+        let root = here.ancestors().find(|at| is_project(at));
         let root = root.map(|root| if root == here { PathBuf::from(".") } else { root.to_owned() });
         let lock = root.as_deref().map(Lock::read).transpose()?.flatten().unwrap_or_default();
         Ok(Self { root, lock })

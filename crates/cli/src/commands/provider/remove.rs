@@ -1,14 +1,16 @@
 //! `provider remove`.
 
-use super::{Project, ProviderError, installed, is_named};
+use super::{Project, installed, is_named};
 use crate::args::{Global, ProviderRemove};
-use crate::commands::plugin::{PluginError, mention_agent, user_directory};
-use crate::commands::{CommandError, project};
+use crate::commands::plugin::{mention_agent, user_directory};
+use crate::commands::project;
+use crate::error::{CommandError, PluginError, ProviderError};
 use crate::exit::Exit;
-use crate::session::{Need, Session};
+use crate::session::Session;
 use crate::ui::json;
 use formwork_api::view::decode;
 use formwork_api::{Formation, HttpMethod, Page, ResourceStatus, Stats};
+use formwork_client::session::Need;
 use formwork_plugin_terraform::naming;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

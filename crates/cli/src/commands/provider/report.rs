@@ -2,11 +2,11 @@
 
 use super::install::Outcome;
 use super::{InstalledProvider, environment};
-use crate::commands::CommandError;
 use crate::commands::plugin::{mention_agent, user_directory};
-use crate::commands::project::Lock;
+use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::ui::{json, say, table, text};
+use formwork_client::project::lock::Lock;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 

@@ -1,7 +1,7 @@
 //! The places to search for a provider, from the flags and the environment.
 
-use super::ProviderError;
 use crate::args::ProviderSources;
+use crate::error::ProviderError;
 use formwork_config::{Environment, name};
 use formwork_http::{Client, Roots, parse_url};
 use formwork_provider_install::{Address, Source, Web};
@@ -48,6 +48,7 @@ pub(super) fn web(sources: &[Source], environment: &Environment) -> Web {
             environment.secret(&variable).or_else(|| environment.secret(&variable.replace('-', "__")));
         Some((host.to_owned(), token?))
     };
-    let client = Client::new(crate::session::proxies(environment).except_loopback(), Roots::default());
+    let client =
+        Client::new(formwork_client::settings::proxies(environment).except_loopback(), Roots::default());
     Web { client, tokens: sources.iter().filter_map(token).collect() }
 }

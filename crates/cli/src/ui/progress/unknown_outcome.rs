@@ -1,7 +1,7 @@
 //! What to run after a create whose outcome is unknown.
 
 use super::Next;
-use crate::commands::shell_word;
+use crate::ui::text::shell_word;
 use formwork_api::ErrorDetail;
 
 /// The name that `--adopt` and `--discard` take, if this is the error of a create of unknown outcome.

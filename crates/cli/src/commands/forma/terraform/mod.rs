@@ -12,18 +12,22 @@ mod source;
 mod targets;
 
 use super::work::{Route, Work, is_attended};
-use super::{Evaluated, asked, evaluated, extract, in_project, request, unfinished_import, word};
+use super::{evaluated, extract, in_project, unfinished_import, word};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
-use crate::commands::project_id::Source;
-use crate::commands::{CommandError, project};
+use crate::commands::answer::asked;
+use crate::commands::project;
+use crate::error::CommandError;
 use crate::exit::Exit;
-use crate::session::{Need, Session};
+use crate::session::Session;
 use crate::ui::{plan, say, text};
 use formwork_api::view::decode;
 use formwork_api::{
     ExtractedForma, FormaCommand, FormaCommandKind, FormaMode, HttpMethod, TerraformExtract,
     TerraformResource,
 };
+use formwork_client::forma::{Evaluated, request};
+use formwork_client::project::id::Source;
+use formwork_client::session::Need;
 use formwork_forma::extract::write::TerraformInstance;
 use formwork_forma::wire::{self, Places};
 use formwork_forma::{Adoption, Forma};
@@ -180,7 +184,7 @@ impl Import<'_> {
             forma: Some(wire::write(forma)),
             places: Some(Places::of(&forma.source_map).to_json()),
             mode: Some(FormaMode::Reconcile),
-            ..request(FormaCommandKind::Apply, self.arguments.project_id.as_ref())
+            ..request(FormaCommandKind::Apply, self.arguments.project_id.as_deref())
         }
     }
 

@@ -3,8 +3,8 @@
 use super::note;
 use super::source::Input;
 use crate::args::{self, ProviderSources};
-use crate::commands::CommandError;
 use crate::commands::provider::{self, Request};
+use crate::error::{CommandError, ProviderError};
 use formwork_plugin_terraform::installed::Installed;
 use formwork_plugin_terraform::naming::TypeKind;
 use formwork_plugin_terraform::state_file::ProviderConfig;
@@ -58,7 +58,7 @@ async fn plugin(
     directory: &Path,
     sources: &ProviderSources,
 ) -> Result<Installed, CommandError> {
-    let address = source.parse::<Address>().map_err(provider::ProviderError::from)?;
+    let address = source.parse::<Address>().map_err(ProviderError::from)?;
     let mut installed = provider::installed()?.into_iter();
     let found = if let Some(found) = installed.find(|it| it.address.is_same_provider(&address)) {
         found

@@ -2,7 +2,7 @@
 
 use super::note;
 use crate::args::ImportTerraform;
-use crate::commands::CommandError;
+use crate::error::CommandError;
 use formwork_diagnostics::text;
 use formwork_plugin_terraform::state_file::{StateFile, selects};
 use std::path::{Path, PathBuf};

@@ -4,7 +4,7 @@ use super::providers::Providers;
 use super::source::Input;
 use super::{asked, note};
 use crate::args::ImportTerraform;
-use crate::commands::CommandError;
+use crate::error::CommandError;
 use crate::session::Session;
 use formwork_api::view::decode;
 use formwork_api::{FormaTarget, HttpMethod, TerraformTarget};

@@ -1,0 +1,47 @@
+//! The client library's context for this process, which runs one command.
+
+use crate::error::CommandError;
+use crate::{args, built_in, log, ui};
+use formwork_client::context::{Context, Notice, Observer};
+use formwork_client::error::Overrun;
+use formwork_config::{EvalLimits, LogLevel};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+
+static CONTEXT: LazyLock<Mutex<Context>> = LazyLock::new(|| {
+    let mut context = Context::new(Arc::new(Terminal));
+    context.built_in = built_in::plugins;
+    Mutex::new(context)
+});
+
+/// Records the global flags. The limits are needed first for parsing, which evaluates a forma to find its flags.
+pub(crate) fn configure(profile: Option<String>, eval_limits: EvalLimits) {
+    let mut context = CONTEXT.lock().unwrap_or_else(PoisonError::into_inner);
+    context.profile = profile;
+    context.eval_limits = eval_limits;
+}
+
+/// The context for a call of the library.
+pub(crate) fn context() -> Context {
+    CONTEXT.lock().unwrap_or_else(PoisonError::into_inner).clone()
+}
+
+/// The observer that writes to standard error.
+struct Terminal;
+
+impl Observer for Terminal {
+    fn notice(&self, notice: Notice<'_>) {
+        ui::notice::print(notice);
+    }
+
+    fn start_logging(&self, level: LogLevel) {
+        log::install(level);
+    }
+
+    /// Reports the error and ends the process, since nothing else can stop the evaluation.
+    fn overrun(&self, overrun: Overrun) {
+        let error = CommandError::from(overrun);
+        ui::machine::print_error(&error);
+        ui::error::print(&error);
+        std::process::exit(error.exit().number(args::called_as_soat()).into())
+    }
+}

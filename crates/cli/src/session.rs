@@ -1,0 +1,94 @@
+//! A command's session: the library's, with the command's way of showing progress and the handling of Ctrl-C.
+
+use crate::args::{self, Global};
+use crate::context::context;
+use crate::exit::Exit;
+use crate::interrupt::Interrupts;
+use formwork_api::Client;
+use formwork_client::error::SessionError;
+use formwork_client::session::{self, Need};
+use std::cell::Cell;
+
+/// A connection for one command.
+pub(crate) struct Session {
+    inner: session::Session,
+    progress: args::Progress,
+    interrupts: Cell<u32>,
+}
+
+impl Session {
+    /// Connects as the configuration says.
+    ///
+    /// # Errors
+    /// The configuration cannot be used, or this process cannot serve the data directory.
+    pub(crate) async fn connect(global: &Global, need: Need) -> Result<Self, SessionError> {
+        let inner = session::Session::connect(&context(), need).await?;
+        Ok(Self { inner, progress: global.progress, interrupts: Cell::new(0) })
+    }
+
+    pub(crate) fn client(&self) -> &Client {
+        self.inner.client()
+    }
+
+    pub(crate) fn progress(&self) -> args::Progress {
+        self.progress
+    }
+
+    /// Whether there is no store, so that a plan of this session cannot be applied by another.
+    pub(crate) fn keeps_nothing(&self) -> bool {
+        self.inner.keeps_nothing()
+    }
+
+    /// Whether this process runs the operations that it requests.
+    pub(crate) fn is_embedded(&self) -> bool {
+        self.inner.is_embedded()
+    }
+
+    /// Ctrl-C, as it is pressed.
+    #[expect(clippy::unused_self, reason = "interrupts belong to the command that follows something")]
+    pub(crate) fn interrupts(&self) -> Interrupts {
+        Interrupts::new()
+    }
+
+    pub(crate) fn was_interrupted(&self) -> bool {
+        self.interrupts.get() > 0
+    }
+
+    /// Ctrl-C while an operation is followed. Elsewhere, it detaches. Here, the first asks the
+    /// operation to stop (`None`: go on following), the second leaves at once and leaves the
+    /// operation to be recovered.
+    pub(crate) async fn interrupted(&self, operation: &str) -> Option<Exit> {
+        self.interrupts.set(self.interrupts.get() + 1);
+        match (self.is_embedded(), self.interrupts.get()) {
+            (true, 1) => {
+                // It may be over already; then its end is on the way.
+                let _ = self.client().cancel_operation(operation, false).await;
+                None
+            }
+            _ => Some(Exit::Interrupted),
+        }
+    }
+
+    /// Waits until this process abandons an operation. It never returns if the operation ends, or runs elsewhere.
+    pub(crate) async fn given_up(&self, operation: &str) -> SessionError {
+        self.inner.given_up(operation).await
+    }
+
+    /// Ends the session. A process that is its own server stays until all operations in it are done, unless Ctrl-C was
+    /// pressed twice.
+    pub(crate) async fn leave(self) {
+        if !self.is_embedded() || self.interrupts.get() > 1 {
+            return;
+        }
+        let mut interrupts = Interrupts::new();
+        tokio::select! {
+            () = self.inner.leave() => return,
+            () = interrupts.next() => {}
+        }
+        // The first Ctrl-C waits only for the running steps, so that no outcome is unknown. The second waits for nothing.
+        tokio::select! {
+            () = self.inner.stop() => {}
+            () = interrupts.next() => {}
+        }
+    }
+}

@@ -1,0 +1,50 @@
+//! The text of the client library's notices.
+
+use super::{error, say, text};
+use formwork_client::context::Notice;
+use formwork_config::name;
+use formwork_diagnostics::clean;
+
+/// Prints a notice on stderr.
+pub(crate) fn print(notice: Notice<'_>) {
+    let line = match notice {
+        Notice::Warnings { diagnostics, map } => return error::print_diagnostics(diagnostics, map),
+        Notice::Recovering(operation) => format!("recovering operation {operation}, which was interrupted"),
+        Notice::Waiting(line) => line.to_owned(),
+        Notice::Recovered(operation) => format!("recovered operation {operation}"),
+        Notice::StillRunning => {
+            "this process is still running an operation, and will exit when it ends".to_owned()
+        }
+        Notice::AgentsPaused(line) => format!("agent: {line}"),
+        Notice::SqliteAfterPostgres { ledger, marker } => format!(
+            "warning: this data directory was used with PostgreSQL, but `{}` is not set, so the ledger is `{}`. \
+             Set the variable, or delete `{}` to use SQLite",
+            name::DATABASE_URL,
+            ledger.display(),
+            marker.display()
+        ),
+        Notice::Trace(line) => format!("pkl: {}", text::lines(line)),
+        Notice::MirroredDependency(name) => {
+            format!("pkl: the local dependency `{}` is served from a mirror", text::lines(name))
+        }
+        Notice::MirroredPackage(id) => format!(
+            "pkl: package `{}` is served from a mirror, without verification",
+            text::lines(&id.to_string())
+        ),
+        Notice::DamagedPackage(path) => format!(
+            "pkl: `{}` in the package cache was damaged and has been downloaded again",
+            text::lines(&path.display().to_string())
+        ),
+        Notice::IgnoredVariable { name, file, reason, near } => {
+            let hint = near.map(|near| format!("; did you mean `{near}`?")).unwrap_or_default();
+            return warn(&format!("`{name}` in `{}` is ignored: {reason}{hint}", file.display()));
+        }
+        Notice::SuspectVariable(warning) => return warn(&format!("`--var-file`, {warning}")),
+    };
+    say(format_args!("{line}"));
+}
+
+/// Prints a warning of one line on stderr.
+pub(crate) fn warn(message: &str) {
+    say(format_args!("warning: {}", clean(message)));
+}

@@ -1,0 +1,115 @@
+//! The link between the library and the program that uses it: the program's choices, and the events that it receives.
+
+use crate::error::Overrun;
+use formwork_api::PluginSchema;
+use formwork_config::{DataDir, EvalLimits, LogLevel};
+use formwork_model::{Diagnostics, SourceMap};
+use formwork_plugin_host::BuiltInPlugins;
+use pkl_project::PackageId;
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+
+/// The result of a large asynchronous function. The box keeps its code in this crate, so it is compiled only once.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+
+/// The choices of the calling program. All other configuration comes from the process's environment.
+///
+/// A context and its clones share the schemas that they download from a server. A program that runs for long should
+/// therefore create a new context for each task.
+#[derive(Clone)]
+pub struct Context {
+    /// The profile to connect with. `None` leaves the choice to the environment and the configuration file.
+    pub profile: Option<String>,
+    /// The limits for evaluating a forma. They override those of the environment and the project.
+    pub eval_limits: EvalLimits,
+    /// Lists the plugins that are compiled into the program, with the directories for their files.
+    pub built_in: fn(&DataDir) -> BuiltInPlugins,
+    pub(crate) observer: Arc<dyn Observer>,
+    /// The complete schemas that were downloaded. One is often needed twice, and a provider's is large.
+    pub(crate) downloaded: Arc<Mutex<BTreeMap<String, Arc<PluginSchema>>>>,
+}
+
+impl Context {
+    /// Creates a context with no profile, no limits of its own and no built-in plugins.
+    pub fn new(observer: Arc<dyn Observer>) -> Self {
+        Self {
+            profile: None,
+            eval_limits: EvalLimits::default(),
+            built_in: |_| BuiltInPlugins::default(),
+            observer,
+            downloaded: Arc::default(),
+        }
+    }
+
+    pub(crate) fn notify(&self, notice: Notice<'_>) {
+        self.observer.notice(notice);
+    }
+}
+
+/// The receiver of events that occur while a call is running. Its methods may be called on any thread.
+pub trait Observer: Send + Sync {
+    /// Receives information for the user. The call that caused it continues afterwards.
+    fn notice(&self, notice: Notice<'_>);
+
+    /// Receives the configured log level when this process is about to serve a data directory. The library logs
+    /// through `tracing`, and installs no subscriber.
+    fn start_logging(&self, _level: LogLevel) {}
+
+    /// Is called at most once for an evaluation that is far past a limit and cannot be interrupted, such as one that is
+    /// blocked in a read. Only ending the process stops it. If this returns, the evaluation continues unwatched.
+    fn overrun(&self, _overrun: Overrun) {}
+}
+
+/// Information for the user that is not a call's result.
+///
+/// Strings may come from files and servers, so they must be cleaned before they are written to a terminal.
+#[derive(Clone, Copy, Debug)]
+pub enum Notice<'a> {
+    /// This process has taken over the interrupted operation with this id.
+    Recovering(&'a str),
+    /// A step of that operation has to wait. The sentence says for what, and until when.
+    Waiting(&'a str),
+    /// The recovered operation with this id has ended.
+    Recovered(&'a str),
+    /// The session cannot end yet, because this process is still running an operation.
+    StillRunning,
+    /// The runtime of deployed agents has paused work. The sentence says which.
+    AgentsPaused(&'a str),
+    /// A data directory that was used with PostgreSQL is being used with SQLite.
+    SqliteAfterPostgres {
+        /// The SQLite file.
+        ledger: &'a Path,
+        /// The file that records the earlier use.
+        marker: &'a Path,
+    },
+    /// The output of Pkl's `trace`.
+    Trace(&'a str),
+    /// The built-in package is used in place of the local dependency with this name.
+    MirroredDependency(&'a str),
+    /// The built-in package is used in place of this one. It is reported only if the options are `verbose`.
+    MirroredPackage(&'a PackageId),
+    /// This file in the package cache was damaged, and has been downloaded again.
+    DamagedPackage(&'a Path),
+    /// The warnings about a forma that was evaluated successfully.
+    Warnings {
+        /// The warnings.
+        diagnostics: &'a Diagnostics,
+        /// The files that they refer to, with secrets masked.
+        map: &'a SourceMap,
+    },
+    /// A variable in a variable file has no effect.
+    IgnoredVariable {
+        /// Its name.
+        name: &'a str,
+        /// The file that sets it.
+        file: &'a Path,
+        /// The reason, as a clause.
+        reason: &'a str,
+        /// A similar name that is declared.
+        near: Option<&'a str>,
+    },
+    /// A value in a `.env` variable file may not be what its author meant. The sentence names its line.
+    SuspectVariable(&'a str),
+}

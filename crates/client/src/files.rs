@@ -1,0 +1,92 @@
+//! Reads the user's files.
+
+use crate::error::FileError;
+use formwork_api::json::{self, JsonError, JsonProblem};
+use formwork_diagnostics::json_mistake;
+use formwork_diagnostics::text::decode;
+use serde_json::Value;
+use std::fs::File;
+use std::io::{self, Read as _};
+use std::path::{Component, Path, PathBuf};
+
+/// Reads a text file of at most `limit` bytes.
+///
+/// # Errors
+/// The file cannot be read, is too large, or is neither UTF-8 nor UTF-16.
+pub fn read_text(path: &Path, limit: u64) -> Result<String, FileError> {
+    let failed = |source: io::Error| FileError::Read { path: path.to_owned(), source };
+    let bytes = read(File::open(path).map_err(failed)?, path, limit)?;
+    decode(&bytes).map_err(|error| failed(error.into()))
+}
+
+/// Reads a text file with the default limit on its size.
+///
+/// # Errors
+/// As of [`read_text`].
+pub fn text(path: &Path) -> Result<String, FileError> {
+    read_text(path, formwork_diagnostics::text::MAX_BYTES)
+}
+
+/// Reads a source to its end.
+///
+/// # Errors
+/// It can't be read, or has more bytes than it may.
+pub fn read(source: impl io::Read, path: &Path, limit: u64) -> Result<Vec<u8>, FileError> {
+    let mut bytes = Vec::new();
+    source
+        .take(limit + 1)
+        .read_to_end(&mut bytes)
+        .map_err(|source| FileError::Read { path: path.to_owned(), source })?;
+    if bytes.len() as u64 > limit {
+        return Err(FileError::TooLarge { path: path.to_owned(), limit });
+    }
+    Ok(bytes)
+}
+
+/// Parses the text of a JSON file.
+///
+/// # Errors
+/// A description with the position and the cause, and without any of the text.
+pub fn json_text(text: &str, depth: usize) -> Result<Value, String> {
+    json::parse(text.as_bytes(), depth).map_err(|error| match json_mistake(text, error.line, error.column) {
+        Some(mistake) if matches!(error.problem, JsonProblem::Syntax(_)) => {
+            format!("{}: {mistake}", json_problem(&error))
+        }
+        _ => json_problem(&error),
+    })
+}
+
+/// What is wrong with the JSON of a flag. The text may hold secrets: of them only the place is told.
+pub fn json_problem(error: &JsonError) -> String {
+    match error.problem {
+        JsonProblem::Syntax(_) => {
+            // A flag is one line in most cases, and its line says nothing then.
+            if error.line == 1 {
+                format!("syntax error at column {}", error.column)
+            } else {
+                format!("syntax error at line {}, column {}", error.line, error.column)
+            }
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// A file's extension, in lower case.
+pub fn extension(file: &Path) -> Option<String> {
+    Some(file.extension()?.to_str()?.to_ascii_lowercase())
+}
+
+/// An absolute path without `.` and `..`, as the names are: links are not followed.
+pub fn normal(path: &Path) -> PathBuf {
+    let mut normal = PathBuf::new();
+    for part in path.components() {
+        match part {
+            Component::CurDir => {}
+            Component::ParentDir => {
+                normal.pop();
+            }
+            part => normal.push(part),
+        }
+    }
+    normal
+}

@@ -1,0 +1,144 @@
+//! Loads a forma from its file, with the values of its properties.
+
+use super::host::FormaHost;
+use super::json_file;
+use super::properties::{demand_known, demand_values, parameters};
+use super::var_files::Variables;
+use crate::context::{Context, Notice};
+use crate::error::{LoadError, UsageError};
+use crate::session::plugins;
+use crate::settings::Assignment;
+use formwork_config::{DataDir, Environment};
+use formwork_forma::{Forma, Invalid, versions};
+use formwork_model::{Diagnostic, Diagnostics, ProjectId, SourceMap};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// A forma's file and the values to evaluate it with.
+#[derive(Clone, Copy, Debug)]
+pub struct FormaInput<'a> {
+    /// The file. It is evaluated in the nearest project above it.
+    pub file: &'a Path,
+    /// Files with values for its properties. Later files override earlier ones.
+    pub var_files: &'a [PathBuf],
+    /// Values for its properties, which override those of the files.
+    pub properties: &'a [Assignment],
+    /// The value of the property `$cmd`: `apply`, `destroy` or `eval`.
+    pub command: &'a str,
+    /// The value of the property `$mode`: `reconcile`, `patch` or `none`.
+    pub mode: &'a str,
+}
+
+/// An evaluated forma.
+#[derive(Debug)]
+pub struct Evaluated {
+    /// Its declarations.
+    pub forma: Forma,
+    /// Its source files with secrets masked, for excerpts in messages.
+    pub drawn: Arc<SourceMap>,
+}
+
+/// Reads a JSON forma, or else [evaluates](evaluate) a Pkl module.
+///
+/// # Errors
+/// [`LoadError`].
+pub fn load(context: &Context, input: &FormaInput<'_>) -> Result<Evaluated, LoadError> {
+    if !json_file::is_json(input.file) {
+        return Ok(evaluate(context, input)?.1);
+    }
+    if !input.var_files.is_empty() {
+        return Err(UsageError::VarFileForJson { path: input.file.to_owned() }.into());
+    }
+    let forma = json_file::read(input.file, input.properties)?;
+    Ok(Evaluated { drawn: Arc::new(forma.drawable()), forma })
+}
+
+/// Evaluates a Pkl forma, and returns its evaluator too. The call blocks, and sends warnings to the observer.
+///
+/// It restores the project's copies of schemas, and may download packages and schemas.
+///
+/// # Errors
+/// [`LoadError`].
+pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost, Evaluated), LoadError> {
+    let FormaInput { file, var_files, properties, command, mode } = *input;
+    let declared = if var_files.is_empty() { Vec::new() } else { parameters(context, file) };
+    let variables = Variables::read(context, var_files, declared.into_iter().map(|it| it.flag).collect())?;
+    let from_files = variables.values().filter(|(name, _)| properties.iter().all(|it| it.name != *name));
+    let assignment =
+        |(name, value): (&str, &str)| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
+    let all: Vec<Assignment> = from_files.map(assignment).chain(properties.iter().cloned()).collect();
+    let host = FormaHost::new(context, file, &all, command, mode)?;
+    demand_values(context, file, properties)?;
+    let result = evaluate_with(&host, properties);
+    // A misspelt name may be why the evaluation failed.
+    variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
+    let evaluated = result.map_err(|error| with_source_of_value(context, input, error, &variables))?;
+    Ok((host, evaluated))
+}
+
+/// Evaluates a forma again, with the edits of [`FormaHost::absorb`].
+///
+/// # Errors
+/// [`LoadError`].
+pub fn reevaluate(host: &FormaHost) -> Result<Evaluated, LoadError> {
+    evaluate_with(host, &[])
+}
+
+fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluated, LoadError> {
+    // The server chooses the project, and references are within that one.
+    let (forma, warnings) = host.evaluate(&ProjectId::from("")).map_err(|error| host.failure(error))?;
+    for given in properties {
+        demand_known(host, &forma, given)?;
+    }
+    let drawn = Arc::new(forma.drawable());
+    if warnings.iter().next().is_some() {
+        host.context().notify(Notice::Warnings { diagnostics: &warnings, map: &drawn });
+    }
+    Ok(Evaluated { forma, drawn })
+}
+
+/// Adds to an error about a property the file that its value is from, or how to pass one.
+fn with_source_of_value(
+    context: &Context,
+    &FormaInput { file, properties, .. }: &FormaInput<'_>,
+    mut error: LoadError,
+    variables: &Variables<'_>,
+) -> LoadError {
+    let LoadError::Invalid { diagnostics, .. } = &mut error else { return error };
+    let is_unhelpful = |it: &Diagnostic| {
+        it.hint.is_none() && (it.place.is_none() || it.message.ends_with("is required, but has no value"))
+    };
+    if !diagnostics.errors().any(is_unhelpful) || diagnostics.left_out() > 0 {
+        return error;
+    }
+    let declared = parameters(context, file);
+    let hint = |diagnostic: &Diagnostic| {
+        let name = diagnostic.message.split('`').nth(1).filter(|_| is_unhelpful(diagnostic))?;
+        let known = declared.iter().find(|it| it.flag == name)?;
+        if properties.iter().any(|it| it.name == name) {
+            return None;
+        }
+        match variables.file_of(name) {
+            Some(path) => Some(format!("the value is set in `{}`", path.display())),
+            None => {
+                known.default.is_none().then(|| format!("pass it with `-p {name}=VALUE` or `--var-file`"))
+            }
+        }
+    };
+    let mut hinted = Diagnostics::default();
+    hinted.extend(diagnostics.iter().map(|it| hint(it).into_iter().fold(it.clone(), Diagnostic::hint)));
+    *diagnostics = hinted;
+    error
+}
+
+/// Checks a forma against the schema versions of its own targets, as far as this machine's plugins know them.
+///
+/// # Errors
+/// It uses a type or a property that such a version lacks, or the plugins cannot be listed.
+pub fn check_versions(context: &Context, forma: &Forma) -> Result<(), LoadError> {
+    // Evaluating needs no data directory, and without one nothing is installed.
+    let Ok(data_dir) = DataDir::locate(&Environment::from_process()) else { return Ok(()) };
+    let schemas = plugins::versioned_schemas(context, &data_dir)?;
+    let found = versions::check(forma, versions::Configs::new(), &schemas).map_err(UsageError::Versions)?;
+    if found.has_errors() { Err(Invalid { found, source_map: forma.drawable() }.into()) } else { Ok(()) }
+}

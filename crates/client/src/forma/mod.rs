@@ -1,0 +1,15 @@
+//! Formae: their properties and variable files, their evaluation, and their plans.
+
+mod host;
+mod json_file;
+mod load;
+mod plan;
+mod properties;
+mod var_files;
+
+pub use host::FormaHost;
+pub use json_file::{DECLARING, is_json};
+pub use load::{Evaluated, FormaInput, check_versions, evaluate, load, reevaluate};
+pub use plan::{plan, request};
+pub use properties::{Parameter, parameters};
+pub use var_files::Variables;

@@ -1,0 +1,48 @@
+//! Asks the server for the plan of a forma.
+
+use super::load::Evaluated;
+use crate::context::BoxFuture;
+use formwork_api::{Client, ClientError, FormaCommand, FormaCommandKind, FormaMode, OnDependents};
+use formwork_forma::wire::{self, Places};
+use serde_json::Value;
+
+/// Creates a request that only simulates, and has no forma, plan or query yet.
+pub fn request(command: FormaCommandKind, project_id: Option<&str>) -> FormaCommand {
+    FormaCommand {
+        command,
+        project_id: project_id.map(str::to_owned),
+        forma: None,
+        plan: None,
+        query: None,
+        places: None,
+        mode: None,
+        simulate: true,
+        plan_out: false,
+        force: false,
+        on_dependents: OnDependents::Abort,
+        on_failure: None,
+        plan_hash: None,
+    }
+}
+
+/// Returns the plan that reconciles a forma, as the server sent it. Nothing is changed.
+///
+/// # Errors
+/// The server cannot be reached, or rejects the forma. The locations in its answer refer to [`Evaluated::drawn`].
+pub fn plan(
+    client: &Client,
+    Evaluated { forma, .. }: &Evaluated,
+    project_id: Option<&str>,
+) -> BoxFuture<'static, Result<Value, ClientError>> {
+    let request = FormaCommand {
+        forma: Some(wire::write(forma)),
+        places: Some(Places::of(&forma.source_map).to_json()),
+        mode: Some(FormaMode::Reconcile),
+        ..request(FormaCommandKind::Apply, project_id)
+    };
+    let client = client.clone().with_timeout(None);
+    Box::pin(async move {
+        let mut answer = client.submit_command(&request).await?.body.unwrap_or_default();
+        Ok(answer.get_mut("plan").map(Value::take).unwrap_or_default())
+    })
+}

@@ -1,0 +1,21 @@
+//! The client side of Formwork: opens a [session], loads a [project], and evaluates and plans a [forma].
+//!
+//! A program fills in a [`Context`](context::Context) and passes it to those functions. Failures come back as the enums
+//! in [`error`], and everything else that a user should know reaches the context's [`Observer`](context::Observer).
+//!
+//! **Architecture invariant:** this crate never prints, prompts, handles a signal or ends the process, and it parses no
+//! command line. Its caller may use standard input and output for a protocol.
+
+#![deny(clippy::print_stdout, clippy::print_stderr, clippy::exit)]
+
+pub mod addresses;
+pub mod context;
+pub mod env_file;
+pub mod error;
+pub mod files;
+pub mod forma;
+pub mod packages;
+pub mod pkl;
+pub mod project;
+pub mod session;
+pub mod settings;

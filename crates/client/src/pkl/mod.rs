@@ -1,0 +1,10 @@
+//! Pkl's evaluator, set up for a project: its readers, packages, limits and cached syntax trees.
+
+mod allowed;
+mod host;
+pub(crate) mod limits;
+mod properties;
+mod readers;
+mod trees;
+
+pub use host::{Host, working_directory};
