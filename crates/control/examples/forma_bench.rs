@@ -47,8 +47,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let store = SqliteStore::open(directory.path().join("ledger"), &SqliteOptions::default())?;
     let store = Arc::new(store);
     let world = World::over(store.clone(), Arc::new(SystemClock), Cloud::default()).await;
-    let unreadable = Cloud { is_write_only: true, ..Cloud::default() };
-    let mut blind = World::in_project("other", store, Arc::new(SystemClock), unreadable).await;
+    let mut blind = World::in_project("other", store, Arc::new(SystemClock), Cloud::default(), false).await;
     (blind.project, blind.admin) = (world.project.clone(), world.admin.clone());
     let declared = forma("many", RESOURCES);
     let mut changed = declared.clone();

@@ -3,10 +3,26 @@
 use crate::world::{Cloud, World, forma};
 use formwork_control::{ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, PlannedForma};
 use formwork_model::{Json, WireCode};
+use formwork_plugin::{Review, ReviewRequest};
 use serde_json::json;
 
+/// Reviews a change by its new `value`.
+fn review(request: &ReviewRequest) -> Option<Review> {
+    let new = request.desired_properties.as_ref().map(|it| it.expose()["value"].clone()).unwrap_or_default();
+    let old = &request.prior_properties["value"];
+    match new.as_str() {
+        Some("rejected") => {
+            Some(Review::default().reject(formwork_model::Path::of(["value"]), "it would lose data"))
+        }
+        Some("unanswerable") => None,
+        _ => {
+            Some(Review::default().warn(format!("{:?} {}: {old} to {new}", request.kind, request.native_id)))
+        }
+    }
+}
+
 async fn reviewed() -> World {
-    World::with(Cloud { reviews: true, ..Cloud::default() }, forma("app", 2)).await
+    World::with(Cloud { review: Some(review), ..Cloud::default() }, forma("app", 2)).await
 }
 
 async fn plan(world: &World, forma: Json) -> PlannedForma {

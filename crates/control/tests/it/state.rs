@@ -130,8 +130,8 @@ async fn nothing_moves_into_or_out_of_a_stack_while_an_operation_runs_on_it() {
 #[tokio::test(start_paused = true)]
 async fn a_resource_whose_create_has_an_unknown_outcome_does_not_move() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let mut declared = forma("a", 2);
-    declared["Resources"][1]["Properties"]["value"] = json!("unanswerable");
+    let declared = forma("a", 2);
+    world.provider.next(formwork_plugin::Operation::Create, "a1", formwork_scripted_plugin::How::Hang);
     let applied = world.control.apply_forma(&world.admin, world.request(declared)).await.unwrap();
     world.control.wait(&applied.operation.unwrap()).await.unwrap();
     assert_eq!(world.moved(moving("a1", "new")).await.unwrap_err().code, WireCode::OutcomeUnknown);

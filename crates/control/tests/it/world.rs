@@ -2,7 +2,6 @@
 
 #![allow(dead_code, reason = "the tests and the bench each use their own part")]
 
-use async_trait::async_trait;
 use formwork_control::{
     ApplyForma, Clock, Control, ControlError, ControlOptions, OutsideTypes, PluginTypes, Principal, Role,
     Synchronize, Synchronized,
@@ -10,126 +9,17 @@ use formwork_control::{
 use formwork_engine::EngineOptions;
 use formwork_iam::{Layer, Subject};
 use formwork_model::{
-    Catalog, Discovery, InstanceKey, Json, Kind, Mode, NativeId, OnFailure, OperationId, OperationStatus,
-    ProjectId, PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
+    Catalog, Discovery, InstanceKey, Json, Kind, Mode, OnFailure, OperationId, OperationStatus, ProjectId,
+    PropertySchema, Schema, TypeCapabilities, TypeName, TypeRules,
 };
-use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, Operation,
-    OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
-    ResourcePlugin, Review, ReviewRequest, UpdateRequest,
-};
+use formwork_plugin::LabelConfig;
+pub(crate) use formwork_scripted_plugin::Cloud;
+use formwork_scripted_plugin::ScriptedPlugin;
 use formwork_store::Store;
 use serde_json::json;
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, MutexGuard};
 
 const THING: &str = "MEM::Test::Thing";
-
-/// What the provider has, and how it behaves.
-#[derive(Default)]
-pub(crate) struct Cloud {
-    /// By their names, which are their ids.
-    pub(crate) objects: BTreeMap<NativeId, Json>,
-    /// Calls per second; 0 is no limit.
-    pub(crate) rate: u32,
-    /// Whether its type can't be read, so that plans observe nothing.
-    pub(crate) is_write_only: bool,
-    pub(crate) lists_properties: bool,
-    /// What reads and lists are refused with.
-    pub(crate) refusal: Option<OperationErrorCode>,
-    pub(crate) calls: usize,
-    /// Whether it reviews changes, by their new `value`.
-    pub(crate) reviews: bool,
-}
-
-struct Provider(Mutex<Cloud>);
-
-impl Provider {
-    fn cloud(&self) -> MutexGuard<'_, Cloud> {
-        self.0.lock().expect("nobody panicked")
-    }
-
-    fn called(&self) -> MutexGuard<'_, Cloud> {
-        let mut cloud = self.cloud();
-        cloud.calls += 1;
-        cloud
-    }
-
-    fn put(&self, operation: Operation, properties: Json) -> ProgressResult {
-        let id = NativeId::from(properties["name"].as_str().expect("a name"));
-        self.called().objects.insert(id.clone(), properties.clone());
-        ProgressResult::success(operation, id, properties)
-    }
-}
-
-#[async_trait]
-impl ResourcePlugin for Provider {
-    fn namespace(&self) -> &'static str {
-        "MEM"
-    }
-
-    fn rate_limit(&self) -> RateLimitConfig {
-        RateLimitConfig {
-            max_requests_per_second_for_namespace: self.cloud().rate,
-            ..RateLimitConfig::default()
-        }
-    }
-
-    fn label_config(&self) -> LabelConfig {
-        LabelConfig { default_query: "$.value".to_owned(), ..LabelConfig::default() }
-    }
-
-    async fn create(&self, _: &CallContext, request: CreateRequest) -> Result<ProgressResult, PluginError> {
-        if request.properties.expose()["value"] == "unanswerable" {
-            return std::future::pending().await;
-        }
-        Ok(self.put(Operation::Create, request.properties.into_exposed()))
-    }
-
-    async fn update(&self, _: &CallContext, request: UpdateRequest) -> Result<ProgressResult, PluginError> {
-        Ok(self.put(Operation::Update, request.desired_properties.into_exposed()))
-    }
-
-    async fn delete(&self, _: &CallContext, request: DeleteRequest) -> Result<ProgressResult, PluginError> {
-        self.called().objects.remove(&request.native_id);
-        Ok(ProgressResult::deleted(request.native_id))
-    }
-
-    async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {
-        let new = request.desired_properties.map(|it| it.expose()["value"].clone()).unwrap_or_default();
-        let (kind, id, old) = (request.kind, request.native_id, &request.prior_properties["value"]);
-        Ok(match new.as_str() {
-            _ if !self.cloud().reviews => Review::default(),
-            Some("rejected") => {
-                Review::default().reject(formwork_model::Path::of(["value"]), "it would lose data")
-            }
-            Some("unanswerable") => std::future::pending().await,
-            _ => Review::default().warn(format!("{kind:?} {id}: {old} to {new}")),
-        })
-    }
-
-    async fn read(&self, _: &CallContext, request: ReadRequest) -> Result<ReadResult, PluginError> {
-        let (cloud, ReadRequest { resource_type, native_id, .. }) = (self.called(), request);
-        Ok(match (cloud.refusal, cloud.objects.get(&native_id)) {
-            (Some(code), _) => ReadResult::failure(resource_type, native_id, code, "not now"),
-            (None, Some(properties)) => ReadResult::present(resource_type, native_id, properties.clone()),
-            (None, None) => ReadResult::absent(resource_type, native_id),
-        })
-    }
-
-    async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
-        let cloud = self.called();
-        if let Some(code) = cloud.refusal {
-            return Ok(ListResult::failure(code, "not now"));
-        }
-        let mut rest = cloud.objects.range(NativeId::from(request.page_token.unwrap_or_default())..);
-        let page =
-            rest.by_ref().take(request.page_size as usize).map(|(id, it)| (id.clone(), it.clone())).collect();
-        let mut page = ListResult::detailed_page(page, rest.next().map(|(id, _)| id.to_string()));
-        page.resource_properties.retain(|_, _| cloud.lists_properties);
-        Ok(page)
-    }
-}
 
 struct Thing(Arc<Schema>, TypeCapabilities, Discovery);
 
@@ -227,24 +117,26 @@ pub(crate) struct World {
     pub(crate) control: Arc<Control>,
     pub(crate) admin: Principal,
     pub(crate) project: ProjectId,
-    provider: Arc<Provider>,
+    pub(crate) provider: Arc<ScriptedPlugin>,
 }
 
 impl World {
     pub(crate) async fn over(store: Arc<dyn Store>, clock: Arc<dyn Clock>, cloud: Cloud) -> Self {
-        Self::in_project("things", store, clock, cloud).await
+        Self::in_project("things", store, clock, cloud, true).await
     }
 
-    /// Worlds that share a store need a project each.
+    /// Worlds that share a store need a project each. Plans observe nothing if the type is not readable.
     pub(crate) async fn in_project(
         name: &str,
         store: Arc<dyn Store>,
         clock: Arc<dyn Clock>,
         cloud: Cloud,
+        is_readable: bool,
     ) -> Self {
-        let provider = Arc::new(Provider(Mutex::new(cloud)));
+        let labels = LabelConfig { default_query: "$.value".to_owned(), ..LabelConfig::default() };
+        let provider = ScriptedPlugin::new("MEM", Cloud { id_property: Some("name"), labels, ..cloud });
         let plugins = PluginTypes {
-            catalog: Some(Arc::new(Types::new(!provider.cloud().is_write_only))),
+            catalog: Some(Arc::new(Types::new(is_readable))),
             served: vec![(provider.clone(), vec![THING.into()])],
             ..PluginTypes::default()
         };

@@ -3,13 +3,13 @@
 use crate::common;
 
 use common::plans::{PlanMaker, object, secret};
-use common::provider::How;
 use common::{World, begin, failure, request, row, run, succeeded};
 use formwork_engine::{BeginError, Finished, NoHooks};
 use formwork_model::{
     Inputs, InstanceKey, OnFailure, OperationKind, OperationStatus, Plan, Row, RowRef, RowStatus, Secret,
 };
 use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
 use formwork_store::{Fault, Store};
 use serde_json::json;
 use std::sync::Arc;

@@ -3,7 +3,6 @@
 use crate::common;
 
 use common::plans::{PlanMaker, capabilities, object, pinned, secret};
-use common::provider::{How, Provider};
 use common::{World, begin, failure, request, row, run, succeeded};
 use formwork_engine::{
     BeginError, BeginRequest, CancelOutcome, Ending, Finished, Hooks, NoHooks, ObserveRequest, Registry,
@@ -14,6 +13,7 @@ use formwork_model::{
     PinnedType, Row, RowRef, RowStatus, Schema, Secret, StepId, TypeCapabilities, TypeName, TypeRules,
 };
 use formwork_plugin::{Operation, OperationErrorCode};
+use formwork_scripted_plugin::How;
 use formwork_store::{NewObject, ObjectWrite, Store, StoreError};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -92,7 +92,7 @@ async fn plugins_of_one_namespace_keep_to_the_smallest_limit_whoever_is_called_f
     let registry = Registry::new();
     registry.register(Arc::clone(&world.provider) as _, ["T".into()]).expect("it is free");
     for (limit, type_name) in [(10, "U"), (500, "V")] {
-        registry.register(Provider::new(limit), [type_name.into()]).expect("it is free");
+        registry.register(common::provider(limit), [type_name.into()]).expect("it is free");
     }
     let engine = world.engine_with("owner-1", Arc::new(NoHooks), Arc::new(registry));
     let labels: Vec<String> = (0..30).map(|number| format!("r{number}")).collect();
@@ -347,7 +347,7 @@ async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
         plan.listed_below("T", "value").creates_as("T", "child", Inputs::Plain(properties), &[]).plan()
     };
     let world = World::new();
-    world.provider.lists_below("value");
+    world.provider.cloud().lists_below = Some("value");
     world.provider.next(Operation::Create, "child", How::Lost);
     let plan = child(json!({"name": "child", "value": "parent"}));
     assert_eq!(run(&world.engine(), "op", plan, Vec::new()).await, succeeded());
@@ -356,7 +356,7 @@ async fn a_child_whose_creation_was_lost_is_looked_for_below_its_parent() {
 
     // INV-2: the parent is unknown, so an object that the list does not show may still exist.
     let world = World::new();
-    world.provider.lists_below("value");
+    world.provider.cloud().lists_below = Some("value");
     world.provider.next(Operation::Create, "child", How::Lost);
     let finished = run(&world.engine(), "op", child(json!({"name": "child"})), Vec::new()).await;
     let (code, message) = failure(&finished);

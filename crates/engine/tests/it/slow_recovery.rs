@@ -1,9 +1,9 @@
 //! A recovery whose reads take longer than its lease lasts.
 
-use crate::common::provider::How;
 use crate::common::{World, begin, succeeded};
 use formwork_engine::{Engine, EngineOptions, NoHooks, Registry};
 use formwork_plugin::Operation;
+use formwork_scripted_plugin::How;
 use formwork_store::backend::{Backend, Snapshots, Tables, Write};
 use formwork_store::{MemStore, StoreError};
 use std::sync::Arc;

@@ -3,7 +3,6 @@
 use crate::common;
 
 use common::plans::{PlanMaker, capabilities, object, pinned, secret};
-use common::provider::{How, Provider};
 use common::{World, failure, request, row, run, succeeded};
 use formwork_engine::{Engine, NoHooks, ObserveRequest, Registry, Share};
 use formwork_model::{
@@ -11,6 +10,7 @@ use formwork_model::{
     TypeRules,
 };
 use formwork_plugin::Operation;
+use formwork_scripted_plugin::{How, ScriptedPlugin};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ async fn deploy(world: &World, plan: Plan) -> formwork_engine::Finished {
 }
 
 /// The target configuration that the provider received in the last call of this kind.
-fn told(provider: &Provider, operation: Operation) -> Value {
+fn told(provider: &ScriptedPlugin, operation: Operation) -> Value {
     let calls = provider.received().into_iter().rev();
     calls.filter(|call| call.operation == operation).map(|call| call.target).next().expect("it was called")
 }

@@ -2,7 +2,6 @@
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses its part")]
 
 pub mod plans;
-pub mod provider;
 
 use formwork_engine::{
     BeginRequest, Engine, EngineOptions, Finished, Hooks, NoHooks, OperationHandle, Registry,
@@ -10,11 +9,16 @@ use formwork_engine::{
 use formwork_model::{
     Event, InstanceKey, OperationKind, OperationStatus, Plan, Row, RowId, SecretSlots, Timestamp,
 };
+use formwork_scripted_plugin::{Cloud, ScriptedPlugin};
 use formwork_store::{Clock, MemOptions, MemStore, Store};
-use provider::Provider;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use tokio::time::Instant;
+
+/// Creates a provider that allows so many calls per second; 0 is no limit.
+pub fn provider(rate: u32) -> Arc<ScriptedPlugin> {
+    ScriptedPlugin::new("test", Cloud { rate, ..Cloud::default() })
+}
 
 /// A clock that follows tokio's, so that paused time pauses it too. Tests can also make it jump.
 pub struct TokioClock {
@@ -44,7 +48,7 @@ impl Clock for TokioClock {
 pub struct World {
     pub clock: Arc<TokioClock>,
     pub store: MemStore,
-    pub provider: Arc<Provider>,
+    pub provider: Arc<ScriptedPlugin>,
     pub key: InstanceKey,
     pub shares_store: bool,
 }
@@ -56,14 +60,14 @@ impl World {
         Self {
             clock,
             store,
-            provider: Provider::new(0),
+            provider: provider(0),
             key: InstanceKey::from_bytes([7; 32]),
             shares_store: false,
         }
     }
 
     pub fn with_rate(limit: u32) -> Self {
-        Self { provider: Provider::new(limit), ..Self::new() }
+        Self { provider: provider(limit), ..Self::new() }
     }
 
     /// An engine whose registry knows the provider's types.

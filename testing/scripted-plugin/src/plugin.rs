@@ -1,11 +1,12 @@
-//! An in-process, in-memory provider that remembers client tokens and follows a script.
+//! The plugin: it records calls, applies each write once per client token, and follows its script.
 
+use crate::cloud::{Cloud, REFUSAL};
 use async_trait::async_trait;
-use formwork_model::{Json, NativeId, Secret, TypeName};
+use formwork_model::{Json, NativeId, Secret};
 use formwork_plugin::{
-    CallContext, CreateRequest, DeleteRequest, ListRequest, ListResult, Operation, OperationErrorCode,
-    PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult, ResourcePlugin, StatusRequest,
-    UpdateRequest,
+    CallContext, CreateRequest, DeleteRequest, LabelConfig, ListRequest, ListResult, MatchFilter, Operation,
+    OperationErrorCode, PluginError, ProgressResult, RateLimitConfig, ReadRequest, ReadResult,
+    ResourcePlugin, Review, ReviewRequest, StatusRequest, UpdateRequest,
 };
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -38,18 +39,22 @@ pub enum How {
 /// A call that was received.
 #[derive(Clone, Debug)]
 pub struct Received {
+    /// Its operation.
     pub operation: Operation,
+    /// The resource's label; empty if it has none.
     pub label: String,
+    /// Its client token.
     pub token: Option<String>,
+    /// The properties of a create or an update.
     pub properties: Json,
+    /// The patch of an update.
     pub patch: Json,
-    /// The target configuration that it carried.
+    /// The target's configuration.
     pub target: Json,
 }
 
 #[derive(Default)]
 struct State {
-    objects: BTreeMap<NativeId, Json>,
     tokens: BTreeMap<String, ProgressResult>,
     unfinished: BTreeMap<String, (u32, ProgressResult)>,
     script: BTreeMap<(String, String), VecDeque<How>>,
@@ -57,18 +62,26 @@ struct State {
     created: u64,
     under_way: usize,
     most_under_way: usize,
-    lists_below: Option<String>,
 }
 
-pub struct Provider {
-    limit: u32,
+/// A plugin whose calls succeed at once unless a script says otherwise.
+pub struct ScriptedPlugin {
+    namespace: &'static str,
+    /// Locked after `state` where both are needed.
+    cloud: Mutex<Cloud>,
     state: Mutex<State>,
     gate: Notify,
 }
 
-impl Provider {
-    pub fn new(limit: u32) -> Arc<Self> {
-        Arc::new(Self { limit, state: Mutex::default(), gate: Notify::new() })
+impl ScriptedPlugin {
+    /// Creates a plugin that serves any type of a namespace.
+    pub fn new(namespace: &'static str, cloud: Cloud) -> Arc<Self> {
+        Arc::new(Self { namespace, cloud: Mutex::new(cloud), state: Mutex::default(), gate: Notify::new() })
+    }
+
+    /// Locks its objects and settings.
+    pub fn cloud(&self) -> MutexGuard<'_, Cloud> {
+        self.cloud.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     /// Scripts the next unscripted call of an operation on a label.
@@ -77,22 +90,20 @@ impl Provider {
         self.state().script.entry(key).or_default().push_back(how);
     }
 
-    /// Lists only the objects whose `property` equals the list parameter of that name, and none if it is missing.
-    pub fn lists_below(&self, property: &str) {
-        self.state().lists_below = Some(property.to_owned());
-    }
-
+    /// Lets the calls go on that wait at [`How::Gate`].
     pub fn open_gate(&self) {
         self.gate.notify_waiters();
     }
 
+    /// A copy of its objects.
     pub fn objects(&self) -> BTreeMap<NativeId, Json> {
-        self.state().objects.clone()
+        self.cloud().objects.clone()
     }
 
+    /// The sorted `name` properties of its objects.
     pub fn names(&self) -> Vec<String> {
         let mut names: Vec<String> = self
-            .state()
+            .cloud()
             .objects
             .values()
             .map(|object| object["name"].as_str().unwrap_or("").to_owned())
@@ -101,24 +112,29 @@ impl Provider {
         names
     }
 
+    /// The number of creates that took effect.
     pub fn created(&self) -> u64 {
         self.state().created
     }
 
+    /// The calls so far, without lists and reviews.
     pub fn received(&self) -> Vec<Received> {
         self.state().received.clone()
     }
 
+    /// The number of calls of one operation.
     pub fn calls(&self, operation: Operation) -> usize {
         self.state().received.iter().filter(|call| call.operation == operation).count()
     }
 
+    /// The most calls that were in flight at once.
     pub fn most_under_way(&self) -> usize {
         self.state().most_under_way
     }
 
+    /// Deletes an object out of band.
     pub fn remove(&self, native_id: &NativeId) {
-        self.state().objects.remove(native_id);
+        self.cloud().objects.remove(native_id);
     }
 
     /// Waits until a call of an operation on a label was received.
@@ -151,6 +167,7 @@ impl Provider {
             patch,
             target: target.expose().clone(),
         });
+        self.cloud().calls += 1;
         state.under_way += 1;
         state.most_under_way = state.most_under_way.max(state.under_way);
         state.script.get_mut(&(format!("{operation:?}"), label))?.pop_front()
@@ -182,7 +199,7 @@ impl Provider {
         match how {
             Some(How::DoneAndHang) => std::future::pending().await,
             Some(How::Lost) => {
-                return Err(PluginError::Lost { namespace: "test".into(), reason: "it died".into() });
+                return Err(PluginError::Lost { namespace: self.namespace.into(), reason: "it died".into() });
             }
             Some(How::Answer(properties)) => {
                 return Ok(ProgressResult { resource_properties: Some(properties), ..result });
@@ -217,7 +234,7 @@ impl Provider {
     }
 }
 
-struct UnderWay<'a>(&'a Provider);
+struct UnderWay<'a>(&'a ScriptedPlugin);
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
@@ -226,13 +243,24 @@ impl Drop for UnderWay<'_> {
 }
 
 #[async_trait]
-impl ResourcePlugin for Provider {
+impl ResourcePlugin for ScriptedPlugin {
     fn namespace(&self) -> &'static str {
-        "test"
+        self.namespace
     }
 
     fn rate_limit(&self) -> RateLimitConfig {
-        RateLimitConfig { max_requests_per_second_for_namespace: self.limit, ..RateLimitConfig::default() }
+        RateLimitConfig {
+            max_requests_per_second_for_namespace: self.cloud().rate,
+            ..RateLimitConfig::default()
+        }
+    }
+
+    fn label_config(&self) -> LabelConfig {
+        self.cloud().labels.clone()
+    }
+
+    fn discovery_filters(&self) -> Vec<MatchFilter> {
+        self.cloud().filters.clone()
     }
 
     async fn create(
@@ -244,8 +272,9 @@ impl ResourcePlugin for Provider {
         let sent = properties.clone();
         self.write(Operation::Create, context, properties, Json::Null, &request.target_config, |state| {
             state.created += 1;
-            let id = NativeId::new(format!("object-{}", state.created));
-            state.objects.insert(id.clone(), sent.clone());
+            let named = self.cloud().id_property.and_then(|name| sent[name].as_str());
+            let id = named.map_or_else(|| NativeId::new(format!("object-{}", state.created)), NativeId::from);
+            self.cloud().objects.insert(id.clone(), sent.clone());
             ProgressResult::success(Operation::Create, id, sent)
         })
         .await
@@ -255,24 +284,25 @@ impl ResourcePlugin for Provider {
         let how = self.receive(Operation::Read, context, Json::Null, Json::Null, &request.target_config);
         let _under_way = UnderWay(self);
         if let Some(How::Lost) = how {
-            return Err(PluginError::Lost { namespace: "test".into(), reason: "it died".into() });
+            return Err(PluginError::Lost { namespace: self.namespace.into(), reason: "it died".into() });
         }
         if let Some(How::Hang) = how {
             std::future::pending::<()>().await;
         }
-        let how_refused = match &how {
-            // A scripted `NotFound` simulates a stale read, not an error.
-            Some(How::Refuse(OperationErrorCode::NotFound, _)) | None => None,
-            Some(How::Refuse(code, message)) => Some((*code, message.clone())),
-            Some(_) => None,
+        let refusal = match &how {
+            // A read that lags behind does not find the object.
+            Some(How::Refuse(code, message)) if *code != OperationErrorCode::NotFound => {
+                Some((*code, message.clone()))
+            }
+            _ => self.cloud().refusal.map(|code| (code, REFUSAL.to_owned())),
         };
         let found = match how {
             Some(How::Refuse(..)) => None,
             Some(How::Answer(properties)) => Some(properties),
-            _ => self.state().objects.get(&request.native_id).cloned(),
+            _ => self.cloud().objects.get(&request.native_id).filter(|object| !object.is_null()).cloned(),
         };
         let ReadRequest { resource_type, native_id, .. } = request;
-        Ok(match (how_refused, found) {
+        Ok(match (refusal, found) {
             (Some((code, message)), _) => ReadResult::failure(resource_type, native_id, code, message),
             (None, Some(properties)) => ReadResult::present(resource_type, native_id, properties),
             (None, None) => ReadResult::absent(resource_type, native_id),
@@ -287,8 +317,8 @@ impl ResourcePlugin for Provider {
         let properties = request.desired_properties.expose().clone();
         let (sent, id) = (properties.clone(), request.native_id);
         let patch = request.patch_document.expose().clone();
-        self.write(Operation::Update, context, properties, patch, &request.target_config, |state| {
-            state.objects.insert(id.clone(), sent.clone());
+        self.write(Operation::Update, context, properties, patch, &request.target_config, |_| {
+            self.cloud().objects.insert(id.clone(), sent.clone());
             ProgressResult::success(Operation::Update, id, sent)
         })
         .await
@@ -300,9 +330,9 @@ impl ResourcePlugin for Provider {
         request: DeleteRequest,
     ) -> Result<ProgressResult, PluginError> {
         let id = request.native_id;
-        self.write(Operation::Delete, context, Json::Null, Json::Null, &request.target_config, |state| {
-            state.objects.remove(&id);
-            ProgressResult::success(Operation::Delete, id, Json::Null)
+        self.write(Operation::Delete, context, Json::Null, Json::Null, &request.target_config, |_| {
+            self.cloud().objects.remove(&id);
+            ProgressResult::deleted(id)
         })
         .await
     }
@@ -330,21 +360,14 @@ impl ResourcePlugin for Provider {
     }
 
     async fn list(&self, _: &CallContext, request: ListRequest) -> Result<ListResult, PluginError> {
-        let state = self.state();
-        let is_listed = |object: &Json| match &state.lists_below {
-            Some(name) => request.list_parameters.get(name).is_some_and(|value| object[name] == *value),
-            None => true,
-        };
-        let listed = state.objects.iter().filter(|(_, object)| is_listed(object));
-        let ids: Vec<NativeId> = listed.map(|(id, _)| id.clone()).collect();
-        let from: usize = request.page_token.and_then(|token| token.parse().ok()).unwrap_or(0);
-        let until = (from + 2).min(ids.len());
-        let next_page_token = (until < ids.len()).then(|| until.to_string());
-        Ok(ListResult::page(ids[from..until].to_vec(), next_page_token))
+        self.cloud().list(&request)
     }
-}
 
-/// The type of most objects.
-pub fn type_name() -> TypeName {
-    "T".into()
+    async fn review_change(&self, _: &CallContext, request: ReviewRequest) -> Result<Review, PluginError> {
+        let hook = self.cloud().review;
+        match hook.map_or_else(|| Some(Review::default()), |review| review(&request)) {
+            Some(review) => Ok(review),
+            None => std::future::pending().await,
+        }
+    }
 }
