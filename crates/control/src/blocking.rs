@@ -1,8 +1,10 @@
-//! Runs CPU-heavy work, such as parsing a template, without blocking other requests. At most one job runs per
-//! processor.
+//! Runs CPU-heavy work, such as parsing a template, without blocking other requests. A [`BlockingPool`] runs at most
+//! one job per processor.
 
+use crate::ControlError;
+use formwork_model::WireCode;
 use tokio::runtime::{Handle, RuntimeFlavor};
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, oneshot};
 
 /// Limits how many CPU-heavy jobs run at once.
 #[derive(Debug)]
@@ -24,6 +26,27 @@ impl BlockingPool {
             _ => work(),
         }
     }
+}
+
+/// Runs `work` on one of tokio's blocking threads.
+///
+/// # Errors
+/// `INTERNAL_ERROR` if it panics or the runtime shuts down first.
+pub(crate) async fn spawn<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ControlError> {
+    let (sender, receiver) = oneshot::channel();
+    spawn_boxed(Box::new(move || drop(sender.send(work())))).await?;
+    receiver.await.map_err(|error| stopped(&error))
+}
+
+/// Not generic, so that tokio's task machinery is compiled once for all callers.
+async fn spawn_boxed(work: Box<dyn FnOnce() + Send>) -> Result<(), ControlError> {
+    tokio::task::spawn_blocking(work).await.map_err(|error| stopped(&error))
+}
+
+fn stopped(error: &dyn std::error::Error) -> ControlError {
+    ControlError::new(WireCode::InternalError, error.to_string())
 }
 
 #[cfg(test)]

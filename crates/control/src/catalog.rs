@@ -1,5 +1,7 @@
 //! The catalog of resource types: platform types, custom types, plugin types and `target`.
 
+use crate::ControlError;
+use crate::services::Services;
 use crate::target_type::TargetRules;
 use formwork_forma_model::Schemas;
 use formwork_forma_model::extract::ExtractWriter;
@@ -137,5 +139,47 @@ impl Catalog for TypeCatalog {
 
     fn configs(&self, namespace: &str) -> Vec<ConfigShape> {
         self.plugins.as_ref().map(|plugins| plugins.configs(namespace)).unwrap_or_default()
+    }
+}
+
+/// Lists the resource types and the installed plugins.
+pub struct ResourceTypes {
+    catalog: Arc<TypeCatalog>,
+    installed: Vec<InstalledPlugin>,
+}
+
+impl ResourceTypes {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { catalog: services.catalog.clone(), installed: services.installed.clone() }
+    }
+
+    /// The plugins that are installed. Like the types that exist, that is no secret from whoever is signed in.
+    pub fn plugins(&self) -> Vec<InstalledPlugin> {
+        self.installed.iter().map(|plugin| self.with_types(plugin)).collect()
+    }
+
+    /// A plugin that serves a whole namespace lists its types only now.
+    fn with_types(&self, plugin: &InstalledPlugin) -> InstalledPlugin {
+        let mut plugin = plugin.clone();
+        let served = self.catalog.served_in(&plugin.namespace).filter(|_| plugin.types.is_empty());
+        plugin.types.extend(served.into_iter().flatten().map(|served| served.name));
+        plugin
+    }
+
+    /// One of the [plugins](Self::plugins).
+    ///
+    /// # Errors
+    /// `RESOURCE_NOT_FOUND`.
+    pub fn plugin(&self, name: &str) -> Result<InstalledPlugin, ControlError> {
+        self.installed
+            .iter()
+            .find(|plugin| plugin.name == name)
+            .map(|plugin| self.with_types(plugin))
+            .ok_or_else(|| ControlError::not_found("Plugin", name))
+    }
+
+    /// The types that exist.
+    pub fn catalog(&self) -> Arc<dyn Catalog> {
+        self.catalog.clone()
     }
 }

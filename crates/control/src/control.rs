@@ -1,26 +1,34 @@
-//! The use cases' common ground: what they are made of, how they start and stop.
+//! The composition root: builds the engine, the deploy pipeline and every use case, and hands the use cases out.
 
-use crate::access::PlatformDirectory;
-use crate::blocking::BlockingPool;
-use crate::conventions::FrontEndConventions;
-use crate::deploy::{Deployer, DeployerParts};
+use crate::access::{AuditLog, Authentication, Authoriser, PlatformDirectory, ProjectRecords, Tokens, Users};
+use crate::background::{
+    Discovery, HealthMonitor, JobLeases, Reaper, Redeclarer, StackPolicies, Syncer, WatchedStacks,
+};
+use crate::catalog::ResourceTypes;
+use crate::conventions::{FormationNames, FrontEndConventions};
+use crate::deploy::Deployer;
+use crate::engine::{ProviderReads, RunningOperations};
 use crate::finish::Finisher;
-use crate::formation::MaskedTemplates;
-use crate::tally::Tally;
+use crate::forma::{FormaPlanner, FormaStacks, Formae, State};
+use crate::formation::{FormationRecords, FormationViews, Formations, Templates};
+use crate::gate::Gatekeeper;
+use crate::instance::Instance;
+use crate::inventory::{DriftReports, Extractor, FormaGraphs, Inventory, Monitoring};
+use crate::objects::{Projects, Resources, default_project};
+use crate::operations::Operations;
+use crate::services::Services;
 use crate::target_type::TargetPlugin;
-use crate::{ControlError, InstalledPlugin, OutsideTypes, PluginTypes, TypeCatalog, instance};
+use crate::{ControlError, OutsideTypes, PluginTypes, TypeCatalog, instance};
 use formwork_engine::{Clock, Engine, EngineOptions, Registry};
-use formwork_forma_model::Schemas;
-use formwork_forma_model::extract::ExtractWriter;
 use formwork_formation::Limits;
 use formwork_handler::CustomTypes;
 use formwork_identity::Authenticator;
-use formwork_model::{Catalog, InstanceKey, OperationId, OwnerId, ProjectId, TARGET_TYPE, TypeName};
+use formwork_model::{Catalog, InstanceKey, TARGET_TYPE, TypeName};
 use formwork_platform::Platform;
 use formwork_plugin::ResourcePlugin;
-use formwork_store_core::{Reader, Store};
+use formwork_store_core::Store;
+use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 /// How [`Control`] behaves.
 #[derive(Clone, Debug)]
@@ -31,177 +39,308 @@ pub struct ControlOptions {
     pub engine: EngineOptions,
 }
 
-/// All use cases, over one store.
+/// The use cases of one store, with an accessor for each. It has no behaviour of its own.
 pub struct Control {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) reader: Arc<dyn Reader>,
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) platform: Arc<Platform>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) schemas: Option<Arc<dyn Schemas>>,
-    pub(crate) writer: Option<Arc<dyn ExtractWriter>>,
-    installed: Vec<InstalledPlugin>,
-    pub(crate) key: InstanceKey,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) limits: Limits,
-    pub(crate) default_project: DefaultProject,
-    pub(crate) authenticator: Authenticator,
-    pub(crate) masked_templates: MaskedTemplates,
-    pub(crate) deployer: Deployer,
-    pub(crate) blocking: BlockingPool,
-    pub(crate) tally: Tally,
-}
-
-/// The project that is meant where nothing names one; known once the store is open.
-#[derive(Debug, Default)]
-pub(crate) struct DefaultProject(OnceLock<ProjectId>);
-
-impl DefaultProject {
-    pub(crate) fn get(&self) -> Option<&ProjectId> {
-        self.0.get()
-    }
+    authentication: Authentication,
+    audit_log: AuditLog,
+    users: Arc<Users>,
+    tokens: Arc<Tokens>,
+    instance: Arc<Instance>,
+    types: ResourceTypes,
+    operations: Operations,
+    templates: Arc<Templates>,
+    formation_views: Arc<FormationViews>,
+    formations: Arc<Formations>,
+    formae: Arc<Formae>,
+    state: State,
+    sync: Syncer,
+    discovery: Discovery,
+    stack_policies: StackPolicies,
+    reaper: Reaper,
+    job_leases: JobLeases,
+    inventory: Inventory,
+    drift_reports: DriftReports,
+    forma_graphs: FormaGraphs,
+    extractor: Extractor,
+    monitoring: Monitoring,
+    projects: Projects,
+    resources: Arc<Resources>,
+    gatekeeper: Gatekeeper,
 }
 
 impl Control {
-    /// Opens the use cases over a store: makes the project `default` if there is none. Nothing is
-    /// recovered yet: see [`recover`](Self::recover).
+    /// Opens the use cases over a store, and creates the project `default` if there is none. Unfinished operations
+    /// wait for [`Instance::recover`].
     ///
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE` where the store belongs to another instance key; faults of the store.
-    pub async fn open(
+    pub fn open(
         store: Arc<dyn Store>,
         key: InstanceKey,
         clock: Arc<dyn Clock>,
         options: ControlOptions,
-    ) -> Result<Arc<Self>, ControlError> {
-        Self::open_with(store, key, clock, options, OutsideTypes::default()).await
+    ) -> BoxFuture<'static, Result<Arc<Self>, ControlError>> {
+        Self::open_with(store, key, clock, options, OutsideTypes::default())
     }
 
     /// Opens the use cases with types beside those of the platform.
     ///
     /// # Errors
     /// `SECRET_NOT_DECRYPTABLE` where the store belongs to another instance key; faults of the store.
-    pub async fn open_with(
+    pub fn open_with(
         store: Arc<dyn Store>,
         key: InstanceKey,
         clock: Arc<dyn Clock>,
         options: ControlOptions,
-        outside: impl Into<OutsideTypes>,
-    ) -> Result<Arc<Self>, ControlError> {
-        let OutsideTypes { custom, plugins } = outside.into();
-        instance::claim(&*store, &key).await?;
-        let key = instance::with_inheritance(&*store.reader(), key).await?;
-        let platform = Platform::new(store.clone(), key.clone());
-        let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
-        let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
-        for plugin in &namespaces {
-            registry.register_namespace(plugin.clone());
-        }
-        let catalog = Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared, namespaces));
-        let reader = store.reader();
-        let hooks = Arc::new(Finisher { reader: reader.clone(), engine: OnceLock::new() });
-        let engine = Engine::new(
-            store.clone(),
-            registry.clone(),
-            key.clone(),
-            clock.clone(),
-            hooks.clone(),
-            options.engine,
-        );
-        let _ = hooks.engine.set(Arc::downgrade(&engine));
-        let deployer = Deployer::new(DeployerParts {
-            store: store.clone(),
-            engine: engine.clone(),
-            registry: registry.clone(),
-            platform: platform.clone(),
-            catalog: catalog.clone(),
-            key: key.clone(),
-            clock: clock.clone(),
-            conventions: &FrontEndConventions,
-        });
-        let control = Self {
-            store,
-            authenticator: Authenticator::new(
-                reader.clone(),
+        outside: OutsideTypes,
+    ) -> BoxFuture<'static, Result<Arc<Self>, ControlError>> {
+        Box::pin(async move {
+            let OutsideTypes { custom, plugins } = outside;
+            instance::claim(&*store, &key).await?;
+            let reader = store.reader();
+            let key = instance::with_inheritance(&*reader, key).await?;
+            let platform = Platform::new(store.clone(), key.clone());
+            let PluginTypes { catalog: declared, served, namespaces, schemas, writer, installed } = plugins;
+            let registry = Arc::new(registry(&platform, &custom, served, &clock, &options.engine)?);
+            for plugin in &namespaces {
+                registry.register_namespace(plugin.clone());
+            }
+            let hooks = Arc::new(Finisher { reader: reader.clone(), engine: OnceLock::new() });
+            let engine = Engine::new(
+                store.clone(),
+                registry.clone(),
                 key.clone(),
-                Arc::new(PlatformDirectory(platform.clone())),
-            ),
-            reader,
-            engine,
-            registry,
-            platform,
-            catalog,
-            schemas,
-            writer,
-            installed,
-            key,
-            clock,
-            limits: options.limits,
-            default_project: DefaultProject::default(),
-            masked_templates: MaskedTemplates::default(),
+                clock.clone(),
+                hooks.clone(),
+                options.engine,
+            );
+            let _ = hooks.engine.set(Arc::downgrade(&engine));
+            let directory = Arc::new(PlatformDirectory(platform.clone()));
+            let default_project = default_project(&*store).await?.id;
+            let services = Services {
+                authenticator: Arc::new(Authenticator::new(reader.clone(), key.clone(), directory)),
+                catalog: Arc::new(TypeCatalog::new(Platform::catalog(), custom, declared, namespaces)),
+                runs: RunningOperations::new(engine.clone()),
+                providers: ProviderReads::new(engine.clone()),
+                limits: options.limits,
+                tally: Arc::default(),
+                store,
+                reader,
+                registry,
+                platform,
+                schemas,
+                writer,
+                installed,
+                key,
+                clock,
+                default_project,
+            };
+            let deployer = Arc::new(Deployer::new(&services, engine, &FrontEndConventions));
+            Ok(Arc::new(Self::assemble(&services, &deployer)))
+        })
+    }
+
+    /// Builds each part after the parts that it uses.
+    fn assemble(services: &Services, deployer: &Arc<Deployer>) -> Self {
+        let projects = Arc::new(ProjectRecords::new(services));
+        let authoriser = Arc::new(Authoriser::new(services, &projects));
+        let users = Arc::new(Users::new(services, &authoriser));
+        let tokens = Arc::new(Tokens::new(services, &authoriser));
+        let instance = Arc::new(Instance::new(services));
+        let formation_records = Arc::new(FormationRecords::new(services));
+        let templates = Arc::new(Templates::new(services, &authoriser, deployer));
+        let formation_views =
+            Arc::new(FormationViews::new(services, &authoriser, &formation_records, &templates));
+        let formations = Arc::new(Formations::new(
+            services,
+            &projects,
+            &authoriser,
+            &formation_records,
+            &templates,
             deployer,
-            blocking: BlockingPool::default(),
-            tally: Tally::default(),
-        };
-        let project = control.default_project().await?;
-        let _ = control.default_project.0.set(project.id);
-        Ok(Arc::new(control))
+        ));
+        let formation_names = Arc::new(FormationNames::new(services));
+        let stacks = Arc::new(FormaStacks::new(services));
+        let planner = Arc::new(FormaPlanner::new(services, &stacks, deployer));
+        let formae = Arc::new(Formae::new(services, &projects, &authoriser, &stacks, &planner, deployer));
+        let health = Arc::new(HealthMonitor::new(services, deployer));
+        let watched = Arc::new(WatchedStacks::new(services, &stacks));
+        let redeclarer = Arc::new(Redeclarer::new(&planner, deployer));
+        let resources = Arc::new(Resources::new(services, &projects, &authoriser, deployer));
+        Self {
+            authentication: Authentication::new(services),
+            audit_log: AuditLog::new(services, &authoriser),
+            types: ResourceTypes::new(services),
+            operations: Operations::new(services, &authoriser),
+            state: State::new(services, &authoriser, &formation_names, &stacks, &planner, deployer),
+            sync: Syncer::new(services, &projects, &authoriser, &stacks, &health, &watched, deployer),
+            discovery: Discovery::new(services, &projects, &authoriser, &health, deployer),
+            stack_policies: StackPolicies::new(
+                services,
+                &projects,
+                &authoriser,
+                &stacks,
+                &formae,
+                &redeclarer,
+            ),
+            reaper: Reaper::new(services, &projects, &authoriser, &stacks, &health, &redeclarer, deployer),
+            job_leases: JobLeases::new(services, &instance),
+            inventory: Inventory::new(services, &formation_views, &stacks, &health, deployer),
+            drift_reports: DriftReports::new(
+                services,
+                &projects,
+                &formation_records,
+                &stacks,
+                &watched,
+                deployer,
+            ),
+            forma_graphs: FormaGraphs::new(services, &projects, &planner),
+            extractor: Extractor::new(services, &projects, &authoriser, &formation_views, &stacks, deployer),
+            monitoring: Monitoring::new(services, &projects, &stacks, &watched),
+            projects: Projects::new(services, &projects, &authoriser),
+            gatekeeper: Gatekeeper::new(
+                &projects,
+                &authoriser,
+                &users,
+                &tokens,
+                &formation_records,
+                &formations,
+                &resources,
+            ),
+            users,
+            tokens,
+            instance,
+            templates,
+            formation_views,
+            formations,
+            formae,
+            resources,
+        }
     }
 
-    /// Takes over what unfinished operations a dead process left, and names them.
-    ///
-    /// # Errors
-    /// Faults of the store. An operation that can't be read is reported and left alone.
-    pub async fn recover(
-        &self,
-        is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
-    ) -> Result<Vec<OperationId>, ControlError> {
-        // A server that outlived a rotation of the key could not decrypt what it takes over.
-        instance::claim(&*self.store, &self.key).await?;
-        let handles = self.engine.recover(is_dead).await?;
-        Ok(handles.iter().map(|handle| handle.id().clone()).collect())
+    /// Identifies the caller of a request from its bearer token.
+    pub fn authentication(&self) -> &Authentication {
+        &self.authentication
     }
 
-    /// The operations that run in this process.
-    pub fn running(&self) -> Vec<OperationId> {
-        self.engine.running().iter().map(|handle| handle.id().clone()).collect()
+    /// Lists the entries of the audit log.
+    pub fn audit_log(&self) -> &AuditLog {
+        &self.audit_log
     }
 
-    /// Stops: nothing new starts, what is in flight may end within `grace`, the rest is left to be
-    /// recovered.
-    pub async fn shutdown(&self, grace: Duration) {
-        self.engine.shutdown(grace).await;
+    /// Manages users, their policies and their logins.
+    pub fn users(&self) -> &Users {
+        &self.users
     }
 
-    /// The plugins that are installed. Like the types that exist, that is no secret from whoever is signed in.
-    pub fn plugins(&self) -> Vec<InstalledPlugin> {
-        self.installed.iter().map(|plugin| self.with_types(plugin)).collect()
+    /// Creates, lists and deletes access tokens.
+    pub fn tokens(&self) -> &Tokens {
+        &self.tokens
     }
 
-    /// A plugin that serves a whole namespace lists its types only now.
-    fn with_types(&self, plugin: &InstalledPlugin) -> InstalledPlugin {
-        let mut plugin = plugin.clone();
-        let served = self.catalog.served_in(&plugin.namespace).filter(|_| plugin.types.is_empty());
-        plugin.types.extend(served.into_iter().flatten().map(|served| served.name));
-        plugin
+    /// Checks the store's instance key, recovers unfinished operations and shuts the engine down.
+    pub fn instance(&self) -> &Instance {
+        &self.instance
     }
 
-    /// One of the [plugins](Self::plugins).
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND`.
-    pub fn plugin(&self, name: &str) -> Result<InstalledPlugin, ControlError> {
-        self.installed
-            .iter()
-            .find(|plugin| plugin.name == name)
-            .map(|plugin| self.with_types(plugin))
-            .ok_or_else(|| ControlError::not_found("Plugin", name))
+    /// Lists the resource types and the installed plugins.
+    pub fn types(&self) -> &ResourceTypes {
+        &self.types
     }
 
-    /// The types that exist.
-    pub fn catalog(&self) -> Arc<dyn Catalog> {
-        self.catalog.clone()
+    /// Lists, follows and cancels operations.
+    pub fn operations(&self) -> &Operations {
+        &self.operations
+    }
+
+    /// Checks and lowers templates, independently of any formation.
+    pub fn templates(&self) -> &Templates {
+        &self.templates
+    }
+
+    /// Shows formations with their revisions and operations.
+    pub fn formation_views(&self) -> &FormationViews {
+        &self.formation_views
+    }
+
+    /// Plans, creates, updates and deletes formations, and applies saved plans.
+    pub fn formations(&self) -> &Formations {
+        &self.formations
+    }
+
+    /// Checks, plans, applies and destroys formae.
+    pub fn formae(&self) -> &Formae {
+        &self.formae
+    }
+
+    /// Shows and edits the state of forma stacks, and resolves their outputs.
+    pub fn state(&self) -> &State {
+        &self.state
+    }
+
+    /// Reads managed objects from their providers and records drift.
+    pub fn sync(&self) -> &Syncer {
+        &self.sync
+    }
+
+    /// Finds unmanaged resources on targets and records them.
+    pub fn discovery(&self) -> &Discovery {
+        &self.discovery
+    }
+
+    /// Enforces the TTL and auto-reconcile policies of stacks.
+    pub fn stack_policies(&self) -> &StackPolicies {
+        &self.stack_policies
+    }
+
+    /// Reaps targets that have been unreachable for too long.
+    pub fn reaper(&self) -> &Reaper {
+        &self.reaper
+    }
+
+    /// Assigns each background job to one of the agents that share a store.
+    pub fn job_leases(&self) -> &JobLeases {
+        &self.job_leases
+    }
+
+    /// Lists and counts the stacks, resources, targets and policies of a project.
+    pub fn inventory(&self) -> &Inventory {
+        &self.inventory
+    }
+
+    /// Reports the drift that syncs have recorded.
+    pub fn drift_reports(&self) -> &DriftReports {
+        &self.drift_reports
+    }
+
+    /// Builds the dependency graph of a forma.
+    pub fn forma_graphs(&self) -> &FormaGraphs {
+        &self.forma_graphs
+    }
+
+    /// Generates formae and templates from the state, from discovered resources and from Terraform state.
+    pub fn extractor(&self) -> &Extractor {
+        &self.extractor
+    }
+
+    /// Collects the figures for the metrics endpoint.
+    pub fn monitoring(&self) -> &Monitoring {
+        &self.monitoring
+    }
+
+    /// Creates, lists, updates and deletes projects.
+    pub fn projects(&self) -> &Projects {
+        &self.projects
+    }
+
+    /// Reads and writes platform resources directly, outside any deploy.
+    pub fn resources(&self) -> &Resources {
+        &self.resources
+    }
+
+    /// Runs the first permission check of a use case for a request whose body is invalid.
+    pub fn gatekeeper(&self) -> &Gatekeeper {
+        &self.gatekeeper
     }
 }
 

@@ -3,11 +3,13 @@
 use crate::deploy::StackConventions;
 use crate::forma::stacks::stack_ids;
 use crate::formation::{FORMATION, FormationRecord, live_link};
-use crate::{Control, ControlError, Principal, access};
+use crate::services::Services;
+use crate::{ControlError, Principal, access};
 use async_trait::async_trait;
 use formwork_forma_model::{is_forma_stack, stack_id};
 use formwork_model::{Action, Json, ProjectId, StackId, Step};
 use formwork_store_core::{ListQuery, Reader};
+use std::sync::Arc;
 
 /// Stacks of formae share the targets of their project and can refer to each other. A formation stands alone.
 pub(crate) struct FrontEndConventions;
@@ -42,7 +44,16 @@ impl StackConventions for FrontEndConventions {
     }
 }
 
-impl Control {
+/// Finds formations by name, so that a state edit that names one is rejected with a clear error.
+pub(crate) struct FormationNames {
+    reader: Arc<dyn Reader>,
+}
+
+impl FormationNames {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone() }
+    }
+
     /// The name of a formation that the caller may read and whose name or id passes a test.
     pub(crate) async fn formation_named(
         &self,

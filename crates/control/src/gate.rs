@@ -5,10 +5,16 @@
 
 use crate::access::actions::{Target, Verb};
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, Principal, access};
+use crate::access::{Authoriser, ProjectRecords, Tokens, Users};
+use crate::forma::Formae;
+use crate::formation::{FormationRecords, Formations};
+use crate::objects::{Projects, Resources};
+use crate::{ControlError, Principal, access};
 use formwork_iam::Srn;
 use formwork_model::{Json, PlanHash, ProjectId, StackId, TypeName};
 use formwork_platform::RestAction;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
 
 /// A write whose body could not be understood.
 #[derive(Clone, Debug)]
@@ -54,78 +60,122 @@ pub enum Gate {
     },
 }
 
-impl Control {
+/// Runs the first permission check of a use case for a request whose body is invalid.
+pub struct Gatekeeper {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    users: Arc<Users>,
+    tokens: Arc<Tokens>,
+    formation_records: Arc<FormationRecords>,
+    formations: Arc<Formations>,
+    resources: Arc<Resources>,
+}
+
+impl Gatekeeper {
+    pub(crate) fn new(
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        users: &Arc<Users>,
+        tokens: &Arc<Tokens>,
+        formation_records: &Arc<FormationRecords>,
+        formations: &Arc<Formations>,
+        resources: &Arc<Resources>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            users: users.clone(),
+            tokens: tokens.clone(),
+            formation_records: formation_records.clone(),
+            formations: formations.clone(),
+            resources: resources.clone(),
+        }
+    }
+
     /// Whether the caller may do what the request is for, as far as that can be told.
     ///
     /// # Errors
     /// The refusal that the use case would begin with.
-    pub async fn gate(&self, p: &Principal, gate: &Gate) -> Result<(), ControlError> {
-        match gate {
-            Gate::Open => Ok(()),
-            Gate::PlanFormation(named) => {
-                let project = access::project_of(p, named.as_ref())?;
-                access::demand(p, &Self::planning(&project, None))
+    pub fn check<'a>(&'a self, p: &'a Principal, gate: &'a Gate) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            match gate {
+                Gate::Open => Ok(()),
+                Gate::PlanFormation(named) => {
+                    let project = access::project_of(p, named.as_ref())?;
+                    access::demand(p, &Formations::planning(&project, None))
+                }
+                Gate::CreateFormation(named) => {
+                    let project = self
+                        .authoriser
+                        .project_to_write(p, named.as_ref(), "formations:CreateFormation")
+                        .await?;
+                    self.authoriser.permit(p, &Formations::creating(&project), "").await.map(drop)
+                }
+                Gate::UpdateFormation(id) => {
+                    let record = self.formation_records.get(p, id).await?;
+                    self.authoriser
+                        .permit(p, &record.question("formations:UpdateFormation"), id.as_str())
+                        .await
+                        .map(drop)
+                }
+                Gate::ApplyPlan(hash) => self.formations.gate_apply(p, *hash).await,
+                Gate::ApplyForma(named) => {
+                    let project =
+                        self.authoriser.project_to_write(p, named.as_ref(), "stacks:ApplyStack").await?;
+                    self.authoriser.permit(p, &Formae::applying(&project), "").await.map(drop)
+                }
+                Gate::PlanForma(named) => {
+                    let project = access::project_of(p, named.as_ref())?;
+                    access::demand(p, &Formae::planning_formae(&project))
+                }
+                Gate::CreateResource(type_name, named) => {
+                    let access = self.resources.access(type_name)?;
+                    let project = self.resources.home(p, type_name, named.as_ref(), &access).await?;
+                    let question =
+                        access.writing(p, Verb::Create, project.as_ref(), Target::New(&Json::Null))?;
+                    self.authoriser.permit(p, &question, "").await.map(drop)
+                }
+                Gate::UpdateResource(type_name, id) => {
+                    let access = self.resources.access(type_name)?;
+                    let object = self.resources.resource(p, type_name, id).await?;
+                    let question =
+                        access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
+                    self.authoriser.permit(p, &question, id).await.map(drop)
+                }
+                Gate::ActOnResource(type_name, id, action) => {
+                    let access = self.resources.access(type_name)?;
+                    let object = self.resources.resource(p, type_name, id).await?;
+                    let question = access.doing(p, action.operation, &object);
+                    self.authoriser.permit(p, &question, id).await.map(drop)
+                }
+                Gate::ValidateOrchestration(named) => Resources::demand_validating(p, named.as_ref()),
+                Gate::UploadFile(named) => {
+                    let project =
+                        self.authoriser.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
+                    self.authoriser.permit(p, &Resources::uploading(&project), "").await.map(drop)
+                }
+                Gate::UpdateProject(project) => {
+                    let _ = self.authoriser.permit(p, &Projects::updating(project), project.as_str()).await?;
+                    self.projects.demand_project(project).await
+                }
+                Gate::SetPrices(project) => {
+                    let _ = self.authoriser.permit(p, &Resources::pricing(project), project.as_str()).await?;
+                    self.projects.demand_project(project).await
+                }
+                Gate::CreateToken(named) => {
+                    self.tokens.token_project(p, named.as_ref()).await?;
+                    self.tokens.permit_token(p, "tokens:CreateToken", "").await.map(drop)
+                }
+                Gate::AttachPolicies(id) => {
+                    let _ = self.authoriser.permit(p, &Users::attaching(id), id).await?;
+                    self.users.user(id).await.map(drop)
+                }
+                Gate::Admin { action, srn_type } => self
+                    .authoriser
+                    .permit(p, &AccessRequest::global(*action, Srn::any_global(srn_type)), "")
+                    .await
+                    .map(drop),
             }
-            Gate::CreateFormation(named) => {
-                let project = self.project_to_write(p, named.as_ref(), "formations:CreateFormation").await?;
-                self.permit(p, &Self::creating(&project), "").await.map(drop)
-            }
-            Gate::UpdateFormation(id) => {
-                let record = self.formation_record(p, id).await?;
-                self.permit(p, &record.question("formations:UpdateFormation"), id.as_str()).await.map(drop)
-            }
-            Gate::ApplyPlan(hash) => self.gate_apply(p, *hash).await,
-            Gate::ApplyForma(named) => {
-                let project = self.project_to_write(p, named.as_ref(), "stacks:ApplyStack").await?;
-                self.permit(p, &Self::applying(&project), "").await.map(drop)
-            }
-            Gate::PlanForma(named) => {
-                let project = access::project_of(p, named.as_ref())?;
-                access::demand(p, &Self::planning_formae(&project))
-            }
-            Gate::CreateResource(type_name, named) => {
-                let access = self.access(type_name)?;
-                let project = self.home(p, type_name, named.as_ref(), &access).await?;
-                let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&Json::Null))?;
-                self.permit(p, &question, "").await.map(drop)
-            }
-            Gate::UpdateResource(type_name, id) => {
-                let access = self.access(type_name)?;
-                let object = self.resource(p, type_name, id).await?;
-                let question =
-                    access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-                self.permit(p, &question, id).await.map(drop)
-            }
-            Gate::ActOnResource(type_name, id, action) => {
-                let access = self.access(type_name)?;
-                let object = self.resource(p, type_name, id).await?;
-                let question = access.doing(p, action.operation, &object);
-                self.permit(p, &question, id).await.map(drop)
-            }
-            Gate::ValidateOrchestration(named) => Self::demand_validating(p, named.as_ref()),
-            Gate::UploadFile(named) => {
-                let project = self.project_to_write(p, named.as_ref(), "files:UploadFile").await?;
-                self.permit(p, &Self::uploading(&project), "").await.map(drop)
-            }
-            Gate::UpdateProject(project) => {
-                let _ = self.permit(p, &Self::updating(project), project.as_str()).await?;
-                self.demand_project(project).await
-            }
-            Gate::SetPrices(project) => {
-                let _ = self.permit(p, &Self::pricing(project), project.as_str()).await?;
-                self.demand_project(project).await
-            }
-            Gate::CreateToken(named) => {
-                self.token_project(p, named.as_ref()).await?;
-                self.permit_token(p, "tokens:CreateToken", "").await.map(drop)
-            }
-            Gate::AttachPolicies(id) => {
-                let _ = self.permit(p, &Self::attaching(id), id).await?;
-                self.user(id).await.map(drop)
-            }
-            Gate::Admin { action, srn_type } => {
-                self.permit(p, &AccessRequest::global(*action, Srn::any_global(srn_type)), "").await.map(drop)
-            }
-        }
+        })
     }
 }

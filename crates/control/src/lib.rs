@@ -1,23 +1,32 @@
-//! The use cases: the only code that connects front ends, planner, engine and store. Each command or route is one call
-//! of [`Control`].
+//! The use cases: the only code that connects front ends, planner, engine and store.
+//!
+//! Each use case is a struct whose private fields are everything that it can reach. [`Control`] builds them and has an
+//! accessor for each, so a command or route is one call such as `control.formae().apply(..)`.
+//!
+//! | folder | use cases | shared parts |
+//! |---|---|---|
+//! | `access/` | [`Authentication`], [`Users`], [`Tokens`], [`AuditLog`] | `Authoriser`, `ProjectRecords` |
+//! | `deploy/` | | `Deployer` |
+//! | `operations/` | [`Operations`] | |
+//! | `formation/` | [`Templates`], [`Formations`], [`FormationViews`] | `FormationRecords` |
+//! | `forma/` | [`Formae`], [`State`] | `FormaPlanner`, `FormaStacks` |
+//! | `background/` | [`Syncer`], [`Discovery`], [`StackPolicies`], [`Reaper`], [`JobLeases`] | `HealthMonitor`, `Redeclarer`, `WatchedStacks` |
+//! | `inventory/` | [`Inventory`], [`DriftReports`], [`FormaGraphs`], [`Extractor`], [`Monitoring`] | |
+//! | `objects/` | [`Projects`], [`Resources`] | |
+//! | top level | [`Instance`], [`ResourceTypes`], [`Gatekeeper`] | `FormationNames` |
+//!
+//! A deploy has these steps:
 //!
 //! ```text
 //! validate → observe → plan → authorise → start → run → finish
 //! ```
 //!
-//! | folder | job | may use |
-//! |---|---|---|
-//! | `access/` | permission checks, users, tokens, the audit log | |
-//! | `deploy/` | the pipeline that both front ends share (`Deployer`) | `access` |
-//! | `operations/` | reading, following and canceling operations | `access` |
-//! | `formation/` | templates, parameters, revisions, saved plans | the above |
-//! | `forma/` | stacks, patches, cascades, plan files | `access`, `deploy` |
-//! | `background/` | sync, discovery, target health, reaping, stack policies | both front ends, `access`, `deploy` |
-//! | `inventory/` | lists, drift reports, graphs, extract | the same, and `background` |
-//! | `objects/` | direct CRUD of projects and platform resources | both front ends, `access`, `deploy` |
+//! **Architecture invariant:** every operation starts in `Deployer::start` (`deploy/start.rs`): applies, destroys and
+//! rollbacks of both front ends, state edits, TTL, auto-reconcile and reaping. No use case holds the engine. They get
+//! the handles of `engine.rs`, which cannot start anything.
 //!
-//! `control.rs`, `conventions.rs`, `finish.rs` and `gate.rs` connect the folders and may use all of them. `query/` and the
-//! other files at the top use none. `layering.rs` tests these rules, for imports and for calls of `Control`'s methods.
+//! **Architecture invariant:** the public API has no `async fn`. An asynchronous function is not generic and returns a
+//! `BoxFuture`, so that its state machine is compiled here and not again in every crate that awaits it.
 //!
 //! **Architecture invariant:** nothing here formats output for people or knows of routes.
 
@@ -28,6 +37,7 @@ mod catalog;
 mod control;
 mod conventions;
 mod deploy;
+mod engine;
 mod error;
 mod finish;
 mod forma;
@@ -37,18 +47,18 @@ mod ids;
 mod input;
 mod instance;
 mod inventory;
-#[cfg(test)]
-mod layering;
 mod objects;
 mod operations;
 mod query;
+mod services;
 mod tally;
 mod target_type;
 
-pub use access::{AuditEntry, PlatformDirectory, Project};
+pub use access::{AuditEntry, AuditLog, Authentication, PlatformDirectory, Project, Tokens, Users};
 pub use background::{
-    Cadence, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, PolicyAction, PolicyTimers,
-    ReapReport, SkipScope, SkippedObjects, SyncTimers, Synchronize, Synchronized, TargetHealth,
+    Cadence, Discovery, DiscoveryReport, DiscoveryTimers, FoundResource, HealthState, JobLeases,
+    PolicyAction, PolicyTimers, ReapReport, Reaper, SkipScope, SkippedObjects, StackPolicies, SyncTimers,
+    Syncer, Synchronize, Synchronized, TargetHealth,
 };
 pub use control::{Control, ControlOptions};
 pub use deploy::{
@@ -61,25 +71,27 @@ pub use forma::settings::SettingChange;
 pub use forma::state::{ForgetResources, StateEntry};
 pub use forma::state_move::MoveResource;
 pub use forma::{
-    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Origin, PlannedForma,
+    AppliedForma, ApplyForma, ApplyPlanFile, DestroyForma, DestroySelector, Formae, Origin, PlannedForma,
+    State,
 };
 pub use formation::{
-    CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, GraphEdgeView, GraphNodeView,
-    GraphView, ObservePolicy, PlanFormation, PlannedFormation, Purge, PurgedFormation, RevisionView,
-    SavedPlanView, UpdateFormation, ValidateFormation, Validation,
+    CreateFormation, Deploy, DiscoveryScope, FormationStatus, FormationView, FormationViews, Formations,
+    GraphEdgeView, GraphNodeView, GraphView, ObservePolicy, PlanFormation, PlannedFormation, Purge,
+    PurgedFormation, RevisionView, SavedPlanView, Templates, UpdateFormation, ValidateFormation, Validation,
 };
-pub use gate::Gate;
+pub use gate::{Gate, Gatekeeper};
 pub use input::{JsonMap, Parameters, TemplateInput};
-pub use instance::{key_of_store, with_inheritance};
+pub use instance::{Instance, key_of_store, with_inheritance};
 pub use inventory::{
-    ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, FormaEdge, FormaEdgeKind, FormaGraph,
-    FormaNode, FormationDrift, InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack,
-    InventoryTarget, ProjectDrift, StackDrift, Stats, TerraformObject, Vitals,
+    DriftReports, ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, FormaEdge,
+    FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode, FormationDrift, Inventory, InventoryPolicy,
+    InventoryQuery, InventoryResource, InventoryStack, InventoryTarget, Monitoring, ProjectDrift, StackDrift,
+    Stats, TerraformObject, Vitals,
 };
-pub use objects::Owner;
+pub use objects::{Owner, Projects, Resources};
 pub use operations::{
-    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, ResourceUpdate,
-    UpdateState,
+    CancelSelector, CommandList, CommandQuery, CommandState, CommandView, OperationView, Operations,
+    ResourceUpdate, UpdateState,
 };
 pub use tally::{Census, DriftChecks};
 
@@ -87,7 +99,7 @@ pub use tally::{Census, DriftChecks};
 pub use {DestroySelector as Doomed, DiscoveryScope as Whose, SkipScope as Place, SkippedObjects as Unseen};
 
 pub(crate) use catalog::TypeCatalog;
-pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes};
+pub use catalog::{InstalledPlugin, OutsideTypes, PluginTypes, ResourceTypes};
 
 pub use formwork_engine::{Clock, Discovered, Discoveries, Undiscovered};
 pub use formwork_handler::{CustomTypes, RegistrationError, Surroundings};

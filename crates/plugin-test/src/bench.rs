@@ -74,7 +74,7 @@ impl Bench {
             default_project: None,
             trace: None,
         };
-        let project = control.create_project(&principal, NAME).await.map_err(BenchError::Control)?;
+        let project = control.projects().create(&principal, NAME).await.map_err(BenchError::Control)?;
         let principal = Principal { default_project: Some(project.id), ..principal };
         Ok(Self { control, principal, served: Served(served), state: Mutex::default() })
     }
@@ -89,10 +89,11 @@ impl Bench {
 
     /// Waits for the end of an operation.
     async fn over(&self, deploy: &Deploy) -> Result<(), String> {
-        self.control.wait(&deploy.operation).await.map_err(|error| told(&error))?;
+        self.control.operations().wait(&deploy.operation).await.map_err(|error| told(&error))?;
         let record = self
             .control
-            .operation_record(&self.principal, &deploy.operation)
+            .operations()
+            .record(&self.principal, &deploy.operation)
             .await
             .map_err(|error| told(&error))?;
         match (record.status, record.failure) {
@@ -105,7 +106,8 @@ impl Bench {
     async fn rows(&self) -> Result<Vec<Row>, String> {
         let view = self
             .control
-            .get_formation(&self.principal, &self.formation()?)
+            .formation_views()
+            .get(&self.principal, &self.formation()?)
             .await
             .map_err(|error| told(&error))?;
         Ok(view.resources.unwrap_or_default())
@@ -156,7 +158,7 @@ impl Deployer for Bench {
         let deploy = if let Some(id) = known {
             let request =
                 UpdateFormation { template: Some(template), on_failure, ..UpdateFormation::default() };
-            self.control.update_formation(&self.principal, &id, request).await
+            self.control.formations().update(&self.principal, &id, request).await
         } else {
             let request = CreateFormation {
                 project_id: None,
@@ -167,7 +169,7 @@ impl Deployer for Bench {
                 plan_hash: None,
                 on_failure,
             };
-            self.control.create_formation(&self.principal, request).await
+            self.control.formations().create(&self.principal, request).await
         };
         let deploy = deploy.map_err(|error| told(&error))?;
         self.state().formation = Some(deploy.formation.clone());
@@ -185,7 +187,7 @@ impl Deployer for Bench {
             on_failure: OnFailure::Continue,
         };
         let planned =
-            self.control.plan_formation(&self.principal, request).await.map_err(|error| told(&error))?;
+            self.control.formations().plan(&self.principal, request).await.map_err(|error| told(&error))?;
         let changes = planned.changes.iter().filter(|change| change.action != "no-op");
         Ok(changes
             .map(|change| Change {
@@ -207,7 +209,8 @@ impl Deployer for Bench {
     async fn drift(&self) -> Result<BTreeMap<String, Drift>, String> {
         let drift = self
             .control
-            .formation_drift(&self.principal, &self.formation()?)
+            .drift_reports()
+            .formation(&self.principal, &self.formation()?)
             .await
             .map_err(|error| told(&error))?;
         let kind = |found: &DriftFound| match found {
@@ -220,7 +223,8 @@ impl Deployer for Bench {
 
     async fn discover(&self) -> Result<Vec<(TypeName, NativeId)>, String> {
         let formation = self.formation()?;
-        let found = self.control.discover(&self.principal, &formation, DiscoveryScope::Others).await;
+        let found =
+            self.control.formations().discover(&self.principal, &formation, DiscoveryScope::Others).await;
         let found = found.map_err(|error| told(&error))?;
         if let Some(left_out) = found.left_out.first() {
             return Err(format!(
@@ -232,14 +236,14 @@ impl Deployer for Bench {
     }
 
     fn is_hidden(&self, type_name: &TypeName, property: &str) -> bool {
-        let rules = self.control.catalog().get(type_name);
+        let rules = self.control.types().catalog().get(type_name);
         let schema = rules.as_ref().map(|rules| rules.schema().clone());
         let hint = schema.as_ref().and_then(|schema| Some(&schema.property(property)?.hint));
         hint.is_some_and(|hint| hint.write_only || hint.opaque)
     }
 
     fn is_discovered(&self, type_name: &TypeName) -> bool {
-        self.control.catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
+        self.control.types().catalog().get(type_name).is_some_and(|rules| rules.discovery().is_some())
     }
 
     async fn create_outside(&self, template: &Json, label: &str) -> Result<Deployed, String> {
@@ -280,7 +284,7 @@ impl Deployer for Bench {
 
     async fn destroy(&self) -> Result<(), String> {
         let Some(id) = self.state().formation.take() else { return Ok(()) };
-        let deploy = self.control.delete_formation(&self.principal, &id, &Decisions::new()).await;
+        let deploy = self.control.formations().delete(&self.principal, &id, &Decisions::new()).await;
         self.over(&deploy.map_err(|error| told(&error))?).await
     }
 }

@@ -81,7 +81,7 @@ pub(crate) async fn authenticate(State(app): State<App>, mut request: Request, n
 
 /// Fails on a server that was left running during a rotation: it would encrypt new secrets for the retired key.
 async fn require_current_key(app: &App) -> Result<(), ApiFailure> {
-    if app.control.probe_store().await? {
+    if app.control.instance().probe_store().await? {
         return Ok(());
     }
     Err(ApiFailure::rejected(StatusCode::SERVICE_UNAVAILABLE, KEY_ROTATED))
@@ -104,7 +104,7 @@ pub(crate) async fn caller(app: &App, headers: &HeaderMap) -> Result<Caller, Api
     if !is_bearer || given.next().is_some() {
         return Err(refused());
     }
-    let principal = app.control.authenticate(&Secret::new(token.to_owned())).await?;
+    let principal = app.control.authentication().authenticate(&Secret::new(token.to_owned())).await?;
     Ok(Caller(Principal { trace: context::traceparent(), ..principal }))
 }
 

@@ -4,7 +4,7 @@
 //! from it, so neither can have a route that the other has not.
 //!
 //! **Architecture invariant:** no rule lives here. A route reads a request, makes one call of
-//! [`Control`](formwork_control::Control) and shows the answer.
+//! a use case of [`Control`](formwork_control::Control) and shows the answer.
 
 mod body;
 mod context;

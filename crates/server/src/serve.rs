@@ -176,7 +176,7 @@ pub async fn run(control: Arc<Control>, listeners: Listeners, options: ServerOpt
     let stopping = async {
         shutdown.triggered().await;
         // Together with the connections: they wait for operations, which this brings to rest.
-        control.shutdown(grace).await;
+        control.instance().shutdown(grace).await;
     };
     tokio::join!(serve(listeners, router, shutdown.clone(), grace), stopping);
 }

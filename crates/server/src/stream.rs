@@ -31,10 +31,10 @@ pub(crate) async fn follow(
 ) -> Result<Response, ApiFailure> {
     let place = app.streams.clone().try_acquire_owned().map_err(|_| ApiFailure::busy())?;
     // Whether it is there, and theirs, is answered before the stream begins.
-    app.control.operation_events(&principal, &operation, after, 1).await?;
+    app.control.operations().events(&principal, &operation, after, 1).await?;
     let now = Instant::now();
     let follower = Follower {
-        signal: app.control.event_signal(),
+        signal: app.control.operations().event_signal(),
         heartbeat_at: now + app.options.heartbeat,
         ends_at: now + app.options.stream_lifetime,
         principal,
@@ -92,9 +92,9 @@ impl Follower {
     /// Queues the next events, or the end.
     async fn read(&mut self) -> Result<(), ControlError> {
         let (control, principal) = (&self.app.control, &self.principal);
-        let events = control.operation_events(principal, &self.operation, self.after, BATCH).await?;
+        let events = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
         if events.is_empty() && self.may_be_over {
-            let record = control.operation_record(principal, &self.operation).await?;
+            let record = control.operations().record(principal, &self.operation).await?;
             if record.status.is_final() {
                 return self.end(record).await;
             }
@@ -111,7 +111,7 @@ impl Follower {
     /// Queues what was written just before the operation ended, and then the end.
     async fn end(&mut self, record: formwork_model::OperationRecord) -> Result<(), ControlError> {
         let (control, principal) = (&self.app.control, &self.principal);
-        let late = control.operation_events(principal, &self.operation, self.after, BATCH).await?;
+        let late = control.operations().events(principal, &self.operation, self.after, BATCH).await?;
         if !late.is_empty() {
             // They are read by the next round; the operation is over in any case.
             return Ok(());
@@ -138,7 +138,7 @@ impl Follower {
         if Instant::now() >= self.heartbeat_at {
             self.heartbeat_at = Instant::now() + self.app.options.heartbeat;
             self.may_be_over = true;
-            let waiting = self.app.control.waiting(&self.operation);
+            let waiting = self.app.control.operations().waiting(&self.operation);
             let waiting: Vec<_> = waiting.iter().map(views::waiting).collect();
             self.queue.push_back(Event::default().comment("heartbeat"));
             self.queue.extend(encoded(Event::default().event("waiting"), &waiting));

@@ -184,7 +184,7 @@ async fn send(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
         return Err(Error::invalid("`session_id` must be the id in the path"));
     }
     body.entry("project_id").or_insert_with(|| json!(session.project));
-    let made = runtime.control.create_resource(&caller.principal, &"message".into(), body.into()).await?;
+    let made = runtime.control.resources().create(&caller.principal, &"message".into(), body.into()).await?;
     let mut shown = made.shown;
     if made.existed || session.get("auto_generate") != true {
         return Ok(Reply::Json(if made.existed { 200 } else { 201 }, shown));

@@ -62,7 +62,7 @@ async fn resolve(
     match (content["type"].as_str(), content["document_id"].as_str(), content["tool_id"].as_str()) {
         (Some("document"), Some(id), _) => {
             runtime.get(project, "document", id).await?;
-            let document = runtime.control.get_resource(&caller.principal, &"document".into(), id).await?;
+            let document = runtime.control.resources().get(&caller.principal, &"document".into(), id).await?;
             let text = document["content"].as_str().map(str::to_owned);
             text.ok_or_else(|| Error::invalid(format!("The document '{id}' has no text that can be shown")))
         }

@@ -51,7 +51,11 @@ async fn tree(runtime: Arc<Runtime>, call: Call) -> Result<Reply> {
     let listing = actions.find_map(|action| Some((action, action.lists.as_ref()?)));
     let listing = listing.ok_or_else(|| Error::internal("traces have no tree"))?;
     let (principal, id) = (&caller.principal, call.id(0));
-    let page = runtime.control.list_related(principal, &"trace".into(), id, listing, (limit, offset)).await?;
+    let page = runtime
+        .control
+        .resources()
+        .list_related(principal, &"trace".into(), id, listing, (limit, offset))
+        .await?;
     let trace = runtime.named(&caller, "trace", id).await?;
     let root = runtime.find(&trace.project, "trace", trace.text("root_trace_id").unwrap_or(id)).await?;
     let root = root.filter(|root| caller.may("traces:GetTraceTree", root)).unwrap_or(trace);

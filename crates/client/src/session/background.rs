@@ -50,7 +50,7 @@ async fn sync(control: &Control, settings: &Settings) {
     let mut timers = SyncTimers::default();
     loop {
         sleep(settings.tick).await;
-        match control.synchronize_due(&mut timers, &cadence).await {
+        match control.sync().synchronize_due(&mut timers, &cadence).await {
             Ok(Some(seen)) => tell(&seen),
             Ok(None) => {}
             Err(error) => warn(&error, "cannot sync objects"),
@@ -62,7 +62,7 @@ async fn discover(control: &Control, interval: Duration, tick: Duration) {
     let mut timers = DiscoveryTimers::default();
     loop {
         sleep(tick).await;
-        match control.discover_due(&mut timers, millis(interval)).await {
+        match control.discovery().discover_due(&mut timers, millis(interval)).await {
             Ok(Some(all)) => {
                 tracing::info!(found = all.found.len(), "discovered");
                 for (at, it) in all.left_out {
@@ -79,7 +79,7 @@ async fn act_on_policies(control: &Control, tick: Duration) {
     let mut timers = PolicyTimers::default();
     loop {
         sleep(tick).await;
-        match control.act_on_policies(&mut timers).await {
+        match control.stack_policies().act_on_policies(&mut timers).await {
             Ok(actions) => actions.into_iter().for_each(tell_action),
             Err(error) => warn(&error, "cannot check stack policies"),
         }
@@ -92,7 +92,7 @@ async fn reap(control: &Control, settings: &Settings) {
     let interval = settings.sync.others.unwrap_or(LATEST_REAP).clamp(SOONEST_REAP, LATEST_REAP);
     loop {
         sleep(interval).await;
-        match control.reap_everywhere().await {
+        match control.reaper().reap_everywhere().await {
             Ok(all) => {
                 for ReapReport { project, targets, operation } in all {
                     tracing::warn!(%project, ?targets, %operation, "reaped targets that were unreachable for too long");
@@ -112,7 +112,7 @@ async fn purge_regularly(control: &Control) {
 
 /// Purges what its project keeps no longer.
 pub(super) async fn purge(control: &Control) {
-    match control.purge_expired_content().await {
+    match control.projects().purge_expired_content().await {
         Ok(0) => {}
         Ok(count) => tracing::info!(count, "purged the content of old generations and traces"),
         Err(error) => warn(&error, "cannot purge the content of old generations and traces"),

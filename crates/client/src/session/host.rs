@@ -102,7 +102,7 @@ impl Host {
         let (store, key) = (stores::nowhere(), InstanceKey::generate());
         let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
-        control.admin_token(&token, "nowhere").await?;
+        control.tokens().admin_token(&token, "nowhere").await?;
         let client = in_process(&control, &agents, token.clone());
         Ok(Self {
             context: context.clone(),
@@ -139,13 +139,14 @@ impl Host {
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let (control, agents) = open_with(store, key, options, types).await?;
         let token = settings.data_dir.admin_token().map_err(SessionError::Config)?;
-        control.admin_token(&token, &home(settings)).await?;
+        control.tokens().admin_token(&token, &home(settings)).await?;
         prepare_users(&control, settings, lock.holder.resident).await?;
         let socket = settings.data_dir.agent_socket();
         let mut listeners = Listeners::new();
         listeners.unix(&socket).await?;
         if let Some((address, tls)) = listen {
-            let exposure = if control.has_users().await? { Exposure::Network } else { Exposure::Loopback };
+            let exposure =
+                if control.users().has_users().await? { Exposure::Network } else { Exposure::Loopback };
             listeners.tcp_with(address, exposure, tls).await?;
         }
         let server = Mutex::new(Some(Serving::start(&control, &agents, &plugins, listeners, settings)));
@@ -173,8 +174,8 @@ impl Host {
             self.context.notify(Notice::Recovering(operation.as_str()));
             if wait {
                 tokio::select! {
-                    waited = self.control.wait(&operation) => waited?,
-                    () = self.control.given_up(&operation) => {
+                    waited = self.control.operations().wait(&operation) => waited?,
+                    () = self.control.operations().given_up(&operation) => {
                         return Err(SessionError::GivenUp { operation: operation.to_string() });
                     }
                     () = self.say_what_is_awaited(&operation) => {}
@@ -190,7 +191,7 @@ impl Host {
         let mut awaited = Awaited::default();
         loop {
             tokio::time::sleep(AWAITED).await;
-            for line in awaited.news(&self.control.waiting(operation), Timestamp(now_millis())) {
+            for line in awaited.news(&self.control.operations().waiting(operation), Timestamp(now_millis())) {
                 self.context.notify(Notice::Waiting(&line));
             }
         }
@@ -203,7 +204,7 @@ impl Host {
 
     /// Waits until it gives an operation up unfinished; for ever if that ends.
     pub(super) async fn given_up(&self, operation: &str) {
-        self.control.given_up(&operation.into()).await;
+        self.control.operations().given_up(&operation.into()).await;
     }
 
     fn holder(&self) -> Option<&Holder> {
@@ -232,7 +233,7 @@ impl Host {
     async fn finish_work(&self) {
         let began = Instant::now();
         let mut said = false;
-        while !self.control.running().is_empty() || self.agents.is_busy() {
+        while !self.control.operations().running().is_empty() || self.agents.is_busy() {
             if !said && began.elapsed() > UNEXPLAINED {
                 said = true;
                 self.context.notify(Notice::StillRunning);
@@ -273,7 +274,7 @@ impl Host {
             tokio::time::sleep(RECOVER).await;
             // Leases run out while the database is away. Their owners get one round to renew them.
             if was_away {
-                was_away = !self.control.reaches_store().await;
+                was_away = !self.control.job_leases().reaches_store().await;
             } else if let Err(error) = self.recover(false).await {
                 was_away = true;
                 tracing::warn!(
@@ -299,7 +300,7 @@ impl Host {
         let serving = async {
             match server {
                 Some(server) => server.stop().await,
-                None => self.control.shutdown(GRACE).await,
+                None => self.control.instance().shutdown(GRACE).await,
             }
         };
         tokio::join!(serving, self.agents.stop(GRACE));
@@ -354,13 +355,13 @@ fn home(settings: &Settings) -> String {
 /// Makes users possible as the settings say: what logins are signed with, and who is the first.
 async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -> Result<(), SessionError> {
     if let Some(secret) = &settings.jwt_secret {
-        control.sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
+        control.users().sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
     }
     // A command that serves itself for a moment makes nothing that it was not asked for.
     let Some((username, password)) = settings.first_admin.as_ref().filter(|_| resident) else {
         return Ok(());
     };
-    match control.bootstrap_user(username, password.clone()).await {
+    match control.users().bootstrap(username, password.clone()).await {
         Err(error) if error.code != WireCode::BootstrapAlreadyCompleted => Err(error.into()),
         _ => Ok(()),
     }
@@ -369,7 +370,7 @@ async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -
 /// Takes over the operations whose owners are gone.
 async fn recover(control: &Control, holder: Option<&Holder>) -> Result<Vec<OperationId>, SessionError> {
     let is_dead = |owner: &OwnerId| holder.is_some_and(|holder| holder.succeeds(owner));
-    Ok(control.recover(&is_dead).await?)
+    Ok(control.instance().recover(&is_dead).await?)
 }
 
 /// What is served outside of this process: the types that the operator registered, and those of plugins.

@@ -54,7 +54,7 @@ impl<'c> Jobs<'c> {
             let renew = async {
                 let asked = Instant::now();
                 let wanted = self.wanted.lock().unwrap_or_else(PoisonError::into_inner).clone();
-                (asked, self.control.claim_jobs(owner, wanted, LEASE_MILLIS).await)
+                (asked, self.control.job_leases().claim(owner, wanted, LEASE_MILLIS).await)
             };
             match self.expiring(ends, renew).await {
                 (asked, Ok(held)) => {
@@ -86,7 +86,7 @@ impl<'c> Jobs<'c> {
     pub(super) async fn release(&self) {
         if let Some(owner) = &self.owner {
             // If this fails, the leases end by themselves.
-            drop(timeout(RELEASE, self.control.claim_jobs(owner, BTreeSet::new(), 0)).await);
+            drop(timeout(RELEASE, self.control.job_leases().claim(owner, BTreeSet::new(), 0)).await);
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The IAM actions that the routes of a type require. A template that declares the type requires the same ones.
 
 use super::authorise::AccessRequest;
-use crate::{Control, ControlError, Principal, TypeCatalog};
+use crate::{ControlError, Principal, TypeCatalog};
 use formwork_iam::{Context, Srn, Tag};
 use formwork_model::{
     Catalog as _, IamActions, Json, NativeId, Path, Planned, PlannedLeaf, ProjectId, Ref, RefPath, RefTarget,
@@ -280,16 +280,6 @@ pub(crate) fn deleting<'a>(
 ) -> Option<AccessRequest<'a>> {
     let access = Access::of(catalog, &object.type_name.as_str().into()).ok()?;
     access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(object)).ok()
-}
-
-impl Control {
-    /// What the routes of a type take.
-    ///
-    /// # Errors
-    /// `RESOURCE_NOT_FOUND` for a type without routes.
-    pub(crate) fn access(&self, type_name: &TypeName) -> Result<Access, ControlError> {
-        Access::of(&self.catalog, type_name)
-    }
 }
 
 /// The stored object with this type and id, if it is in the project or its type is global.

@@ -1,10 +1,14 @@
 //! Reading the audit log, and auditing reads in projects that ask for it.
 
+use super::Authoriser;
 use super::authorise::AccessRequest;
-use crate::{Control, ControlError, Principal};
+use crate::services::Services;
+use crate::{ControlError, Principal};
 use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId, Timestamp};
-use formwork_store_core::{AuditRecord, Page};
+use formwork_store_core::{AuditRecord, Page, Reader};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
 
 const ACTION: &str = "audit:ListAuditEntries";
 const SRN_TYPE: &str = "audit";
@@ -37,28 +41,40 @@ impl From<AuditRecord> for AuditEntry {
     }
 }
 
-impl Control {
+/// Lists the entries of the audit log.
+pub struct AuditLog {
+    authoriser: Arc<Authoriser>,
+    reader: Arc<dyn Reader>,
+}
+
+impl AuditLog {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self { authoriser: authoriser.clone(), reader: services.reader.clone() }
+    }
+
     /// A page of the audit, newest first: of one project, of every project whose audit they may
     /// read, or of everything for whoever nothing limits.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a page that is too far back in the audit of
     /// several projects.
-    pub async fn audit_entries(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
+    pub fn entries<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<AuditEntry>, ControlError> {
-        // Project by project: what is denied in one must not show among those of all.
-        let page = match self.reach(p, project, ACTION, SRN_TYPE).await?.as_deref() {
-            None => self.reader.audit_log(None, limit, offset).await?,
-            Some([]) => Page { items: Vec::new(), total: 0 },
-            Some([one]) => self.reader.audit_log(Some(one), limit, offset).await?,
-            Some(several) => self.audit_of(several, limit, offset).await?,
-        };
-        Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
+    ) -> BoxFuture<'a, Result<Page<AuditEntry>, ControlError>> {
+        Box::pin(async move {
+            // Project by project: what is denied in one must not show among those of all.
+            let page = match self.authoriser.reach(p, project, ACTION, SRN_TYPE).await?.as_deref() {
+                None => self.reader.audit_log(None, limit, offset).await?,
+                Some([]) => Page { items: Vec::new(), total: 0 },
+                Some([one]) => self.reader.audit_log(Some(one), limit, offset).await?,
+                Some(several) => self.audit_of(several, limit, offset).await?,
+            };
+            Ok(Page { items: page.items.into_iter().map(AuditEntry::from).collect(), total: page.total })
+        })
     }
 
     /// A page of what is in the audit of several projects.
@@ -86,7 +102,9 @@ impl Control {
         found.items.drain(..offset.min(found.items.len()));
         Ok(found)
     }
+}
 
+impl Authoriser {
     /// Writes down a read, in a project whose audit has them.
     ///
     /// # Errors
@@ -98,7 +116,7 @@ impl Control {
         subject: &str,
     ) -> Result<(), ControlError> {
         let Some(project) = question.project else { return Ok(()) };
-        if self.project_settings(project).await?.audit_reads_enabled {
+        if self.projects.settings(project).await?.audit_reads_enabled {
             self.store.audit(self.judged(p, question, subject)).await?;
         }
         Ok(())
@@ -115,7 +133,7 @@ impl Control {
         action: &str,
         srn_type: &str,
     ) -> Result<(), ControlError> {
-        for project in &self.reads_audited(projects).await? {
+        for project in &self.projects.reads_audited(projects).await? {
             let question = AccessRequest::new(action, project, Srn::any(project, srn_type));
             self.store.audit(self.judged(p, &question, "")).await?;
         }

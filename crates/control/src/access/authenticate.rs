@@ -1,20 +1,43 @@
 //! Authenticates callers with `formwork-identity`, and gives it the API keys and policies of the platform.
 
-use crate::{Control, ControlError, Principal};
+use crate::services::Services;
+use crate::{ControlError, Principal};
 use async_trait::async_trait;
-use formwork_identity::{ApiKey, Directory};
-use formwork_model::{Json, Secret};
+use formwork_engine::Clock;
+use formwork_identity::{ApiKey, Authenticator, Directory};
+use formwork_model::{Json, ProjectId, Secret};
 use formwork_platform::{ApiKeyRecord, Platform, policy_document};
 use formwork_store_core::{StoreError, StoredObject};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-impl Control {
+/// Identifies the caller of a request from its bearer token.
+pub struct Authentication {
+    clock: Arc<dyn Clock>,
+    default_project: ProjectId,
+    authenticator: Arc<Authenticator>,
+}
+
+impl Authentication {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self {
+            clock: services.clock.clone(),
+            default_project: services.default_project.clone(),
+            authenticator: services.authenticator.clone(),
+        }
+    }
+
     /// The principal of a bearer token. Its permissions are read on every call, so a revocation takes effect at once.
     ///
     /// # Errors
     /// `UNAUTHORIZED`.
-    pub async fn authenticate(&self, bearer: &Secret<String>) -> Result<Principal, ControlError> {
-        Ok(self.authenticator.authenticate(bearer, self.default_project.get(), self.clock.now()).await?)
+    pub fn authenticate<'a>(
+        &'a self,
+        bearer: &'a Secret<String>,
+    ) -> BoxFuture<'a, Result<Principal, ControlError>> {
+        Box::pin(async move {
+            Ok(self.authenticator.authenticate(bearer, Some(&self.default_project), self.clock.now()).await?)
+        })
     }
 }
 

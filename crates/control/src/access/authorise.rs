@@ -1,7 +1,8 @@
 //! Permission checks. Each runs before any effect. Every decision on a write is audited: an allowed one in the
 //! transaction of the write, a denied one on its own.
 
-use crate::{Control, ControlError, Principal};
+use super::Authoriser;
+use crate::{ControlError, Principal};
 use formwork_iam::{Context, Decision, Srn, decide};
 use formwork_model::{Json, ProjectId, WireCode};
 use formwork_store_core::{AuditRecord, DomainError, DomainTx, Store};
@@ -116,7 +117,7 @@ pub(crate) fn forbidden() -> ControlError {
     ControlError::new(WireCode::Forbidden, "Forbidden")
 }
 
-impl Control {
+impl Authoriser {
     /// The project that something is to be written in.
     ///
     /// # Errors
@@ -196,7 +197,7 @@ impl Control {
     ) -> Result<Option<Vec<ProjectId>>, ControlError> {
         let candidates = match (named, &p.scope) {
             (None, None) if p.is_unlimited() => return Ok(None),
-            (None, None) => self.project_ids().await?,
+            (None, None) => self.projects.ids().await?,
             _ => vec![project_of(p, named)?],
         };
         let is_allowed =
@@ -250,7 +251,7 @@ fn decision(p: &Principal, question: &AccessRequest<'_>) -> Decision {
     decision
 }
 
-/// Whether the principal is allowed an action. For reads; writes use [`Control::permit`].
+/// Whether the principal is allowed an action. For reads; writes use [`Authoriser::permit`].
 pub(crate) fn may(p: &Principal, question: &AccessRequest<'_>) -> bool {
     decision(p, question).allowed
 }

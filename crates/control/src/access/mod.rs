@@ -11,7 +11,28 @@ mod tokens;
 mod users;
 pub(crate) mod write_check;
 
-pub use audit_log::AuditEntry;
-pub use authenticate::PlatformDirectory;
+pub use audit_log::{AuditEntry, AuditLog};
+pub use authenticate::{Authentication, PlatformDirectory};
 pub(crate) use authorise::{demand, may, project_of, refuse, sees};
 pub use projects::Project;
+pub(crate) use projects::ProjectRecords;
+pub use tokens::Tokens;
+pub use users::Users;
+
+use crate::services::Services;
+use formwork_engine::Clock;
+use formwork_store_core::Store;
+use std::sync::Arc;
+
+/// Checks permissions and writes the decisions to the audit log. Use cases call it before any effect.
+pub(crate) struct Authoriser {
+    projects: Arc<ProjectRecords>,
+    store: Arc<dyn Store>,
+    clock: Arc<dyn Clock>,
+}
+
+impl Authoriser {
+    pub(crate) fn new(services: &Services, projects: &Arc<ProjectRecords>) -> Self {
+        Self { projects: projects.clone(), store: services.store.clone(), clock: services.clock.clone() }
+    }
+}

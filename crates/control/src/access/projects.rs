@@ -1,10 +1,12 @@
 //! Reading projects. A project is the scope of names, references and permissions.
 
-use crate::{Control, ControlError};
+use crate::ControlError;
+use crate::services::Services;
 use formwork_model::{ProjectId, Timestamp};
 use formwork_platform::ProjectSettings;
-use formwork_store_core::{ListQuery, StoredObject};
+use formwork_store_core::{ListQuery, Reader, StoredObject};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 pub(crate) const TYPE: &str = "project";
 
@@ -35,9 +37,18 @@ impl Project {
     }
 }
 
-impl Control {
+/// Reads the records of projects, without checking permissions.
+pub(crate) struct ProjectRecords {
+    reader: Arc<dyn Reader>,
+}
+
+impl ProjectRecords {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone() }
+    }
+
     /// The ids of all projects, oldest first.
-    pub(crate) async fn project_ids(&self) -> Result<Vec<ProjectId>, ControlError> {
+    pub(crate) async fn ids(&self) -> Result<Vec<ProjectId>, ControlError> {
         let mut ids = Vec::new();
         loop {
             let page = self.reader.objects(&all(BATCH, ids.len())).await?;
@@ -50,12 +61,12 @@ impl Control {
     }
 
     /// The settings of a project, or the defaults if it does not exist.
-    pub(crate) async fn project_settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
+    pub(crate) async fn settings(&self, id: &ProjectId) -> Result<ProjectSettings, ControlError> {
         let found = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
         Ok(found.map(|object| ProjectSettings::of(&object)).transpose()?.unwrap_or_default())
     }
 
-    pub(crate) async fn project(&self, id: &ProjectId) -> Result<Project, ControlError> {
+    pub(crate) async fn get(&self, id: &ProjectId) -> Result<Project, ControlError> {
         let found = self.reader.object(id.as_str()).await?;
         found.filter(|object| object.type_name == TYPE).map_or_else(|| Err(missing(id)), Project::of)
     }
@@ -65,7 +76,7 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
     pub(crate) async fn demand_project(&self, id: &ProjectId) -> Result<(), ControlError> {
-        self.project(id).await.map(drop)
+        self.get(id).await.map(drop)
     }
 
     /// The projects that audit reads, among these or among all.
@@ -76,7 +87,7 @@ impl Control {
         match among {
             Some([]) => return Ok(Vec::new()),
             Some([one]) => {
-                let audited = self.project_settings(one).await?.audit_reads_enabled;
+                let audited = self.settings(one).await?.audit_reads_enabled;
                 return Ok(if audited { vec![one.clone()] } else { Vec::new() });
             }
             _ => {}

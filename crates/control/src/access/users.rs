@@ -1,19 +1,44 @@
 //! Creating, listing and deleting users, attaching their policies, and logging in.
 
+use super::Authoriser;
 use super::authorise::AccessRequest;
 use crate::input::check_text;
-use crate::{Control, ControlError, Principal, Role, access, ids};
+use crate::services::Services;
+use crate::{ControlError, Principal, Role, access, ids};
+use formwork_engine::Clock;
 use formwork_iam::Srn;
+use formwork_identity::Authenticator;
 use formwork_identity::users::{Login, NewUser, TYPE, UserRecord, UserView};
 use formwork_model::{Json, Secret, WireCode};
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page};
+use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
 
 /// The most characters of a name to log in with.
 const LONGEST_USERNAME: usize = 64;
 /// The most policies of one user: each request looks at all of them.
 const MOST_POLICIES: usize = 100;
 
-impl Control {
+/// Manages users, their policies and their logins.
+pub struct Users {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+    authenticator: Arc<Authenticator>,
+}
+
+impl Users {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+            authenticator: services.authenticator.clone(),
+        }
+    }
+
     /// Signs logins with this key instead of one drawn from the instance key: the one that other
     /// processes of the deployment have (`JWT_SECRET`).
     pub fn sign_logins_with(&self, key: Secret<Vec<u8>>) {
@@ -24,8 +49,8 @@ impl Control {
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn has_users(&self) -> Result<bool, ControlError> {
-        Ok(self.reader.objects(&all(1, 0)).await?.total > 0)
+    pub fn has_users(&self) -> BoxFuture<'_, Result<bool, ControlError>> {
+        Box::pin(async move { Ok(self.reader.objects(&all(1, 0)).await?.total > 0) })
     }
 
     /// Makes the first user, an admin. Whoever may call this before anybody can log in is for the
@@ -33,123 +58,141 @@ impl Control {
     ///
     /// # Errors
     /// `BOOTSTRAP_ALREADY_COMPLETED`, `VALIDATION_FAILED`.
-    pub async fn bootstrap_user(
-        &self,
-        username: &str,
+    pub fn bootstrap<'a>(
+        &'a self,
+        username: &'a str,
         password: Secret<String>,
-    ) -> Result<UserView, ControlError> {
-        if self.has_users().await? {
-            return Err(already_completed().into());
-        }
-        let new = NewUser { username: username.to_owned(), password, role: Role::Admin };
-        let object = self.new_user(new).await?;
-        let record = AuditRecord {
-            at: self.clock.now(),
-            actor: object.id.clone(),
-            project: None,
-            action: "users:BootstrapUser".to_owned(),
-            subject: object.id.clone(),
-            allowed: true,
-            detail: serde_json::json!({ "username": username }),
-        };
-        self.insert_user(object, record, |tx| match tx.list(&all(1, 0))?.total {
-            0 => Ok(()),
-            _ => Err(already_completed()),
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            if self.has_users().await? {
+                return Err(already_completed().into());
+            }
+            let new = NewUser { username: username.to_owned(), password, role: Role::Admin };
+            let object = self.new_user(new).await?;
+            let record = AuditRecord {
+                at: self.clock.now(),
+                actor: object.id.clone(),
+                project: None,
+                action: "users:BootstrapUser".to_owned(),
+                subject: object.id.clone(),
+                allowed: true,
+                detail: serde_json::json!({ "username": username }),
+            };
+            self.insert_user(object, record, |tx| match tx.list(&all(1, 0))?.total {
+                0 => Ok(()),
+                _ => Err(already_completed()),
+            })
+            .await
         })
-        .await
     }
 
     /// Makes a user. Admins only.
     ///
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn create_user(&self, p: &Principal, new: NewUser) -> Result<UserView, ControlError> {
-        let question = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
-        let permit = self.permit(p, &question, &new.username).await?;
-        let detail = serde_json::json!({ "username": new.username, "role": new.role });
-        let object = self.new_user(new).await?;
-        let record = permit.record(&object.id, detail);
-        self.insert_user(object, record, |_| Ok(())).await
+    pub fn create<'a>(
+        &'a self,
+        p: &'a Principal,
+        new: NewUser,
+    ) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            let question = AccessRequest::global("users:CreateUser", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &question, &new.username).await?;
+            let detail = serde_json::json!({ "username": new.username, "role": new.role });
+            let object = self.new_user(new).await?;
+            let record = permit.record(&object.id, detail);
+            self.insert_user(object, record, |_| Ok(())).await
+        })
     }
 
     /// The users, oldest first. Admins only.
     ///
     /// # Errors
     /// `FORBIDDEN`.
-    pub async fn list_users(
-        &self,
-        p: &Principal,
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<UserView>, ControlError> {
-        access::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
-        let page = self.reader.objects(&all(limit, offset)).await?;
-        let items = page.items.into_iter().filter_map(UserRecord::from_object).map(UserRecord::view);
-        Ok(Page { items: items.collect(), total: page.total })
+    ) -> BoxFuture<'a, Result<Page<UserView>, ControlError>> {
+        Box::pin(async move {
+            access::demand(p, &AccessRequest::global("users:ListUsers", Srn::any_global(TYPE)))?;
+            let page = self.reader.objects(&all(limit, offset)).await?;
+            let items = page.items.into_iter().filter_map(UserRecord::from_object).map(UserRecord::view);
+            Ok(Page { items: items.collect(), total: page.total })
+        })
     }
 
     /// One user. Admins only.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn get_user(&self, p: &Principal, id: &str) -> Result<UserView, ControlError> {
-        access::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
-        Ok(self.user(id).await?.view())
+    pub fn get<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move {
+            access::demand(p, &AccessRequest::global("users:GetUser", Srn::global(TYPE, id)))?;
+            Ok(self.user(id).await?.view())
+        })
     }
 
     /// The user who stands behind the credential.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` for a token, which is nobody's.
-    pub async fn current_user(&self, p: &Principal) -> Result<UserView, ControlError> {
-        Ok(self.user(p.owner.as_str()).await?.view())
+    pub fn current<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<UserView, ControlError>> {
+        Box::pin(async move { Ok(self.user(p.owner.as_str()).await?.view()) })
     }
 
     /// Deletes a user. Their logins and their keys stop working at once. Admins only.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn delete_user(&self, p: &Principal, id: &str) -> Result<(), ControlError> {
-        let permit =
-            self.permit(p, &AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id)), id).await?;
-        let user = self.user(id).await?;
-        let record = permit.record(id, serde_json::json!({ "username": user.username() }));
-        let doomed = id.to_owned();
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            if !tx.delete(&doomed)? {
-                return Err(missing(&doomed));
-            }
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
+    pub fn delete<'a>(&'a self, p: &'a Principal, id: &'a str) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let permit = self
+                .authoriser
+                .permit(p, &AccessRequest::global("users:DeleteUser", Srn::global(TYPE, id)), id)
+                .await?;
+            let user = self.user(id).await?;
+            let record = permit.record(id, serde_json::json!({ "username": user.username() }));
+            let doomed = id.to_owned();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                if !tx.delete(&doomed)? {
+                    return Err(missing(&doomed));
+                }
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
     }
 
     /// Puts policies in place of those a user had. Admins only.
     ///
     /// # Errors
     /// `POLICY_NOT_FOUND`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn attach_user_policies(
-        &self,
-        p: &Principal,
-        id: &str,
+    pub fn attach_policies<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a str,
         policy_ids: Vec<String>,
-    ) -> Result<(), ControlError> {
-        let permit = self.permit(p, &Self::attaching(id), id).await?;
-        if policy_ids.len() > MOST_POLICIES {
-            let message = format!("`policy_ids` must have at most {MOST_POLICIES} items");
-            return Err(ControlError::validation(message));
-        }
-        let user = self.user(id).await?;
-        let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
-        let change = user.with_policies(policy_ids.clone());
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
-            tx.update(change)?;
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let permit = self.authoriser.permit(p, &Self::attaching(id), id).await?;
+            if policy_ids.len() > MOST_POLICIES {
+                let message = format!("`policy_ids` must have at most {MOST_POLICIES} items");
+                return Err(ControlError::validation(message));
+            }
+            let user = self.user(id).await?;
+            let record = permit.record(id, serde_json::json!({ "policy_ids": policy_ids }));
+            let change = user.with_policies(policy_ids.clone());
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                policy_ids.iter().try_for_each(|policy| demand_policy(tx, policy))?;
+                tx.update(change)?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
     }
 
     /// Logs somebody in. `source` is where they come from, to limit how often it is tried.
@@ -157,13 +200,15 @@ impl Control {
     /// # Errors
     /// `UNAUTHORIZED`, which says the same and takes as long for a user who does not exist;
     /// `RATE_LIMITED`.
-    pub async fn login(
-        &self,
-        username: &str,
+    pub fn login<'a>(
+        &'a self,
+        username: &'a str,
         password: Secret<String>,
-        source: &str,
-    ) -> Result<Login, ControlError> {
-        Ok(self.authenticator.login(username, password, source, self.clock.now()).await?)
+        source: &'a str,
+    ) -> BoxFuture<'a, Result<Login, ControlError>> {
+        Box::pin(
+            async move { Ok(self.authenticator.login(username, password, source, self.clock.now()).await?) },
+        )
     }
 
     /// Whether policies may be attached to a user.

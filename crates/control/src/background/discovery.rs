@@ -1,19 +1,26 @@
 //! Discovery: lists the unmanaged objects on the targets of a project and records them, so that declaring one
 //! imports it.
 
+use super::HealthMonitor;
 use crate::access::actors::system_principal;
 use crate::access::stacks::stack_request;
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
 use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::engine::ProviderReads;
 use crate::forma::reaped::ReapedTargets;
 use crate::forma::unmanaged::{UnmanagedDoc, records};
-use crate::{Control, ControlError, Principal, access};
-use formwork_engine::{DiscoverRequest, Undiscovered};
+use crate::services::Services;
+use crate::{ControlError, Principal, TypeCatalog, access};
+use formwork_engine::{Clock, DiscoverRequest, Undiscovered};
 use formwork_model::{
     Generation, Json, NativeId, Path, ProjectId, Row, RowId, Stored, TargetName, Timestamp, TypeName,
     target_stack,
 };
-use formwork_store_core::{DomainTx, NewObject};
+use formwork_store_core::{DomainTx, NewObject, Reader, Store};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// Who looks for it when nobody asks.
 const DISCOVERER: &str = "agent:discovery";
@@ -49,37 +56,72 @@ pub struct DiscoveryReport {
     pub left_out: Vec<(String, Undiscovered)>,
 }
 
-impl Control {
+/// Finds unmanaged resources on targets and records them.
+pub struct Discovery {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    health: Arc<HealthMonitor>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    providers: ProviderReads,
+    catalog: Arc<TypeCatalog>,
+    clock: Arc<dyn Clock>,
+}
+
+impl Discovery {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        health: &Arc<HealthMonitor>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            health: health.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            providers: services.providers.clone(),
+            catalog: services.catalog.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
     /// Looks for objects at a project's targets, or at one of them, that no resource stands for, and keeps what is
     /// found in place of what was found before.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND` for a target that does not exist, `TARGET_REAPED`.
-    pub async fn discover_found(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        target: Option<&str>,
-    ) -> Result<DiscoveryReport, ControlError> {
-        const ACTION: &str = "stacks:ApplyStack";
-        let project = self.project_to_write(p, project, ACTION).await?;
-        access::demand(p, &stack_request(ACTION, &project, "*"))?;
-        let rows = self.reader.rows(&target_stack(&project)).await?;
-        ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
-        let wanted = |row: &&Row| {
-            row.current.is_some()
-                && !row.is_reaped()
-                && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
-        };
-        let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
-        if let Some(name) = target.filter(|_| targets.is_empty()) {
-            return Err(ControlError::not_found("Target", name));
-        }
-        let mut all = DiscoveryReport::default();
-        for target in targets {
-            self.discover_at(p, &project, target, &mut all).await?;
-        }
-        Ok(all)
+    pub fn discover<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        target: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<DiscoveryReport, ControlError>> {
+        Box::pin(async move {
+            const ACTION: &str = "stacks:ApplyStack";
+            let project = self.authoriser.project_to_write(p, project, ACTION).await?;
+            access::demand(p, &stack_request(ACTION, &project, "*"))?;
+            let rows = self.reader.rows(&target_stack(&project)).await?;
+            ReapedTargets::among(&rows).demand_none_of(target.map(TargetName::from).as_ref())?;
+            let wanted = |row: &&Row| {
+                row.current.is_some()
+                    && !row.is_reaped()
+                    && target.map_or_else(|| is_discoverable(row), |name| name == row.label.as_str())
+            };
+            let targets: Vec<&Row> = rows.iter().filter(wanted).collect();
+            if let Some(name) = target.filter(|_| targets.is_empty()) {
+                return Err(ControlError::not_found("Target", name));
+            }
+            let mut all = DiscoveryReport::default();
+            for target in targets {
+                self.discover_at(p, &project, target, &mut all).await?;
+            }
+            Ok(all)
+        })
     }
 
     /// Looks into the targets of all projects that are due: each soon after it is new, and then every `interval`
@@ -87,33 +129,35 @@ impl Control {
     ///
     /// # Errors
     /// The targets can't be listed.
-    pub async fn discover_due(
-        &self,
-        timers: &mut DiscoveryTimers,
+    pub fn discover_due<'a>(
+        &'a self,
+        timers: &'a mut DiscoveryTimers,
         interval: u64,
-    ) -> Result<Option<DiscoveryReport>, ControlError> {
-        let (mut all, mut next) = (None, BTreeMap::new());
-        for project in self.project_ids().await? {
-            let mut targets = self.reader.rows(&target_stack(&project)).await?;
-            targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
-            for target in targets {
-                let (key, now) = ((target.id.clone(), target.generation), self.clock.now());
-                let mut due = timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_LOOK.min(interval)));
-                if due <= now {
-                    let p = system_principal(DISCOVERER, &project);
-                    if let Err(error) =
-                        self.discover_at(&p, &project, &target, all.get_or_insert_default()).await
-                    {
-                        let error = &error as &dyn std::error::Error;
-                        tracing::warn!(%project, target = %target.label, error, "discovery failed");
+    ) -> BoxFuture<'a, Result<Option<DiscoveryReport>, ControlError>> {
+        Box::pin(async move {
+            let (mut all, mut next) = (None, BTreeMap::new());
+            for project in self.projects.ids().await? {
+                let mut targets = self.reader.rows(&target_stack(&project)).await?;
+                targets.retain(|row| row.current.is_some() && is_discoverable(row) && !row.is_reaped());
+                for target in targets {
+                    let (key, now) = ((target.id.clone(), target.generation), self.clock.now());
+                    let mut due = timers.0.get(&key).copied().unwrap_or(now.plus(FIRST_LOOK.min(interval)));
+                    if due <= now {
+                        let p = system_principal(DISCOVERER, &project);
+                        if let Err(error) =
+                            self.discover_at(&p, &project, &target, all.get_or_insert_default()).await
+                        {
+                            let error = &error as &dyn std::error::Error;
+                            tracing::warn!(%project, target = %target.label, error, "discovery failed");
+                        }
+                        due = self.clock.now().plus(interval);
                     }
-                    due = self.clock.now().plus(interval);
+                    next.insert(key, due);
                 }
-                next.insert(key, due);
             }
-        }
-        timers.0 = next;
-        Ok(all)
+            timers.0 = next;
+            Ok(all)
+        })
     }
 
     async fn discover_at(
@@ -123,13 +167,13 @@ impl Control {
         target: &Row,
         all: &mut DiscoveryReport,
     ) -> Result<(), ControlError> {
-        let discoveries = self.engine.discover(self.search_at(p, project, target).await?).await;
+        let discoveries = self.providers.discover(self.search_at(p, project, target).await?).await;
         // What was listed is of another place if the target was changed meanwhile.
         let now = self.reader.row(&target.id).await?;
         if now.is_none_or(|now| now.generation != target.generation) {
             return Ok(());
         }
-        self.sample(project, target, discoveries.reachability).await?;
+        self.health.sample(project, target, discoveries.reachability).await?;
         let mut complete: BTreeSet<TypeName> = self.catalog.discovered_at(target).into_iter().collect();
         for left_out in discoveries.left_out {
             complete.remove(&left_out.type_name);

@@ -3,11 +3,14 @@
 //! Syncs, discoveries and the reaper's probes supply the samples. A record belongs to one generation of the
 //! target's row, so a change to the target resets it and a late sample is dropped.
 
-use crate::{Control, ControlError};
-use formwork_engine::Reachability;
+use crate::ControlError;
+use crate::deploy::Deployer;
+use crate::services::Services;
+use formwork_engine::{Clock, Reachability};
 use formwork_model::{Generation, Json, Path, ProjectId, Row, RowId, Timestamp};
-use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, StoreError, StoredObject};
+use formwork_store_core::{DomainTx, NewObject, ObjectWrite, Reader, Store, StoreError, StoredObject};
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The object type of the records.
 const HEALTH: &str = "forma_target_health";
@@ -141,9 +144,26 @@ pub(crate) async fn has_outage(reader: &dyn Reader, target: &RowId) -> Result<bo
     Ok(samples.is_some_and(|samples| samples.outage.is_some()))
 }
 
-impl Control {
+/// Records whether targets answer reads, and reports their health.
+pub(crate) struct HealthMonitor {
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    clock: Arc<dyn Clock>,
+}
+
+impl HealthMonitor {
+    pub(crate) fn new(services: &Services, deployer: &Arc<Deployer>) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
     /// What is known of reaching a target.
-    pub(crate) async fn health(&self, target: &Row) -> Result<TargetHealth, ControlError> {
+    pub(crate) async fn of_target(&self, target: &Row) -> Result<TargetHealth, ControlError> {
         let samples = self.reader.object(&record_id(&target.id)).await?.and_then(Samples::read);
         let samples = samples.filter(|it| it.generation == target.generation || target.is_reaped());
         let state = samples.map(|samples| samples.state(patience(target), self.clock.now()));

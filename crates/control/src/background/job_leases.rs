@@ -3,18 +3,22 @@
 //! One record has the holder of each job and when its lease ends, by the store's clock. The leases save work and are
 //! no lock: a job that runs twice for a moment writes by compare-and-set, or under the lease of a stack.
 
-use crate::{Control, ControlError};
+use crate::ControlError;
+use crate::instance::Instance;
+use crate::services::Services;
 use formwork_model::{Json, OwnerId, Timestamp};
-use formwork_store_core::{DomainTx, NewObject, ObjectChange};
+use formwork_store_core::{DomainTx, NewObject, ObjectChange, Reader, Store};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 const ID: &str = "job_leases";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-struct JobLeases(BTreeMap<String, (OwnerId, Timestamp)>);
+struct LeaseTable(BTreeMap<String, (OwnerId, Timestamp)>);
 
-impl JobLeases {
+impl LeaseTable {
     /// Renews or takes the wanted jobs that nobody else has, and gives up the owner's other jobs.
     fn claim(&mut self, owner: &OwnerId, wanted: &BTreeSet<String>, now: Timestamp, until: Timestamp) {
         self.0.retain(|_, (holder, ends)| holder != owner && *ends > now);
@@ -33,41 +37,63 @@ impl JobLeases {
     }
 }
 
-impl Control {
+/// Assigns each background job to one of the agents that share a store.
+pub struct JobLeases {
+    instance: Arc<Instance>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+}
+
+impl JobLeases {
+    pub(crate) fn new(services: &Services, instance: &Arc<Instance>) -> Self {
+        Self { instance: instance.clone(), store: services.store.clone(), reader: services.reader.clone() }
+    }
+
     /// Takes or renews the leases of periodic jobs, and releases the owner's other leases. Returns the jobs that the
     /// owner has for the next `ttl_millis`: none, if the instance key was rotated since this process started.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn claim_jobs(
-        &self,
-        owner: &OwnerId,
+    pub fn claim<'a>(
+        &'a self,
+        owner: &'a OwnerId,
         wanted: BTreeSet<String>,
         ttl_millis: u64,
-    ) -> Result<BTreeSet<String>, ControlError> {
-        let wanted = if self.probe_store().await? { wanted } else { BTreeSet::new() };
-        let claimant = owner.clone();
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            let (now, found) = (tx.now()?, tx.get(ID)?.map(|record| record.doc));
-            let mut leases = found.as_ref().map(JobLeases::read).unwrap_or_default();
-            leases.claim(&claimant, &wanted, now, now.plus(ttl_millis));
-            let answer = serde_json::json!(leases);
-            let (id, doc, keys, links) = (ID.to_owned(), answer.clone(), Vec::new(), Vec::new());
-            match found {
-                Some(found) if found == answer => {}
-                Some(_) => _ = tx.update(ObjectChange { id, expected_version: None, doc, keys, links })?,
-                None => {
-                    tx.insert(NewObject { id, type_name: ID.to_owned(), project: None, doc, keys, links })?;
+    ) -> BoxFuture<'a, Result<BTreeSet<String>, ControlError>> {
+        Box::pin(async move {
+            let wanted = if self.instance.probe_store().await? { wanted } else { BTreeSet::new() };
+            let claimant = owner.clone();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                let (now, found) = (tx.now()?, tx.get(ID)?.map(|record| record.doc));
+                let mut leases = found.as_ref().map(LeaseTable::read).unwrap_or_default();
+                leases.claim(&claimant, &wanted, now, now.plus(ttl_millis));
+                let answer = serde_json::json!(leases);
+                let (id, doc, keys, links) = (ID.to_owned(), answer.clone(), Vec::new(), Vec::new());
+                match found {
+                    Some(found) if found == answer => {}
+                    Some(_) => {
+                        _ = tx.update(ObjectChange { id, expected_version: None, doc, keys, links })?;
+                    }
+                    None => {
+                        tx.insert(NewObject {
+                            id,
+                            type_name: ID.to_owned(),
+                            project: None,
+                            doc,
+                            keys,
+                            links,
+                        })?;
+                    }
                 }
-            }
-            Ok(answer)
-        });
-        Ok(JobLeases::read(&self.store.domain(None, None, job).await?).held_by(owner))
+                Ok(answer)
+            });
+            Ok(LeaseTable::read(&self.store.domain(None, None, job).await?).held_by(owner))
+        })
     }
 
     /// Whether the store answers a read.
-    pub async fn reaches_store(&self) -> bool {
-        self.reader.object(ID).await.is_ok()
+    pub fn reaches_store(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async move { self.reader.object(ID).await.is_ok() })
     }
 }
 
@@ -77,11 +103,11 @@ mod tests {
 
     #[test]
     fn a_job_has_one_holder_until_its_lease_ends_or_is_released() {
-        let mut leases = JobLeases::default();
+        let mut leases = LeaseTable::default();
         let mut claim = |owner: &str, wanted: &[&str], now: i64| {
             let (owner, wanted) = (OwnerId::from(owner), wanted.iter().map(|&job| job.to_owned()).collect());
             leases.claim(&owner, &wanted, Timestamp(now), Timestamp(now + 15));
-            leases = JobLeases::read(&serde_json::json!(leases));
+            leases = LeaseTable::read(&serde_json::json!(leases));
             leases.held_by(&owner).into_iter().collect::<Vec<_>>().join(" ")
         };
         assert_eq!(claim("a", &["sync"], 0), "sync");

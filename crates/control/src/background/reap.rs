@@ -4,15 +4,22 @@
 //! declaring the target again loses nothing, and no late write can restore an abandoned resource.
 
 use super::health::HealthState;
+use super::{HealthMonitor, Redeclarer};
 use crate::access::actors::{REAPER, system_principal};
 use crate::access::stacks::{DESTROY, stack_request};
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
+use crate::forma::FormaStacks;
 use crate::forma::cascade::RequestScope;
-use crate::{Control, ControlError, Principal, access};
+use crate::services::Services;
+use crate::{ControlError, Principal, access};
 use formwork_engine::{Reachability, Share};
 use formwork_model::{
     Desired, Expr, Json, Matching, Mode, OperationId, Ownership, ProjectId, REAPED, ResourceDesired, Row,
     StackDesired, StackKey, TARGET_STACK, target_stack,
 };
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -32,22 +39,55 @@ pub struct ReapReport {
     pub operation: OperationId,
 }
 
-impl Control {
+/// Reaps targets that have been unreachable for too long.
+pub struct Reaper {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    health: Arc<HealthMonitor>,
+    redeclarer: Arc<Redeclarer>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+}
+
+impl Reaper {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        health: &Arc<HealthMonitor>,
+        redeclarer: &Arc<Redeclarer>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            health: health.clone(),
+            redeclarer: redeclarer.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
     /// Does what [`reap`](Self::reap) does in all projects. A fault of one is logged, and the others go on.
     ///
     /// # Errors
     /// The projects can't be listed.
-    pub async fn reap_everywhere(&self) -> Result<Vec<ReapReport>, ControlError> {
-        let mut all = Vec::new();
-        for project in self.project_ids().await? {
-            match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
-                Ok(reaping) => all.extend(reaping),
-                Err(error) => {
-                    tracing::warn!(%project, error = &error as &dyn std::error::Error, "reaping failed");
+    pub fn reap_everywhere(&self) -> BoxFuture<'_, Result<Vec<ReapReport>, ControlError>> {
+        Box::pin(async move {
+            let mut all = Vec::new();
+            for project in self.projects.ids().await? {
+                match self.reap(&system_principal(REAPER, &project), Some(&project)).await {
+                    Ok(reaping) => all.extend(reaping),
+                    Err(error) => {
+                        tracing::warn!(%project, error = &error as &dyn std::error::Error, "reaping failed");
+                    }
                 }
             }
-        }
-        Ok(all)
+            Ok(all)
+        })
     }
 
     /// Tries a project's unreachable targets once more, and reaps those that have been so for as long as they may be
@@ -55,30 +95,39 @@ impl Control {
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `OPERATION_IN_PROGRESS` or `PLAN_OUTDATED` if somebody changes targets.
-    pub async fn reap(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-    ) -> Result<Option<ReapReport>, ControlError> {
-        let project = self.project_to_write(p, project, DESTROY).await?;
-        access::demand(p, &stack_request(DESTROY, &project, "*"))?;
-        let targets = self.reader.rows(&target_stack(&project)).await?;
-        let mut due = Vec::new();
-        for target in targets.iter().filter(|row| row.current.is_some()) {
-            if due.len() < MOST && self.is_to_be_reaped(p, &project, target).await? {
-                due.push(target.clone());
+    pub fn reap<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Option<ReapReport>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
+            access::demand(p, &stack_request(DESTROY, &project, "*"))?;
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            let mut due = Vec::new();
+            for target in targets.iter().filter(|row| row.current.is_some()) {
+                if due.len() < MOST && self.is_to_be_reaped(p, &project, target).await? {
+                    due.push(target.clone());
+                }
             }
-        }
-        if due.is_empty() {
-            return Ok(None);
-        }
-        let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
-        let permits = self.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
-        let named = RequestScope { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
-        let operation = self
-            .redeclare(p, permits, marked(&project, self.all_following(&project, &due).await?), &due, &named)
-            .await?;
-        Ok(operation.map(|operation| ReapReport { project, targets, operation }))
+            if due.is_empty() {
+                return Ok(None);
+            }
+            let targets: Vec<String> = due.iter().map(|row| row.label.to_string()).collect();
+            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &BTreeSet::new()).await?;
+            let named = RequestScope { stacks: BTreeSet::new(), targets: targets.iter().cloned().collect() };
+            let operation = self
+                .redeclarer
+                .redeclare(
+                    p,
+                    permits,
+                    marked(&project, self.stacks.all_following(&project, &due).await?),
+                    &due,
+                    &named,
+                )
+                .await?;
+            Ok(operation.map(|operation| ReapReport { project, targets, operation }))
+        })
     }
 
     async fn is_to_be_reaped(
@@ -87,7 +136,10 @@ impl Control {
         project: &ProjectId,
         target: &Row,
     ) -> Result<bool, ControlError> {
-        if !matches!(self.health(target).await?.state, HealthState::Unreachable | HealthState::ReapPending) {
+        if !matches!(
+            self.health.of_target(target).await?.state,
+            HealthState::Unreachable | HealthState::ReapPending
+        ) {
             return Ok(false);
         }
         let rows = self.deployer.rows_at(project, target).await?;
@@ -98,14 +150,16 @@ impl Control {
             .deployer
             .observe_with(p, project, probes, std::slice::from_ref(target), Share::Spare)
             .await?;
-        self.sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default()).await?;
+        self.health
+            .sample(project, target, seen.values().map(Reachability::from).max().unwrap_or_default())
+            .await?;
         let stacks: BTreeSet<_> = rows.iter().map(|row| &row.stack).collect();
         for stack in stacks {
             if self.reader.lease(stack).await?.is_some() {
                 return Ok(false);
             }
         }
-        Ok(self.health(target).await?.state == HealthState::ReapPending)
+        Ok(self.health.of_target(target).await?.state == HealthState::ReapPending)
     }
 }
 

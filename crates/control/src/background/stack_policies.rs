@@ -4,19 +4,25 @@ use super::policy_schedule::{PolicyTimers, interval};
 use crate::access::actors::{EXPIRER, RECONCILER, system_principal};
 use crate::access::authorise::Permits;
 use crate::access::stacks::{APPLY, DESTROY, stack_request};
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
 use crate::forma::cascade::{RequestScope, demand_asked_for};
 use crate::forma::expiry::end;
 use crate::forma::plan::FormaPlanInput;
 use crate::forma::policies::effective;
 use crate::forma::stacks::StackRecord;
-use crate::forma::start::StartForma;
-use crate::forma::{DestroyForma, DestroySelector};
+use crate::forma::start::{StartForma, start_forma};
+use crate::forma::{DestroyForma, DestroySelector, FormaPlanner, FormaStacks, Formae};
 use crate::query::Query;
-use crate::{Control, ControlError, Decisions, Principal, access};
+use crate::services::Services;
+use crate::{ControlError, Decisions, Principal, access};
+use formwork_engine::Clock;
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, ErrorCode, Json, Matching, Mode, OnFailure, OperationId,
     OperationKind, Ownership, ProjectId, ResourceDesired, Row, StackDesired, StackKey, Timestamp, WireCode,
 };
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -33,62 +39,96 @@ pub struct PolicyAction {
     pub outcome: Result<OperationId, ControlError>,
 }
 
-impl Control {
+/// Enforces the TTL and auto-reconcile policies of stacks.
+pub struct StackPolicies {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    formae: Arc<Formae>,
+    redeclarer: Arc<Redeclarer>,
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+}
+
+impl StackPolicies {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        formae: &Arc<Formae>,
+        redeclarer: &Arc<Redeclarer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            formae: formae.clone(),
+            redeclarer: redeclarer.clone(),
+            reader: services.reader.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+
     /// Begins what policies ask for by now. What can't be done is tried again later, less and less often; a stack that
     /// an operation holds is left for the next time.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn act_on_policies(
-        &self,
-        timers: &mut PolicyTimers,
-    ) -> Result<Vec<PolicyAction>, ControlError> {
-        let mut actions = Vec::new();
-        let mut there = BTreeSet::new();
-        for project in self.project_ids().await? {
-            let mut named = None;
-            for stack in self.stack_records(&project, &Query::default(), "stack").await? {
-                there.insert(stack.id.clone());
-                if stack.doc.policies.is_empty() {
-                    continue;
-                }
-                if named.is_none() {
-                    named = Some(self.named_policies(&project).await?);
-                }
-                let Some(named) = &named else { continue };
-                let policies = effective(&stack.doc.policies, named);
-                if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
-                    let (project, stack) = (project.clone(), stack.doc.label);
-                    actions.push(PolicyAction { project, stack, actor, outcome });
+    pub fn act_on_policies<'a>(
+        &'a self,
+        timers: &'a mut PolicyTimers,
+    ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
+        Box::pin(async move {
+            let mut actions = Vec::new();
+            let mut there = BTreeSet::new();
+            for project in self.projects.ids().await? {
+                let mut named = None;
+                for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+                    there.insert(stack.id.clone());
+                    if stack.doc.policies.is_empty() {
+                        continue;
+                    }
+                    if named.is_none() {
+                        named = Some(self.stacks.named_policies(&project).await?);
+                    }
+                    let Some(named) = &named else { continue };
+                    let policies = effective(&stack.doc.policies, named);
+                    if let Some((actor, outcome)) = self.act_on(&project, &stack, &policies, timers).await? {
+                        let (project, stack) = (project.clone(), stack.doc.label);
+                        actions.push(PolicyAction { project, stack, actor, outcome });
+                    }
                 }
             }
-        }
-        timers.keep(|stack| there.contains(stack));
-        Ok(actions)
+            timers.keep(|stack| there.contains(stack));
+            Ok(actions)
+        })
     }
 
     /// Ends now the stacks of a project whose time is up, whether an agent runs or not.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
-    pub async fn check_ttl(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-    ) -> Result<Vec<PolicyAction>, ControlError> {
-        let project = self.project_to_write(p, project, DESTROY).await?;
-        access::demand(p, &stack_request(DESTROY, &project, "*"))?;
-        let named = self.named_policies(&project).await?;
-        let mut actions = Vec::new();
-        for stack in self.stack_records(&project, &Query::default(), "stack").await? {
-            let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
-            let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
-            if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
-                let (project, stack) = (project.clone(), stack.doc.label);
-                actions.push(PolicyAction { project, stack, actor: EXPIRER, outcome });
+    pub fn check_ttl<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<PolicyAction>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, DESTROY).await?;
+            access::demand(p, &stack_request(DESTROY, &project, "*"))?;
+            let named = self.stacks.named_policies(&project).await?;
+            let mut actions = Vec::new();
+            for stack in self.stacks.stack_records(&project, &Query::default(), "stack").await? {
+                let end = end(&effective(&stack.doc.policies, &named), stack.created_at);
+                let Some(end) = end.filter(|end| end.at <= self.clock.now()) else { continue };
+                if let Some(outcome) = self.expire(&project, &stack, end.cascade).await.transpose() {
+                    let (project, stack) = (project.clone(), stack.doc.label);
+                    actions.push(PolicyAction { project, stack, actor: EXPIRER, outcome });
+                }
             }
-        }
-        Ok(actions)
+            Ok(actions)
+        })
     }
 
     /// Makes a stack with an auto-reconcile policy as it was declared, now. `None`: it is so.
@@ -96,27 +136,29 @@ impl Control {
     /// # Errors
     /// `FORBIDDEN`, also where the stack has no such policy; `RESOURCE_NOT_FOUND`, `OPERATION_IN_PROGRESS`, and
     /// whatever stands in the way of the operation.
-    pub async fn reconcile_stack(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        label: &str,
-    ) -> Result<Option<OperationId>, ControlError> {
-        let project = self.project_to_write(p, project, APPLY).await?;
-        access::demand(p, &stack_request(APPLY, &project, label))?;
-        let stacks = self.stack_records(&project, &Query::default(), "stack").await?;
-        let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
-        let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
-        let named = self.named_policies(&project).await?;
-        if interval(&effective(&stack.doc.policies, &named)).is_none() {
-            let message = format!(
-                "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
-                 Declare one, or apply the forma."
-            );
-            return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
-        }
-        // It is what the policy would do, but done for whoever asks.
-        self.revert(p, &project, &stack).await
+    pub fn reconcile<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        label: &'a str,
+    ) -> BoxFuture<'a, Result<Option<OperationId>, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, project, APPLY).await?;
+            access::demand(p, &stack_request(APPLY, &project, label))?;
+            let stacks = self.stacks.stack_records(&project, &Query::default(), "stack").await?;
+            let stack = stacks.into_iter().find(|stack| stack.doc.label == label);
+            let stack = stack.ok_or_else(|| ControlError::not_found("Stack", label))?;
+            let named = self.stacks.named_policies(&project).await?;
+            if interval(&effective(&stack.doc.policies, &named)).is_none() {
+                let message = format!(
+                    "Cannot reconcile stack '{label}' without its forma: it has no auto-reconcile policy. \
+                     Declare one, or apply the forma."
+                );
+                return Err(ControlError::of(ErrorCode::NoReconcilePolicy, message));
+            }
+            // It is what the policy would do, but done for whoever asks.
+            self.revert(p, &project, &stack).await
+        })
     }
 
     /// What the policies of one stack do now; `None` if that is nothing.
@@ -183,7 +225,7 @@ impl Control {
             plan_hash: None,
             origin: crate::forma::Origin::default(),
         };
-        Ok(self.destroy_forma(&system_principal(EXPIRER, project), &request).await?.operation)
+        Ok(self.formae.destroy(&system_principal(EXPIRER, project), &request).await?.operation)
     }
 
     /// Makes a stack as it was declared last, if it isn't: what was changed out of band is changed back, what was
@@ -196,19 +238,32 @@ impl Control {
         stack: &StackRecord,
     ) -> Result<Option<OperationId>, ControlError> {
         let labels = BTreeSet::from([stack.doc.label.clone()]);
-        let permits = self.permit_stacks(p, APPLY, project, &labels).await?;
-        let reaped = self.reaped(project).await?;
+        let permits = self.authoriser.permit_stacks(p, APPLY, project, &labels).await?;
+        let reaped = self.stacks.reaped(project).await?;
         let mut rows = self.reader.rows(&stack.id).await?;
         rows.retain(|row| !reaped.hides(row));
         let own = RequestScope { stacks: BTreeSet::from([stack.id.clone()]), targets: BTreeSet::new() };
-        self.redeclare(
-            p,
-            permits,
-            as_declared(project, stack, self.all_following(project, &rows).await?),
-            &rows,
-            &own,
-        )
-        .await
+        self.redeclarer
+            .redeclare(
+                p,
+                permits,
+                as_declared(project, stack, self.stacks.all_following(project, &rows).await?),
+                &rows,
+                &own,
+            )
+            .await
+    }
+}
+
+/// Applies a desired state that was rebuilt from stored rows, for auto-reconcile and reaping.
+pub(crate) struct Redeclarer {
+    planner: Arc<FormaPlanner>,
+    deployer: Arc<Deployer>,
+}
+
+impl Redeclarer {
+    pub(crate) fn new(planner: &Arc<FormaPlanner>, deployer: &Arc<Deployer>) -> Self {
+        Self { planner: planner.clone(), deployer: deployer.clone() }
     }
 
     /// Applies what was made from rows instead of from a forma, and changes nothing but what is named.
@@ -227,27 +282,29 @@ impl Control {
         let project = &desired.project.clone();
         let mut input = FormaPlanInput::new(desired);
         input.cascade.following = made_from.iter().map(|row| row.id.clone()).collect();
-        self.load(p, &mut input).await?;
+        self.planner.load(p, &mut input).await?;
         demand_unchanged(made_from, &input.rows)?;
-        let planning = match self.consulted_plan(p, &mut input).await {
+        let planning = match self.planner.consulted_plan(p, &mut input).await {
             Err(error) if leave_out_lost(&mut input.desired, &error) => {
-                self.consulted_plan(p, &mut input).await
+                self.planner.consulted_plan(p, &mut input).await
             }
             planned => planned,
         }?;
-        let planning = self.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
+        let planning = self.planner.with_cascade(p, &mut input, planning, OnFailure::Continue).await?;
         // What is reached is loaded anew, and these with it.
         demand_unchanged(made_from, &input.rows)?;
-        demand_asked_for(&self.cascaded(&planning.plan, own).await?, false)?;
+        demand_asked_for(&self.planner.cascaded(&planning.plan, own).await?, false)?;
         let prepared = self.deployer.prepare(planning, input.rows, input.observed).await?;
         let permitted =
             self.deployer.permit_plan(p, permits, "", project, &prepared, &Decisions::new()).await?;
         // Not reviewed: nobody reads the warnings, and one rejection must not keep the rest from being restored.
-        let planned =
-            self.with_changes(p, project, &prepared, Vec::new(), self.deployer.changes(&prepared)).await?;
+        let planned = self
+            .planner
+            .with_changes(p, project, &prepared, Vec::new(), self.deployer.changes(&prepared))
+            .await?;
         let (kind, records) = (OperationKind::Update, Vec::new());
         let work = StartForma { project, kind, prepared, planned, records, permitted };
-        Ok(self.start_forma(p, work, &Decisions::new()).await?.operation)
+        Ok(start_forma(&self.deployer, p, work, &Decisions::new()).await?.operation)
     }
 }
 

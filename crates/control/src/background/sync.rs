@@ -1,21 +1,29 @@
 //! Sync: reads the objects of all stacks in chunks and records what it sees, so that drift is known before the
 //! next plan. It starts no operation and affects no plan.
 
+use super::HealthMonitor;
 use super::sync_schedule::{Cadence, Candidate, SyncTimers};
 use crate::access::actors::system_principal;
 use crate::access::stacks::{PLAN, stack_request};
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
+use crate::engine::ProviderReads;
+use crate::forma::FormaStacks;
 use crate::forma::reaped::ReapedTargets;
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, RESOURCES, SearchableRow};
-use crate::{Control, ControlError, DriftChecks, DriftFound, Principal, ResourceDrift, access};
-use formwork_engine::{Reachability, Share};
+use crate::services::Services;
+use crate::tally::Tally;
+use crate::{ControlError, DriftChecks, DriftFound, Principal, ResourceDrift, access};
+use formwork_engine::{Clock, Reachability, Registry, Share};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Observation, ProjectId, Row, RowId, StackId, TARGET_TYPE, TargetName, target_stack};
-use formwork_store_core::{ListQuery, ObservationWrite};
+use formwork_store_core::{ListQuery, ObservationWrite, Reader, Store};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// How many stacks, and how many targets of a stack, are looked at side by side.
 const STACKS: usize = 4;
@@ -168,71 +176,118 @@ impl Group<'_> {
     }
 }
 
-impl Control {
+/// Reads managed objects from their providers and records drift.
+pub struct Syncer {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    health: Arc<HealthMonitor>,
+    watched: Arc<WatchedStacks>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    providers: ProviderReads,
+    registry: Arc<Registry>,
+    clock: Arc<dyn Clock>,
+    tally: Arc<Tally>,
+}
+
+impl Syncer {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        health: &Arc<HealthMonitor>,
+        watched: &Arc<WatchedStacks>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            health: health.clone(),
+            watched: watched.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            providers: services.providers.clone(),
+            registry: services.registry.clone(),
+            clock: services.clock.clone(),
+            tally: services.tally.clone(),
+        }
+    }
+
     /// Looks at a project's objects, each once, and keeps what is seen. What operations change just now, and what can't
     /// be read, is passed over and said.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn synchronize(
-        &self,
-        p: &Principal,
-        request: &Synchronize,
-    ) -> Result<Synchronized, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
-        access::demand(p, &stack_request(PLAN, &project, "*"))?;
-        let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-        let stacks = self.looked_at(p, &project, &query).await?;
-        self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row })).await
+    pub fn synchronize<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a Synchronize,
+    ) -> BoxFuture<'a, Result<Synchronized, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), PLAN).await?;
+            access::demand(p, &stack_request(PLAN, &project, "*"))?;
+            let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
+            let stacks = self.watched.looked_at(p, &project, &query).await?;
+            self.look_at_all(p, &project, &stacks, |stack, row| query.passes(&SearchableRow { stack, row }))
+                .await
+        })
     }
 
     /// Looks at what is due by now, of all projects. `None`: nothing was.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn synchronize_due(
-        &self,
-        timers: &mut SyncTimers,
-        cadence: &Cadence,
-    ) -> Result<Option<Synchronized>, ControlError> {
-        let now = self.clock.now();
-        if !cadence.is_on() || !timers.may_be_due(now) {
-            return Ok(None);
-        }
-        let (mut all, mut candidates) = (Vec::new(), Vec::new());
-        for project in self.project_ids().await? {
-            let p = system_principal(LOOKER, &project);
-            match self.objects_of(&p, &project).await {
-                Ok((stacks, found)) => {
-                    candidates.extend(found);
-                    all.push((p, project, stacks));
+    pub fn synchronize_due<'a>(
+        &'a self,
+        timers: &'a mut SyncTimers,
+        cadence: &'a Cadence,
+    ) -> BoxFuture<'a, Result<Option<Synchronized>, ControlError>> {
+        Box::pin(async move {
+            let now = self.clock.now();
+            if !cadence.is_on() || !timers.may_be_due(now) {
+                return Ok(None);
+            }
+            let (mut all, mut candidates) = (Vec::new(), Vec::new());
+            for project in self.projects.ids().await? {
+                let p = system_principal(LOOKER, &project);
+                match self.objects_of(&p, &project).await {
+                    Ok((stacks, found)) => {
+                        candidates.extend(found);
+                        all.push((p, project, stacks));
+                    }
+                    Err(error) => unlooked(&project, &error),
                 }
-                Err(error) => unlooked(&project, &error),
             }
-        }
-        let due: BTreeSet<RowId> = timers.due(&candidates, cadence, now, ROUND).rows.into_iter().collect();
-        drop(candidates);
-        if due.is_empty() {
-            return Ok(None);
-        }
-        let mut round = Synchronized::default();
-        let mut unseen = due.clone();
-        for (p, project, stacks) in &all {
-            // What is wrong with one project is no reason not to look at the others.
-            match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
-                Ok(seen) => round.add(seen),
-                Err(error) => unlooked(project, &error),
+            let due: BTreeSet<RowId> =
+                timers.due(&candidates, cadence, now, ROUND).rows.into_iter().collect();
+            drop(candidates);
+            if due.is_empty() {
+                return Ok(None);
             }
-        }
-        let now = self.clock.now();
-        for (row, answered) in &round.looked {
-            unseen.remove(row);
-            if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
-        }
-        for row in &unseen {
-            timers.failed(row, now);
-        }
-        Ok(Some(round.sorted()))
+            let mut round = Synchronized::default();
+            let mut unseen = due.clone();
+            for (p, project, stacks) in &all {
+                // What is wrong with one project is no reason not to look at the others.
+                match self.look_at_all(p, project, stacks, |_, row| due.contains(&row.id)).await {
+                    Ok(seen) => round.add(seen),
+                    Err(error) => unlooked(project, &error),
+                }
+            }
+            let now = self.clock.now();
+            for (row, answered) in &round.looked {
+                unseen.remove(row);
+                if *answered { timers.answered(row, now) } else { timers.failed(row, now) }
+            }
+            for row in &unseen {
+                timers.failed(row, now);
+            }
+            Ok(Some(round.sorted()))
+        })
     }
 
     /// What of a project can be looked at.
@@ -241,8 +296,8 @@ impl Control {
         p: &Principal,
         project: &ProjectId,
     ) -> Result<(Vec<StackRef>, Vec<Candidate>), ControlError> {
-        let stacks = self.looked_at(p, project, &Query::default()).await?;
-        let reaped = self.reaped(project).await?;
+        let stacks = self.watched.looked_at(p, project, &Query::default()).await?;
+        let reaped = self.stacks.reaped(project).await?;
         let mut candidates = Vec::new();
         for stack in &stacks {
             let mut rows = self.reader.rows(&stack.id).await?;
@@ -262,36 +317,6 @@ impl Control {
             type_name: object.type_name.clone(),
             seen: object.observed.as_ref().map(|(_, at)| *at),
         })
-    }
-
-    /// The stacks of a project, of formae and of formations, that the principal may look at.
-    pub(crate) async fn looked_at(
-        &self,
-        p: &Principal,
-        project: &ProjectId,
-        query: &Query,
-    ) -> Result<Vec<StackRef>, ControlError> {
-        let mut found = Vec::new();
-        for stack in self.stack_records(project, query, "stack").await? {
-            if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
-                found.push(StackRef { id: stack.id, name: stack.doc.label });
-            }
-        }
-        let formations = ListQuery {
-            type_name: FORMATION.to_owned(),
-            projects: vec![project.clone()],
-            linked: Some(live_link()),
-            limit: usize::MAX,
-            offset: 0,
-        };
-        for object in self.reader.objects(&formations).await?.items {
-            let record = FormationRecord::from_object(object)?;
-            let is_asked_for = query.allows("stack", &record.doc.name);
-            if is_asked_for && access::may(p, &record.question("formations:PlanFormation")) {
-                found.push(StackRef { id: record.id, name: record.doc.name });
-            }
-        }
-        Ok(found)
     }
 
     async fn look_at_all(
@@ -321,7 +346,7 @@ impl Control {
         for target in &scene.targets {
             let of_target = all.reached.iter().filter(|(name, _)| name.as_str() == target.label.as_str());
             let seen = of_target.map(|(_, seen)| *seen).max().unwrap_or_default();
-            self.sample(project, target, seen).await?;
+            self.health.sample(project, target, seen).await?;
         }
         Ok(all.sorted())
     }
@@ -384,7 +409,7 @@ impl Control {
         let request = self.deployer.observing(scene.p, scene.project, rows, group.targets, Share::Spare);
         let is_worth_it =
             scene.silence(&group.site).is_none() && self.reader.lease(&group.stack.id).await?.is_none();
-        let confirmed = if is_worth_it { self.engine.confirm(&request).await } else { BTreeMap::new() };
+        let confirmed = if is_worth_it { self.providers.confirm(&request).await } else { BTreeMap::new() };
         let (listed, mut rows): (Vec<Row>, Vec<Row>) =
             request.rows.into_iter().partition(|row| confirmed.contains_key(&row.id));
         let mut report = self.keep_seen(&group, &listed, confirmed).await?;
@@ -482,6 +507,48 @@ impl Control {
         let now = self.reader.row(&row.id).await?;
         let object = |row: &Row| row.current.as_ref().map(|object| object.native_id.clone());
         Ok(now.is_none_or(|now| now.generation != row.generation || object(&now) != object(row)))
+    }
+}
+
+/// Lists the stacks of both front ends that syncs and drift reports cover.
+pub(crate) struct WatchedStacks {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+}
+
+impl WatchedStacks {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>) -> Self {
+        Self { stacks: stacks.clone(), reader: services.reader.clone() }
+    }
+
+    /// The stacks of a project, of formae and of formations, that the principal may look at.
+    pub(crate) async fn looked_at(
+        &self,
+        p: &Principal,
+        project: &ProjectId,
+        query: &Query,
+    ) -> Result<Vec<StackRef>, ControlError> {
+        let mut found = Vec::new();
+        for stack in self.stacks.stack_records(project, query, "stack").await? {
+            if access::may(p, &stack_request(PLAN, project, &stack.doc.label)) {
+                found.push(StackRef { id: stack.id, name: stack.doc.label });
+            }
+        }
+        let formations = ListQuery {
+            type_name: FORMATION.to_owned(),
+            projects: vec![project.clone()],
+            linked: Some(live_link()),
+            limit: usize::MAX,
+            offset: 0,
+        };
+        for object in self.reader.objects(&formations).await?.items {
+            let record = FormationRecord::from_object(object)?;
+            let is_asked_for = query.allows("stack", &record.doc.name);
+            if is_asked_for && access::may(p, &record.question("formations:PlanFormation")) {
+                found.push(StackRef { id: record.id, name: record.doc.name });
+            }
+        }
+        Ok(found)
     }
 }
 

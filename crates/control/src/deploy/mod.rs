@@ -13,7 +13,7 @@
 //! | authorise every step | `authorise.rs` |
 //! | start the operation | `start.rs` |
 //!
-//! **Architecture invariant:** nothing here knows a front end or can reach [`Control`](crate::Control). Where stacks
+//! **Architecture invariant:** nothing here knows a front end or can reach a use case. Where stacks
 //! differ by front end, the pipeline asks [`StackConventions`].
 
 mod authorise;
@@ -50,6 +50,7 @@ pub(crate) use prepared::PreparedPlan;
 pub(crate) use start::{StartOperation, outdated, retry_if_outdated};
 
 use crate::TypeCatalog;
+use crate::services::Services;
 use formwork_engine::{Clock, Engine, Registry};
 use formwork_model::InstanceKey;
 use formwork_platform::Platform;
@@ -62,6 +63,7 @@ pub(crate) struct Deployer {
     /// Only for audit records and the scopes of targets. Everything else is written by the engine.
     store: Arc<dyn Store>,
     reader: Arc<dyn Reader>,
+    /// Private to this folder, so that [`start`](Self::start) is the only way to start an operation.
     engine: Arc<Engine>,
     registry: Arc<Registry>,
     platform: Arc<Platform>,
@@ -72,22 +74,23 @@ pub(crate) struct Deployer {
     handler_limits: Arc<HandlerLimits>,
 }
 
-/// The services that a [`Deployer`] is built from.
-pub(crate) struct DeployerParts {
-    pub(crate) store: Arc<dyn Store>,
-    pub(crate) engine: Arc<Engine>,
-    pub(crate) registry: Arc<Registry>,
-    pub(crate) platform: Arc<Platform>,
-    pub(crate) catalog: Arc<TypeCatalog>,
-    pub(crate) key: InstanceKey,
-    pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) conventions: &'static dyn StackConventions,
-}
-
 impl Deployer {
-    pub(crate) fn new(parts: DeployerParts) -> Self {
-        let DeployerParts { store, engine, registry, platform, catalog, key, clock, conventions } = parts;
-        let (reader, handler_limits) = (store.reader(), Arc::default());
-        Self { store, reader, engine, registry, platform, catalog, key, clock, conventions, handler_limits }
+    pub(crate) fn new(
+        services: &Services,
+        engine: Arc<Engine>,
+        conventions: &'static dyn StackConventions,
+    ) -> Self {
+        Self {
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            engine,
+            registry: services.registry.clone(),
+            platform: services.platform.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+            conventions,
+            handler_limits: Arc::default(),
+        }
     }
 }

@@ -25,6 +25,8 @@ pub(crate) struct StartOperation<'a> {
 impl Deployer {
     /// Starts an operation. Once this returns, the operation is durable and continues without the caller.
     ///
+    /// Every operation starts here, so a check that must cover all of them belongs here.
+    ///
     /// `on_conflict` words the error for a write in `start.records` that the store rejects.
     ///
     /// # Errors

@@ -1,12 +1,13 @@
 //! Checks that the types and properties of a forma exist in the API version of their target.
 
-use crate::{Control, ControlError};
+use super::FormaPlanner;
+use crate::{ControlError, blocking};
 use formwork_forma_model::Forma;
 use formwork_forma_model::versions::check;
-use formwork_model::{Expr, Json, Path, Row, Stored, TargetName, WireCode};
+use formwork_model::{Expr, Json, Path, Row, Stored, TargetName};
 use std::sync::Arc;
 
-impl Control {
+impl FormaPlanner {
     /// Refuses what the version of the API that a target speaks does not have, at its line.
     ///
     /// # Errors
@@ -18,10 +19,8 @@ impl Control {
     ) -> Result<(), ControlError> {
         let Some(schemas) = self.schemas.clone() else { return Ok(()) };
         let (forma, existing) = (Arc::clone(forma), targets.iter().filter_map(of_row).collect());
-        let found = tokio::task::spawn_blocking(move || check(&forma, existing, &*schemas));
-        let stopped =
-            |error: tokio::task::JoinError| ControlError::new(WireCode::InternalError, error.to_string());
-        let found = found.await.map_err(stopped)?.map_err(ControlError::validation)?;
+        let checked = blocking::spawn(move || check(&forma, existing, &*schemas)).await?;
+        let found = checked.map_err(ControlError::validation)?;
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 }

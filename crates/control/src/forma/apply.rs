@@ -1,16 +1,18 @@
 //! Applying a forma.
 
+use super::Formae;
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Origin;
 use super::plan::{PreparedForma, stack_labels};
-use super::start::{StartForma, labels_of};
+use super::start::{StartForma, labels_of, start_forma};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::redirection::OnRedirection;
 use crate::deploy::retry_if_outdated;
-use crate::{Control, ControlError, Decisions, PlannedForma, Principal, access};
+use crate::{ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_forma_model::Forma;
 use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, ProjectId};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// A forma to be applied.
@@ -43,31 +45,33 @@ pub struct AppliedForma {
     pub planned: PlannedForma,
 }
 
-impl Control {
+impl Formae {
     /// Applies a forma: once this answers, the operation is durable and runs whatever the caller does.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `DRIFTED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`. Nothing is
     /// stored then, but for a refusal in the audit.
-    pub async fn apply_forma(
-        &self,
-        p: &Principal,
+    pub fn apply<'a>(
+        &'a self,
+        p: &'a Principal,
         request: ApplyForma,
-    ) -> Result<AppliedForma, ControlError> {
-        self.apply_forma_deciding(p, request, &Decisions::new()).await
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move { self.apply_deciding(p, request, &Decisions::new()).await })
     }
 
-    /// [`apply_forma`](Self::apply_forma), with the user's decisions about creates of unknown outcome.
+    /// [`apply`](Self::apply), with the user's decisions about creates of unknown outcome.
     ///
     /// # Errors
     /// The same.
-    pub async fn apply_forma_deciding(
-        &self,
-        p: &Principal,
+    pub fn apply_deciding<'a>(
+        &'a self,
+        p: &'a Principal,
         request: ApplyForma,
-        decisions: &Decisions,
-    ) -> Result<AppliedForma, ControlError> {
-        retry_if_outdated(request.plan_hash, || self.apply_once(p, &request, decisions)).await
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            retry_if_outdated(request.plan_hash, || self.apply_once(p, &request, decisions)).await
+        })
     }
 
     async fn apply_once(
@@ -76,14 +80,14 @@ impl Control {
         request: &ApplyForma,
         decisions: &Decisions,
     ) -> Result<AppliedForma, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+        let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
         let labels = stack_labels(&request.forma);
-        let permits = self.permit_stacks(p, APPLY, &project, &labels).await?;
-        self.demand_project(&project).await?;
-        let made = self.prepare_forma(p, &project, request).await?;
+        let permits = self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?;
+        self.projects.demand_project(&project).await?;
+        let made = self.planner.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
         if request.mode == Mode::Reconcile && !request.force {
-            self.demand_no_rival(&made).await?;
+            self.planner.demand_no_rival(&made).await?;
             demand_no_drift(&request.forma, &made)?;
         }
         let PreparedForma { prepared, records, drift, .. } = made;
@@ -93,12 +97,12 @@ impl Control {
         }
         let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
         self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-        let planned = self.shown(p, &project, &prepared, drift).await?;
+        let planned = self.planner.shown(p, &project, &prepared, drift).await?;
         if request.origin.on_redirection() == OnRedirection::Warn {
             self.deployer.accept_redirection(&prepared).await?;
         }
         let kind = OperationKind::Update;
         let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        self.start_forma(p, work, decisions).await
+        start_forma(&self.deployer, p, work, decisions).await
     }
 }

@@ -5,8 +5,9 @@ use super::from_rows::Rows;
 use super::plan::{FormaPlanInput, stack_labels};
 use super::stacks::StackDoc;
 use super::targets::TargetReplacements;
+use super::{FormaPlanner, FormaStacks};
+use crate::ControlError;
 use crate::deploy::target_replacement::{cannot_move, last_key, leaving};
-use crate::{Control, ControlError};
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Diagnostics, Json, Matching, Mode, OnFailure, Ownership,
@@ -72,7 +73,7 @@ impl Cascade {
     }
 }
 
-impl Control {
+impl FormaPlanner {
     /// Takes in what a plan reaches, and says whether that was anything: then there is another plan.
     ///
     /// # Errors
@@ -88,11 +89,11 @@ impl Control {
         let mut found = Diagnostics::default();
         let mut known = Rows::new();
         for Dependent { row, goes } in &reached {
-            let Some(key) = self.key_of_stack(desired, &row.stack).await? else {
+            let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
                 found.push(of_a_formation(row));
                 continue;
             };
-            let resource = self.following(&desired.project, row, &mut known).await?;
+            let resource = self.stacks.following(&desired.project, row, &mut known).await?;
             let stack = stack_in(desired, &row.stack, key, on_failure);
             if *goes {
                 cascade.going.insert(row.id.clone());
@@ -106,7 +107,7 @@ impl Control {
             cascade.following.insert(row.id.clone());
             for reference in row.references.iter().filter(|id| rows.iter().all(|row| row.id != **id)) {
                 let Some(referred) = self.reader.row(reference).await? else { continue };
-                if let Some(key) = self.key_of_stack(desired, &referred.stack).await? {
+                if let Some(key) = self.stacks.key_of_stack(desired, &referred.stack).await? {
                     cascade.known.insert(key, referred.stack);
                 }
             }
@@ -186,7 +187,7 @@ impl Control {
                 if let Some(why) =
                     self.deployer.why_stuck(&row, target.label.as_str(), leaving.contains(referrer))
                 {
-                    let stack = self.name_of_stack(&row.stack).await?;
+                    let stack = self.stacks.name_of_stack(&row.stack).await?;
                     standing.push(format!("`{stack}/{}/{}` {why}", row.type_name, row.label));
                 }
             }
@@ -218,7 +219,7 @@ impl Control {
                 _ => step.action.name(),
             };
             if !names.contains_key(&step.stack) {
-                names.insert(&step.stack, self.name_of_stack(&step.stack).await?);
+                names.insert(&step.stack, self.stacks.name_of_stack(&step.stack).await?);
             }
             cascaded.push(CascadedChange {
                 stack: names[&step.stack].clone(),
@@ -229,7 +230,9 @@ impl Control {
         }
         Ok(cascaded)
     }
+}
 
+impl FormaStacks {
     /// The name of a stack of the desired project; `None` for a formation, which only its own template changes.
     async fn key_of_stack(
         &self,

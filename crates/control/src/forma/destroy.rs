@@ -3,18 +3,20 @@
 use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
 use super::stacks::{NamedStack, RecordChanges};
-use super::start::StartForma;
+use super::start::{StartForma, start_forma};
+use super::{FormaPlanner, FormaStacks, Formae};
 use crate::access::actors::EXPIRER;
 use crate::access::stacks::DESTROY;
 use crate::deploy::PreparedPlan;
 use crate::query::{DESTROYABLE, Query, SearchableRow};
-use crate::{AppliedForma, Control, ControlError, Decisions, Principal};
+use crate::{AppliedForma, ControlError, Decisions, Principal};
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
     Desired, Diagnostic, Expr, Json, Label, Matching, Mode, OperationKind, Ownership, PlanHash, ProjectId,
     Row, RowId, StackDesired, StackKey, TARGET_STACK, TypeName, WireCode, target_stack,
 };
 use formwork_planner::{KnownStacks, PlanRequest, plan};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -165,83 +167,93 @@ fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
         .with_meta(serde_json::json!({ "dependents": along }))
 }
 
-impl Control {
+impl Formae {
     /// Destroys what a forma declares or a query finds. Targets stay, since others may live there, unless they are
     /// made of what goes, or nothing else is declared; then what lives there depends on them.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub async fn destroy_forma(
-        &self,
-        p: &Principal,
-        request: &DestroyForma,
-    ) -> Result<AppliedForma, ControlError> {
-        self.destroy_forma_deciding(p, request, &Decisions::new()).await
+    pub fn destroy<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a DestroyForma,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move { self.destroy_deciding(p, request, &Decisions::new()).await })
     }
 
-    /// [`destroy_forma`](Self::destroy_forma), with the user's decisions about creates of unknown outcome.
+    /// [`destroy`](Self::destroy), with the user's decisions about creates of unknown outcome.
     ///
     /// # Errors
     /// The same.
-    pub async fn destroy_forma_deciding(
-        &self,
-        p: &Principal,
-        request: &DestroyForma,
-        decisions: &Decisions,
-    ) -> Result<AppliedForma, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
-        let all = self.stack_rows(&project).await?;
-        let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
-        let may_go_along = request.cascade || request.simulate;
-        let going = if may_go_along { &doomed } else { &asked };
-        let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
-        let mut named = request.what.named();
-        named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
-        let permits = self.permit_stacks(p, DESTROY, &project, &named).await?;
-        let mut warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
-        if let DestroySelector::Declared(forma) = &request.what {
-            warnings.extend(self.check_destroyed_targets(forma, &request.origin, &all, &asked)?);
-        }
-        if !along.is_empty() && !may_go_along {
-            return Err(still_referenced(&request.what, &along));
-        }
-        if p.actor.as_str() == EXPIRER {
-            // What is at a reaped target may still exist: only a person says that it is to be forgotten.
-            let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| doomed.contains(&row.id));
-            let targets: Vec<_> = rows.filter_map(Row::target).collect();
-            self.reaped(&project).await?.demand_none_of(targets)?;
-        }
-        let RecordChanges { writes: records, settings } = match &request.what {
-            DestroySelector::Declared(forma) => {
-                // What is not declared of a stack stays, and the stack with it.
-                let has_more =
-                    |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
-                let remains = |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
-                self.policies_gone(&project, forma, remains).await?
+    pub fn destroy_deciding<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a DestroyForma,
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let all = self.stacks.stack_rows(&project).await?;
+            let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
+            let may_go_along = request.cascade || request.simulate;
+            let going = if may_go_along { &doomed } else { &asked };
+            let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
+            let mut named = request.what.named();
+            named.extend(of_going.map(|(label, _)| label.clone()).filter(|label| label != TARGET_STACK));
+            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &named).await?;
+            let mut warnings = self.check_origin(&project, request, &all, [&asked, &doomed]).await?;
+            if let DestroySelector::Declared(forma) = &request.what {
+                warnings.extend(self.planner.check_destroyed_targets(
+                    forma,
+                    &request.origin,
+                    &all,
+                    &asked,
+                )?);
             }
-            DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
-        };
-        let mut prepared = self.teardown(&project, &all, &doomed).await?;
-        warnings.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
-        prepared.warnings.extend(warnings);
-        if !settings.is_empty() {
-            super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
-            prepared.hash = prepared.plan.hash();
-        }
-        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
-        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
-        if request.simulate {
-            crate::check_decisions(&prepared.plan, decisions)?;
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-        let kind = OperationKind::Delete;
-        self.start_forma(
-            p,
-            StartForma { project: &project, kind, prepared, planned, records, permitted },
-            decisions,
-        )
-        .await
+            if !along.is_empty() && !may_go_along {
+                return Err(still_referenced(&request.what, &along));
+            }
+            if p.actor.as_str() == EXPIRER {
+                // What is at a reaped target may still exist: only a person says that it is to be forgotten.
+                let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| doomed.contains(&row.id));
+                let targets: Vec<_> = rows.filter_map(Row::target).collect();
+                self.stacks.reaped(&project).await?.demand_none_of(targets)?;
+            }
+            let RecordChanges { writes: records, settings } = match &request.what {
+                DestroySelector::Declared(forma) => {
+                    // What is not declared of a stack stays, and the stack with it.
+                    let has_more =
+                        |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
+                    let remains =
+                        |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
+                    self.stacks.policies_gone(&project, forma, remains).await?
+                }
+                DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
+            };
+            let mut prepared = self.planner.teardown(&project, &all, &doomed).await?;
+            warnings
+                .extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
+            prepared.warnings.extend(warnings);
+            if !settings.is_empty() {
+                super::settings::attach(Arc::make_mut(&mut prepared.plan), settings);
+                prepared.hash = prepared.plan.hash();
+            }
+            let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            if request.simulate {
+                crate::check_decisions(&prepared.plan, decisions)?;
+                return Ok(AppliedForma { operation: None, planned });
+            }
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            let kind = OperationKind::Delete;
+            start_forma(
+                &self.deployer,
+                p,
+                StartForma { project: &project, kind, prepared, planned, records, permitted },
+                decisions,
+            )
+            .await
+        })
     }
 
     /// Checks the request's origin against the stacks that it names, finds or cascades to.
@@ -256,9 +268,9 @@ impl Control {
         let (mut stacks, mut reached) = (Vec::new(), Vec::new());
         for (label, rows) in all.iter().filter(|(label, _)| label != TARGET_STACK) {
             if named.contains(label) || rows.iter().any(|row| asked.contains(&row.id)) {
-                stacks.push(self.known_stack(project, label).await?);
+                stacks.push(self.stacks.known_stack(project, label).await?);
             } else if request.cascade && rows.iter().any(|row| doomed.contains(&row.id)) {
-                reached.push(self.known_stack(project, label).await?);
+                reached.push(self.stacks.known_stack(project, label).await?);
             }
         }
         let forma = if let DestroySelector::Declared(forma) = &request.what { Some(&**forma) } else { None };
@@ -266,7 +278,9 @@ impl Control {
         warnings.extend(request.origin.check_reached(&NamedStack::docs(&reached)?)?);
         Ok(warnings)
     }
+}
 
+impl FormaStacks {
     /// The rows of all of a project's stacks, by label.
     pub(super) async fn stack_rows(
         &self,
@@ -280,7 +294,9 @@ impl Control {
         all.push((TARGET_STACK.to_owned(), self.reader.rows(&target_stack(project)).await?));
         Ok(all)
     }
+}
 
+impl FormaPlanner {
     /// The plan by which rows go.
     pub(super) async fn teardown(
         &self,

@@ -1,8 +1,9 @@
 //! The drift that a plan would overwrite.
 
+use super::FormaPlanner;
 use super::plan::PreparedForma;
 use crate::deploy::outdated;
-use crate::{Control, ControlError, DriftChange, DriftFound, ResourceDrift};
+use crate::{ControlError, DriftChange, DriftFound, ResourceDrift};
 use formwork_engine_core::NOT_READY;
 use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{
@@ -11,7 +12,7 @@ use formwork_model::{
 };
 use std::collections::BTreeMap;
 
-impl Control {
+impl FormaPlanner {
     /// What was changed behind our back of the objects that a plan changes: where it leaves one as it is, or a property of
     /// one that it updates, the forma says already what was found.
     pub(super) fn drift_under(

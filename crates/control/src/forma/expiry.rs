@@ -1,9 +1,10 @@
 //! When a TTL policy destroys a stack, and the warning for one that is overdue as soon as it is applied.
 
+use super::FormaStacks;
 use super::policies::effective;
 use super::settings::SettingChange;
 use super::stacks::NamedStack;
-use crate::{Control, ControlError};
+use crate::ControlError;
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 
@@ -39,7 +40,7 @@ fn moment(text: &str) -> Option<Timestamp> {
     (millis >= EARLIEST).then_some(Timestamp(millis))
 }
 
-impl Control {
+impl FormaStacks {
     /// A warning for each stack that gets a TTL which has already run out.
     pub(super) async fn overdue_stacks(
         &self,

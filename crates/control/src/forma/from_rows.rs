@@ -3,7 +3,8 @@
 //! A stored reference keeps the label and stack that it was sent with. After a rename or a move, only the row
 //! knows which resource it means.
 
-use crate::{Control, ControlError};
+use super::FormaStacks;
+use crate::ControlError;
 use formwork_forma_model::extract::{Observed, ObservedLeaf, ObservedPart};
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
@@ -21,7 +22,7 @@ pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
     rows.iter().map(|row| (&row.id, Cow::Borrowed(row))).collect()
 }
 
-impl Control {
+impl FormaStacks {
     /// The resources of those rows that have an object.
     pub(crate) async fn all_following(
         &self,

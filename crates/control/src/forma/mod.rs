@@ -38,3 +38,119 @@ pub use origin::Origin;
 pub use plan::PlannedForma;
 pub use plan_file::ApplyPlanFile;
 pub(crate) use stacks::{STACK, emptied};
+
+use crate::TypeCatalog;
+use crate::access::{Authoriser, ProjectRecords};
+use crate::conventions::FormationNames;
+use crate::deploy::Deployer;
+use crate::services::Services;
+use formwork_engine::{Clock, Registry};
+use formwork_forma_model::Schemas;
+use formwork_model::InstanceKey;
+use formwork_store_core::Reader;
+use std::sync::Arc;
+
+/// Reads the stored side of formae: stacks, rows, policies, outputs and discovered resources.
+pub(crate) struct FormaStacks {
+    reader: Arc<dyn Reader>,
+    clock: Arc<dyn Clock>,
+}
+
+impl FormaStacks {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone(), clock: services.clock.clone() }
+    }
+}
+
+/// Plans the apply or destroy of a forma, with its patches, imports, moves and cascades.
+pub(crate) struct FormaPlanner {
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    registry: Arc<Registry>,
+    catalog: Arc<TypeCatalog>,
+    schemas: Option<Arc<dyn Schemas>>,
+    key: InstanceKey,
+}
+
+impl FormaPlanner {
+    pub(crate) fn new(services: &Services, stacks: &Arc<FormaStacks>, deployer: &Arc<Deployer>) -> Self {
+        Self {
+            stacks: stacks.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            registry: services.registry.clone(),
+            catalog: services.catalog.clone(),
+            schemas: services.schemas.clone(),
+            key: services.key.clone(),
+        }
+    }
+}
+
+/// Checks, plans, applies and destroys formae.
+pub struct Formae {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+    clock: Arc<dyn Clock>,
+}
+
+impl Formae {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+}
+
+/// Shows and edits the state of forma stacks, and resolves their outputs.
+pub struct State {
+    authoriser: Arc<Authoriser>,
+    formation_names: Arc<FormationNames>,
+    stacks: Arc<FormaStacks>,
+    planner: Arc<FormaPlanner>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl State {
+    pub(crate) fn new(
+        services: &Services,
+        authoriser: &Arc<Authoriser>,
+        formation_names: &Arc<FormationNames>,
+        stacks: &Arc<FormaStacks>,
+        planner: &Arc<FormaPlanner>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            formation_names: formation_names.clone(),
+            stacks: stacks.clone(),
+            planner: planner.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+}

@@ -1,9 +1,10 @@
 //! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
 
+use super::FormaPlanner;
 use super::plan::{FormaPlanInput, stack_labels};
 use super::stacks::{NamedStack, StackDoc};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
-use crate::{ApplyForma, Control, ControlError, Principal, access};
+use crate::{ApplyForma, ControlError, Principal, access};
 use formwork_forma_model::stack_id;
 use formwork_model::{
     Action, Diagnostic, DiagnosticCode, Json, LookupRule, Mode, NativeId, Path, Plan, Planned, StackKey, Step,
@@ -13,7 +14,7 @@ use std::collections::BTreeSet;
 /// How many creates of a plan are checked for an object that another stack manages. Each takes a query.
 const MOST_CHECKED: usize = 100;
 
-impl Control {
+impl FormaPlanner {
     /// Notes what may move. A row comes from a stack without resources in the forma only if the forma declares that
     /// stack, or an alias names it.
     ///
@@ -51,7 +52,7 @@ impl Control {
         let named: BTreeSet<&str> =
             aliases.flat_map(|alias| alias.match_indices('/').map(move |(at, _)| &alias[..at])).collect();
         for label in named {
-            let stack = self.known_stack(project, label).await?;
+            let stack = self.stacks.known_stack(project, label).await?;
             if stack.record.is_some() {
                 access::demand(p, &stack_request(PLAN, project, label))?;
                 relocations.names_stacks = true;

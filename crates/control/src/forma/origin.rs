@@ -2,11 +2,12 @@
 //!
 //! "Project" here is a directory of formae with an id, not the tenant that [`ProjectId`](formwork_model::ProjectId) names.
 
+use super::FormaStacks;
 use super::cascade::CascadedChange;
 use super::plan::stack_labels;
 use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::redirection::OnRedirection;
-use crate::{ApplyForma, Control, ControlError};
+use crate::{ApplyForma, ControlError};
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, Path, Plan, WireCode};
 use serde::{Deserialize, Serialize};
@@ -196,7 +197,7 @@ impl Owners {
     }
 }
 
-impl Control {
+impl FormaStacks {
     /// Checks an apply's origin against the stacks that its plan cascades to or moves resources out of, except for
     /// those that it reconciles, which are checked by name.
     pub(super) async fn check_reached_stacks(

@@ -3,15 +3,17 @@
 
 use super::address::Address;
 use super::plan::each_ref;
+use super::{FormaStacks, State};
 use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_engine_core::shown_by;
 use formwork_forma_model::{Forma, Output, stack_id, wire};
 use formwork_model::{
     Diagnostic, DiagnosticCode, Diagnostics, Expr, ExprLeaf, Json, Part, ProjectId, Ref, RefTarget, Row,
     Tree, Visibility, as_text,
 };
+use futures_util::future::BoxFuture;
 use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -144,7 +146,7 @@ fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
     rows.get(&*stack.name)?.iter().filter(|row| row.current.is_some()).find(is_it)
 }
 
-impl Control {
+impl FormaStacks {
     /// Loads the rows of the stacks that a value refers to, as far as the caller may read them.
     async fn load_referred(
         &self,
@@ -226,38 +228,43 @@ impl Control {
         }
         Ok((outputs, others))
     }
+}
 
+impl State {
     /// The outputs of each stack of a project that the caller may list, by the stack's label.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`.
-    pub async fn stack_outputs(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-    ) -> Result<Vec<StackOutputs>, ControlError> {
-        let project = access::project_of(p, project)?;
-        let (mut all, mut rows) = (Vec::new(), StackRows::new());
-        for record in self.visible_stacks(p, &project, &Query::default(), "stack").await? {
-            let mut outputs = StackOutputs {
-                stack: record.doc.label,
-                values: IndexMap::new(),
-                unavailable: Vec::new(),
-                source_project: record.doc.source_project,
-            };
-            for (name, stored) in record.doc.outputs {
-                let mut value = None;
-                if let Ok(declared) = wire::read_value(stored, &project) {
-                    self.load_referred(p, &project, &declared, &mut rows).await?;
-                    value = resolved(&declared, &|reference| shown_by(row_of(&rows, reference)?, reference));
+    pub fn outputs<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<Vec<StackOutputs>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let (mut all, mut rows) = (Vec::new(), StackRows::new());
+            for record in self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await? {
+                let mut outputs = StackOutputs {
+                    stack: record.doc.label,
+                    values: IndexMap::new(),
+                    unavailable: Vec::new(),
+                    source_project: record.doc.source_project,
+                };
+                for (name, stored) in record.doc.outputs {
+                    let mut value = None;
+                    if let Ok(declared) = wire::read_value(stored, &project) {
+                        self.stacks.load_referred(p, &project, &declared, &mut rows).await?;
+                        value =
+                            resolved(&declared, &|reference| shown_by(row_of(&rows, reference)?, reference));
+                    }
+                    match value {
+                        Some(value) => drop(outputs.values.insert(name, value)),
+                        None => outputs.unavailable.push(name),
+                    }
                 }
-                match value {
-                    Some(value) => drop(outputs.values.insert(name, value)),
-                    None => outputs.unavailable.push(name),
-                }
+                all.push(outputs);
             }
-            all.push(outputs);
-        }
-        Ok(all)
+            Ok(all)
+        })
     }
 }

@@ -1,9 +1,10 @@
 //! Patch mode. A patch declares only what it changes, but a provider is sent the whole object. Omitted properties are
 //! therefore filled in from the live state, so that nothing is removed.
 
+use super::FormaPlanner;
 use super::from_rows::{Rows, expression};
 use super::plan::FormaPlanInput;
-use crate::{Control, ControlError};
+use crate::ControlError;
 use formwork_forma_model::{Annotations, stack_id};
 use formwork_model::{
     Catalog as _, Diagnostic, DiagnosticCode, Expr, Json, Observation, Ownership, ResourceDesired, Row,
@@ -14,7 +15,7 @@ use indexmap::IndexMap;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-impl Control {
+impl FormaPlanner {
     /// Completes the patched resources that have an object, or, once there are imports, those that adopt one. What is
     /// filled in may refer to stacks that are not loaded yet. Answers with a warning for each change by hand that is kept.
     pub(super) async fn complete_patch(
@@ -42,7 +43,7 @@ impl Control {
                     }),
                 };
                 let Some(row) = row else { continue };
-                let before = expression(&self.properties_of(&desired.project, row, &mut known).await?);
+                let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
                 for name in self.fill_in(resource, row, &before, observed.get(&row.id)) {
                     warnings.push(kept_by_hand(resource, &name).at(desired.source_map.place(&resource.path)));
                 }

@@ -5,13 +5,13 @@ use super::reaped::ReapedTargets;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges};
 use super::targets::{mark, still_replaced};
-use super::{adoption, safeguards, selection};
+use super::{FormaPlanner, Formae, adoption, safeguards, selection};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{PLAN, stack_request};
 use crate::deploy::relocation::Relocations;
 use crate::deploy::{Consultation, PreparedPlan};
 use crate::{
-    ApplyForma, Control, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
+    ApplyForma, ControlError, Decisions, DeniedAction, PlanChange, Principal, ResourceDrift, access,
 };
 use formwork_forma_model::{DesireRequest, Forma, desired, stack_id};
 use formwork_model::{
@@ -21,6 +21,7 @@ use formwork_model::{
 };
 use formwork_planner::{Imports, KnownStacks, PlanOutput, PlanRequest, plan};
 use formwork_store_core::ObjectWrite;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -77,7 +78,7 @@ impl FormaPlanInput {
         }
     }
 
-    fn request<'a>(&'a self, control: &'a Control) -> PlanRequest<'a> {
+    fn request<'a>(&'a self, planner: &'a FormaPlanner) -> PlanRequest<'a> {
         PlanRequest {
             kind: OperationKind::Update,
             desired: &self.desired,
@@ -87,8 +88,8 @@ impl FormaPlanInput {
             moves: &self.relocations.facts,
             observations: &self.observed,
             imports: &self.imports,
-            catalog: &*control.catalog,
-            key: &control.key,
+            catalog: &*planner.catalog,
+            key: &planner.key,
             incomplete: false,
         }
     }
@@ -104,15 +105,7 @@ pub(crate) struct PreparedForma {
     pub(crate) cascaded: Vec<CascadedChange>,
 }
 
-impl Control {
-    /// The project that a request is for, by the name that it gives.
-    ///
-    /// # Errors
-    /// It names none and there is no default one, or the credential is confined to another.
-    pub fn project_named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
-        access::project_of(p, named)
-    }
-
+impl Formae {
     /// Whether formae may be applied in a project at all.
     pub(crate) fn applying(project: &ProjectId) -> AccessRequest<'_> {
         stack_request("stacks:ApplyStack", project, "*")
@@ -127,13 +120,15 @@ impl Control {
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn plan_forma(
-        &self,
-        p: &Principal,
-        request: &ApplyForma,
-    ) -> Result<PlannedForma, ControlError> {
-        let (project, PreparedForma { prepared, drift, .. }) = self.forma_to_show(p, request).await?;
-        self.shown(p, &project, &prepared, drift).await
+    pub fn plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
+        Box::pin(async move {
+            let (project, PreparedForma { prepared, drift, .. }) = self.forma_to_show(p, request).await?;
+            self.planner.shown(p, &project, &prepared, drift).await
+        })
     }
 
     /// Plans for somebody who may look.
@@ -146,11 +141,13 @@ impl Control {
         for label in stack_labels(&request.forma) {
             access::demand(p, &stack_request(PLAN, &project, &label))?;
         }
-        self.demand_project(&project).await?;
-        let prepared = self.prepare_forma(p, &project, request).await?;
+        self.projects.demand_project(&project).await?;
+        let prepared = self.planner.prepare_forma(p, &project, request).await?;
         Ok((project, prepared))
     }
+}
 
+impl FormaPlanner {
     /// What people see of a plan.
     pub(crate) async fn shown(
         &self,
@@ -205,8 +202,8 @@ impl Control {
         let mut kept = Vec::from_iter(selection::apply(&request.forma, &mut desired)?);
         let imports = |name: &_| self.catalog.get(name).is_some_and(|rules| rules.abilities().imports);
         let instances = adoption::prepare(&request.forma, &mut desired, imports)?;
-        kept.extend(self.check_outputs(p, project, &request.forma).await?);
-        let stacks = self.known_stacks(&desired, &request.forma).await?;
+        kept.extend(self.stacks.check_outputs(p, project, &request.forma).await?);
+        let stacks = self.stacks.known_stacks(&desired, &request.forma).await?;
         Self::demand_stacks(request, &stacks)?;
         kept.extend(request.origin.check(request.mode, &NamedStack::docs(&stacks)?, Some(&request.forma))?);
         let targets = self.reader.rows(&target_stack(project)).await?;
@@ -248,16 +245,16 @@ impl Control {
         self.demand_accepted(p, &input.desired, &planning.plan).await?;
         let FormaPlanInput { rows, observed, .. } = input;
         let RecordChanges { writes: records, settings } =
-            self.records_for(project, request, &stacks, &planning.plan).await?;
-        kept.extend(self.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
+            self.stacks.records_for(project, request, &stacks, &planning.plan).await?;
+        kept.extend(self.stacks.overdue_stacks(project, &request.forma, &stacks, &settings).await?);
         settings::attach(&mut planning.plan, settings);
-        kept.extend(self.emptied_stacks(request, &stacks, &planning.plan).await?);
+        kept.extend(self.stacks.emptied_stacks(request, &stacks, &planning.plan).await?);
         let mut prepared = self.deployer.prepare(planning, rows, observed).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
         kept.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
         let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
-        let foreign = self.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
+        let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
         // A patch has been warned of the stacks that it names.
         kept.retain(|warning| foreign.iter().all(|it| it.message != warning.message));
         kept.extend(foreign);

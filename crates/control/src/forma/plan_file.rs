@@ -4,15 +4,16 @@
 //! instance key and bound to the digest of the rest of the file, so a file that was edited, damaged or created
 //! by another instance is rejected.
 
+use super::Formae;
 use super::cascade::demand_asked_for;
 use super::drift::demand_no_drift;
 use super::origin::Owners;
 use super::plan::PreparedForma;
 use super::stacks::NamedStack;
-use super::start::{StartForma, labels_of};
+use super::start::{StartForma, labels_of, start_forma};
 use crate::access::stacks::{APPLY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
-use crate::{AppliedForma, ApplyForma, Control, ControlError, Decisions, PlannedForma, Principal, access};
+use crate::{AppliedForma, ApplyForma, ControlError, Decisions, PlannedForma, Principal, access};
 use formwork_model::{
     ErrorCode, Json, Mode, Observation, OperationKind, PLAN_FORMAT, Plan, PlanHash, ProjectId, Row, RowId,
     RowRef, RowState, Sealed, Secret, SecretSlots, SlotId, StackId, Timestamp, WireCode, canonical_bytes,
@@ -20,6 +21,7 @@ use formwork_model::{
 };
 use formwork_secret::KeyId;
 use formwork_store_core::ObjectWrite;
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,29 +81,31 @@ struct PlanFile {
     rest: SealedPart,
 }
 
-impl Control {
+impl Formae {
     /// Plans a forma and puts the plan in a text that [`apply_plan_file`](Self::apply_plan_file) carries out.
     /// Nothing is changed.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that would be refused.
-    pub async fn seal_forma_plan(
-        &self,
-        p: &Principal,
-        request: &ApplyForma,
-    ) -> Result<(PlannedForma, String), ControlError> {
-        let (project, made) = self.forma_to_show(p, request).await?;
-        demand_asked_for(&made.cascaded, request.cascade)?;
-        self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
-        if request.mode == Mode::Reconcile && !request.force {
-            demand_no_drift(&request.forma, &made)?;
-        }
-        let PreparedForma { prepared, records, drift, .. } = made;
-        let stacks = self.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
-        let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
-        let text = self.sealed(request, &project, &prepared, records, owners)?;
-        let planned = self.shown(p, &project, &prepared, drift).await?;
-        Ok((planned, text))
+    pub fn seal_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ApplyForma,
+    ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
+        Box::pin(async move {
+            let (project, made) = self.forma_to_show(p, request).await?;
+            demand_asked_for(&made.cascaded, request.cascade)?;
+            self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
+            if request.mode == Mode::Reconcile && !request.force {
+                demand_no_drift(&request.forma, &made)?;
+            }
+            let PreparedForma { prepared, records, drift, .. } = made;
+            let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
+            let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
+            let text = self.sealed(request, &project, &prepared, records, owners)?;
+            let planned = self.planner.shown(p, &project, &prepared, drift).await?;
+            Ok((planned, text))
+        })
     }
 
     fn sealed(
@@ -153,54 +157,59 @@ impl Control {
     /// `VALIDATION_FAILED` for what is no plan, was damaged or edited, or is of another project;
     /// `SECRET_NOT_DECRYPTABLE` for one of another instance; `PLAN_OUTDATED` if what it was made from changed since;
     /// `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
-    pub async fn apply_plan_file(
-        &self,
-        p: &Principal,
+    pub fn apply_plan_file<'a>(
+        &'a self,
+        p: &'a Principal,
         request: ApplyPlanFile,
-        decisions: &Decisions,
-    ) -> Result<AppliedForma, ControlError> {
-        let PlanFile { public, secrets, rest } = self.opened(&request.text)?;
-        if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
-            let message =
-                format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
-            return Err(ControlError::validation(message));
-        }
-        let project = self.project_to_write(p, Some(&public.project_id), APPLY).await?;
-        let labels = labels_of(&public.plan);
-        if request.simulate {
-            for label in &labels {
-                access::demand(p, &stack_request(PLAN, &project, label))?;
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let PlanFile { public, secrets, rest } = self.opened(&request.text)?;
+            if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
+                let message =
+                    format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
+                return Err(ControlError::validation(message));
             }
-        }
-        let permits = if request.simulate {
-            None
-        } else {
-            Some(self.permit_stacks(p, APPLY, &project, &labels).await?)
-        };
-        self.demand_project(&project).await?;
-        if let Some(owners) = &rest.owners {
-            owners.demand_unchanged(&NamedStack::docs(&self.stacks_labelled(&project, &labels).await?)?)?;
-        }
-        let mut rows = Vec::new();
-        for stack in &rest.stacks {
-            rows.extend(self.reader.rows(stack).await?);
-        }
-        demand_unmoved(&public.plan, &rest.used, &rows)?;
-        let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
-        let PublicPart { plan, plan_hash: hash, .. } = public;
-        let prepared =
-            PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
-        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
-        crate::check_decisions(&prepared.plan, decisions)?;
-        let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
-        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
-        let (kind, records) = (OperationKind::Update, rest.records);
-        self.start_forma(
-            p,
-            StartForma { project: &project, kind, prepared, planned, records, permitted },
-            decisions,
-        )
-        .await
+            let project = self.authoriser.project_to_write(p, Some(&public.project_id), APPLY).await?;
+            let labels = labels_of(&public.plan);
+            if request.simulate {
+                for label in &labels {
+                    access::demand(p, &stack_request(PLAN, &project, label))?;
+                }
+            }
+            let permits = if request.simulate {
+                None
+            } else {
+                Some(self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?)
+            };
+            self.projects.demand_project(&project).await?;
+            if let Some(owners) = &rest.owners {
+                owners.demand_unchanged(&NamedStack::docs(
+                    &self.stacks.stacks_labelled(&project, &labels).await?,
+                )?)?;
+            }
+            let mut rows = Vec::new();
+            for stack in &rest.stacks {
+                rows.extend(self.reader.rows(stack).await?);
+            }
+            demand_unmoved(&public.plan, &rest.used, &rows)?;
+            let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
+            let PublicPart { plan, plan_hash: hash, .. } = public;
+            let prepared =
+                PreparedPlan { plan: plan.into(), hash, secrets, rows, observed, warnings: Vec::new() };
+            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            crate::check_decisions(&prepared.plan, decisions)?;
+            let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
+            let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
+            let (kind, records) = (OperationKind::Update, rest.records);
+            start_forma(
+                &self.deployer,
+                p,
+                StartForma { project: &project, kind, prepared, planned, records, permitted },
+                decisions,
+            )
+            .await
+        })
     }
 
     fn opened(&self, text: &str) -> Result<PlanFile, ControlError> {

@@ -1,9 +1,10 @@
 //! The records of policies with a name, which the stacks of a project refer to.
 
+use super::FormaStacks;
 use super::settings::SettingChange;
 use super::stacks::{NamedStack, RecordChanges};
 use crate::query::Query;
-use crate::{ApplyForma, Control, ControlError};
+use crate::{ApplyForma, ControlError};
 use formwork_forma_model::Forma;
 use formwork_model::{Json, Plan, ProjectId, WireCode, sha256_hex};
 use formwork_store_core::{Link, ListQuery, NewObject, ObjectChange, ObjectWrite, StoredObject, UniqueKey};
@@ -30,7 +31,7 @@ impl PolicyDoc {
     }
 }
 
-impl Control {
+impl FormaStacks {
     /// What becomes of the records of stacks and of policies with an application.
     pub(super) async fn records_for(
         &self,

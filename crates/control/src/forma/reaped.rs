@@ -1,6 +1,7 @@
 //! Reaped targets. Their rows stay in the state and are skipped until a forma declares the target again.
 
-use crate::{Control, ControlError};
+use super::FormaStacks;
+use crate::ControlError;
 use formwork_forma_model::{Forma, is_forma_stack};
 use formwork_model::{ProjectId, Row, TargetName, WireCode, target_stack};
 use std::collections::BTreeSet;
@@ -53,7 +54,7 @@ impl ReapedTargets {
     }
 }
 
-impl Control {
+impl FormaStacks {
     /// The reaped targets of a project.
     pub(crate) async fn reaped(&self, project: &ProjectId) -> Result<ReapedTargets, ControlError> {
         Ok(ReapedTargets::among(&self.reader.rows(&target_stack(project)).await?))

@@ -1,10 +1,11 @@
 //! Protection, retention and imports of a forma's resources. The planner enforces them, as it does for templates.
 
+use super::FormaPlanner;
 use super::plan::FormaPlanInput;
 use super::stacks::{NamedStack, StackDoc};
 use crate::deploy::import::target_stand_in;
 use crate::deploy::import_calls::Instances;
-use crate::{ApplyForma, Control, ControlError, Principal};
+use crate::{ApplyForma, ControlError, Principal};
 use formwork_forma_model::Safeguards;
 use formwork_model::{
     Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, ExprLeaf, Mode, Path, Row, Stored,
@@ -86,7 +87,7 @@ pub(super) fn unplannable(found: &Diagnostics) -> ControlError {
     error
 }
 
-impl Control {
+impl FormaPlanner {
     /// Reads the objects that `importId` names. Returns whether there are any.
     pub(super) async fn read_imports(
         &self,

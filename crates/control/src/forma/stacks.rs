@@ -1,9 +1,10 @@
 //! The records of stacks.
 
+use super::FormaStacks;
 use super::settings::SettingChange;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{ApplyForma, Control, ControlError, Principal, access};
+use crate::{ApplyForma, ControlError, Principal, access};
 use formwork_engine::Ending;
 use formwork_forma_model::{Forma, Safeguards, Stack, stack_id};
 use formwork_model::{
@@ -150,7 +151,7 @@ impl StackRecord {
     }
 }
 
-impl Control {
+impl FormaStacks {
     /// The stacks of a project whose label passes a query that calls it `field`, by label. Where the query says which
     /// labels these can be, no other record is read.
     pub(crate) async fn stack_records(

@@ -1,9 +1,7 @@
-//! Authorises the stacks of a forma and starts its plan.
+//! Starts the plan of a forma.
 
-use crate::access::authorise::Permits;
-use crate::access::stacks::stack_request;
-use crate::deploy::{PermittedPlan, PreparedPlan, StartOperation, outdated};
-use crate::{AppliedForma, Control, ControlError, Decisions, PlannedForma, Principal, ids};
+use crate::deploy::{Deployer, PermittedPlan, PreparedPlan, StartOperation, outdated};
+use crate::{AppliedForma, ControlError, Decisions, PlannedForma, Principal, ids};
 use formwork_forma_model::stack_id;
 use formwork_model::{Action, OperationId, OperationKind, Plan, ProjectId, TARGET_STACK};
 use formwork_store_core::{DomainError, ObjectWrite};
@@ -21,61 +19,36 @@ pub(crate) struct StartForma<'a> {
     pub(crate) permitted: PermittedPlan,
 }
 
-impl Control {
-    /// Requires an action on each of these stacks, or on `*` if there are none. Each decision is audited.
-    ///
-    /// # Errors
-    /// `FORBIDDEN`; that is in the audit by then.
-    pub(crate) async fn permit_stacks(
-        &self,
-        p: &Principal,
-        action: &str,
-        project: &ProjectId,
-        labels: &BTreeSet<String>,
-    ) -> Result<Permits, ControlError> {
-        let mut permits = Vec::new();
-        for label in labels {
-            permits.push(self.permit(p, &stack_request(action, project, label), label).await?);
-        }
-        let mut permits = permits.into_iter();
-        let first = match permits.next() {
-            Some(first) => first,
-            None => self.permit(p, &stack_request(action, project, "*"), "*").await?,
-        };
-        Ok(Permits::of_named(first, permits.collect()))
+/// Starts a plan, unless it changes nothing.
+///
+/// # Errors
+/// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
+pub(crate) async fn start_forma(
+    deployer: &Deployer,
+    p: &Principal,
+    work: StartForma<'_>,
+    decisions: &Decisions,
+) -> Result<AppliedForma, ControlError> {
+    let StartForma { project, kind, prepared, planned, records, permitted } = work;
+    crate::check_decisions(&prepared.plan, decisions)?;
+    if is_idle(&prepared.plan) && records.is_empty() {
+        return Ok(AppliedForma { operation: None, planned });
     }
-
-    /// Starts a plan, unless it changes nothing.
-    ///
-    /// # Errors
-    /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub(crate) async fn start_forma(
-        &self,
-        p: &Principal,
-        work: StartForma<'_>,
-        decisions: &Decisions,
-    ) -> Result<AppliedForma, ControlError> {
-        let StartForma { project, kind, prepared, planned, records, permitted } = work;
-        crate::check_decisions(&prepared.plan, decisions)?;
-        if is_idle(&prepared.plan) && records.is_empty() {
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        let operation = OperationId::from(ids::mint("op"));
-        // What the operation is said to be on; a plan of records alone has no stack.
-        let first = prepared.plan.stacks.first().map(|stack| stack.id.clone());
-        let start = StartOperation {
-            principal: p,
-            project,
-            stack: first.unwrap_or_else(|| stack_id(project, "*")),
-            operation: operation.clone(),
-            kind,
-            records,
-            permitted,
-            decisions,
-        };
-        self.deployer.start(prepared, start, record_conflict).await?;
-        Ok(AppliedForma { operation: Some(operation), planned })
-    }
+    let operation = OperationId::from(ids::mint("op"));
+    // What the operation is said to be on; a plan of records alone has no stack.
+    let first = prepared.plan.stacks.first().map(|stack| stack.id.clone());
+    let start = StartOperation {
+        principal: p,
+        project,
+        stack: first.unwrap_or_else(|| stack_id(project, "*")),
+        operation: operation.clone(),
+        kind,
+        records,
+        permitted,
+        decisions,
+    };
+    deployer.start(prepared, start, record_conflict).await?;
+    Ok(AppliedForma { operation: Some(operation), planned })
 }
 
 /// Whether a plan does nothing.

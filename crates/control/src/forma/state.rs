@@ -1,17 +1,19 @@
 //! Listing the state of formae, and removing resources from it without calling a provider.
 
+use super::State;
 use super::address::{Address, find};
 use super::origin::Origin;
 use super::stacks::NamedStack;
-use super::start::StartForma;
+use super::start::{StartForma, start_forma};
 use crate::access::stacks::{DESTROY, PLAN, stack_request};
 use crate::deploy::PreparedPlan;
 use crate::query::Query;
-use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
+use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_model::{
     Cause, Certainty, DeletionPolicy, Json, Mode, NativeId, Object, OperationKind, PlanHash, ProjectId, Row,
     RowId, RowStatus, TypeName, WireCode,
 };
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -109,7 +111,7 @@ fn retained(mut row: Row) -> Row {
     row
 }
 
-impl Control {
+impl State {
     /// The live rows of the stacks that the caller may list, by stack, label and type.
     pub(super) async fn listed_rows(
         &self,
@@ -117,7 +119,7 @@ impl Control {
         project: &ProjectId,
     ) -> Result<Vec<Listed>, ControlError> {
         let mut all = Vec::new();
-        for record in self.visible_stacks(p, project, &Query::default(), "stack").await? {
+        for record in self.stacks.visible_stacks(p, project, &Query::default(), "stack").await? {
             let mut rows = self.reader.rows(&record.id).await?;
             rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
             all.extend(rows.into_iter().filter(Row::is_live).map(|row| (record.doc.label.clone(), row)));
@@ -148,7 +150,9 @@ impl Control {
         address: &str,
     ) -> Result<(), ControlError> {
         let is_named = |name: &str| is_within(address, name);
-        let Some(name) = self.formation_named(p, project, &is_named).await? else { return Ok(()) };
+        let Some(name) = self.formation_names.formation_named(p, project, &is_named).await? else {
+            return Ok(());
+        };
         Err(ControlError::validation(format!(
             "`{name}` is a formation, whose state only its template changes. Use `deletion_policy: retain` and `import` there."
         )))
@@ -158,78 +162,83 @@ impl Control {
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not mean exactly one resource.
-    pub async fn state_entries(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        address: Option<&str>,
-    ) -> Result<Vec<StateEntry>, ControlError> {
-        let project = access::project_of(p, project)?;
-        let rows = self.listed_rows(p, &project).await?;
-        let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
-        let listed @ (stack, row) = find_row(name, &rows)?;
-        let object = row.current.as_ref();
-        let may_plan = access::may(p, &stack_request(PLAN, &project, stack));
-        Ok(vec![StateEntry {
-            properties: object.map(|object| object.sent.masked()),
-            attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
-            ..entry(listed)
-        }])
+    pub fn entries<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        address: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Vec<StateEntry>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let rows = self.listed_rows(p, &project).await?;
+            let Some(name) = address else { return Ok(rows.iter().map(entry).collect()) };
+            let listed @ (stack, row) = find_row(name, &rows)?;
+            let object = row.current.as_ref();
+            let may_plan = access::may(p, &stack_request(PLAN, &project, stack));
+            Ok(vec![StateEntry {
+                properties: object.map(|object| object.sent.masked()),
+                attributes: object.filter(|_| may_plan).map(|object| object.echo.masked()),
+                ..entry(listed)
+            }])
+        })
     }
 
     /// Removes resources from the state and leaves their objects as they are.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub async fn forget_resources(
-        &self,
-        p: &Principal,
-        request: &ForgetResources,
-    ) -> Result<AppliedForma, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
-        let listed = self.listed_rows(p, &project).await?;
-        let mut chosen = Vec::new();
-        for name in &request.resources {
-            chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
-        }
-        let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
-        let permits = self.permit_stacks(p, DESTROY, &project, &stacks).await?;
-        let known = self.stacks_labelled(&project, &stacks).await?;
-        let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
-        let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
-        let all = self.stack_rows(&project).await?;
-        demand_unreferenced(&all, &going)?;
+    pub fn forget_resources<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ForgetResources,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
+            let listed = self.listed_rows(p, &project).await?;
+            let mut chosen = Vec::new();
+            for name in &request.resources {
+                chosen.push(self.row_to_edit(p, &project, name, &listed).await?);
+            }
+            let stacks: BTreeSet<String> = chosen.iter().map(|(stack, _)| stack.clone()).collect();
+            let permits = self.authoriser.permit_stacks(p, DESTROY, &project, &stacks).await?;
+            let known = self.stacks.stacks_labelled(&project, &stacks).await?;
+            let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+            let going: BTreeSet<RowId> = chosen.iter().map(|(_, row)| row.id.clone()).collect();
+            let all = self.stacks.stack_rows(&project).await?;
+            demand_unreferenced(&all, &going)?;
 
-        let to_plan = |(stack, rows): &(String, Vec<Row>)| {
-            (
-                stack.clone(),
-                rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
-            )
-        };
-        let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
-        let mut prepared = self.teardown(&project, &planned_from, &going).await?;
-        prepared.warnings.extend(warnings);
-        for step in &mut Arc::make_mut(&mut prepared.plan).steps {
-            step.cause =
-                Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
-        }
-        // The engine gets the rows as they are.
-        prepared.rows.retain(|row| !going.contains(&row.id));
-        prepared
-            .rows
-            .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
-        let prepared = PreparedPlan { hash: prepared.plan.hash(), ..prepared };
+            let to_plan = |(stack, rows): &(String, Vec<Row>)| {
+                (
+                    stack.clone(),
+                    rows.iter().filter(|row| going.contains(&row.id)).cloned().map(retained).collect(),
+                )
+            };
+            let planned_from: Vec<(String, Vec<Row>)> = all.iter().map(to_plan).collect();
+            let mut prepared = self.planner.teardown(&project, &planned_from, &going).await?;
+            prepared.warnings.extend(warnings);
+            for step in &mut Arc::make_mut(&mut prepared.plan).steps {
+                step.cause =
+                    Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
+            }
+            // The engine gets the rows as they are.
+            prepared.rows.retain(|row| !going.contains(&row.id));
+            prepared
+                .rows
+                .extend(all.into_iter().flat_map(|(_, rows)| rows).filter(|row| going.contains(&row.id)));
+            let prepared = PreparedPlan { hash: prepared.plan.hash(), ..prepared };
 
-        let decisions = Decisions::new();
-        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
-        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
-        if request.simulate {
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-        let (kind, records) = (OperationKind::Delete, Vec::new());
-        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        self.start_forma(p, work, &Decisions::new()).await
+            let decisions = Decisions::new();
+            let permitted =
+                self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            if request.simulate {
+                return Ok(AppliedForma { operation: None, planned });
+            }
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            let (kind, records) = (OperationKind::Delete, Vec::new());
+            let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
+            start_forma(&self.deployer, p, work, &Decisions::new()).await
+        })
     }
 }
 

@@ -5,15 +5,15 @@
 
 use super::address::{Address, destination};
 use super::origin::Origin;
-use super::outputs;
 use super::settings::{self, SettingChange};
 use super::stacks::{NamedStack, RecordChanges, StackDoc};
-use super::start::{StartForma, labels_of};
+use super::start::{StartForma, labels_of, start_forma};
 use super::state::{Listed, address};
+use super::{State, outputs};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::PreparedPlan;
 use crate::query::Query;
-use crate::{AppliedForma, Control, ControlError, Decisions, Principal, access};
+use crate::{AppliedForma, ControlError, Decisions, Principal, access};
 use formwork_forma_model::stack_id;
 use formwork_model::{
     Catalog as _, Label, Mode, OperationKind, PlanHash, ProjectId, Row, SecretSlots, StackKey, WireCode,
@@ -21,6 +21,7 @@ use formwork_model::{
 };
 use formwork_planner::{RowMove, plan_move};
 use formwork_store_core::ObjectWrite;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A resource to move in the state.
@@ -40,52 +41,55 @@ pub struct MoveResource {
     pub origin: Origin,
 }
 
-impl Control {
+impl State {
     /// Gives a resource another stack or label. Its object stays as it is.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `NAME_CONFLICT`, `OUTCOME_UNKNOWN`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
-    pub async fn move_resource(
-        &self,
-        p: &Principal,
-        request: &MoveResource,
-    ) -> Result<AppliedForma, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        let listed = self.listed_rows(p, &project).await?;
-        let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
-        let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
-        let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
-        let to = destination(&request.destination, address(source), &stacks, is_type)?;
-        let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
-        let permits = self.permit_stacks(p, APPLY, &project, &labels).await?;
+    pub fn move_resource<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a MoveResource,
+    ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            let listed = self.listed_rows(p, &project).await?;
+            let source = self.row_to_edit(p, &project, &request.source, &listed).await?;
+            let stacks: Vec<&str> = listed.iter().map(|(stack, _)| stack.as_str()).collect();
+            let is_type = |name: &str| name.contains("::") || self.catalog.get(&name.into()).is_some();
+            let to = destination(&request.destination, address(source), &stacks, is_type)?;
+            let labels = BTreeSet::from([source.0.clone(), to.stack.to_owned()]);
+            let permits = self.authoriser.permit_stacks(p, APPLY, &project, &labels).await?;
 
-        let known = self.stacks_labelled(&project, &labels).await?;
-        for stack in &known {
-            if stack.record.is_none() {
-                self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+            let known = self.stacks.stacks_labelled(&project, &labels).await?;
+            for stack in &known {
+                if stack.record.is_none() {
+                    self.demand_no_formation(p, &project, &format!("{}/", stack.label)).await?;
+                }
+                if let Some(holder) = self.reader.lease(&stack.id).await? {
+                    return Err(ControlError::held(&holder));
+                }
             }
-            if let Some(holder) = self.reader.lease(&stack.id).await? {
-                return Err(ControlError::held(&holder));
+            let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
+            let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;
+            prepared.warnings = warnings;
+            // The outputs of other stacks may refer to the resource.
+            for label in labels_of(&prepared.plan).difference(&labels) {
+                access::demand(p, &stack_request(APPLY, &project, label))?;
             }
-        }
-        let warnings = request.origin.check(Mode::Reconcile, &NamedStack::docs(&known)?, None)?;
-        let (mut prepared, records) = self.planned_move(&project, source, to, &request.origin).await?;
-        prepared.warnings = warnings;
-        // The outputs of other stacks may refer to the resource.
-        for label in labels_of(&prepared.plan).difference(&labels) {
-            access::demand(p, &stack_request(APPLY, &project, label))?;
-        }
 
-        let decisions = Decisions::new();
-        let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
-        let planned = self.shown(p, &project, &prepared, Vec::new()).await?;
-        if request.simulate {
-            return Ok(AppliedForma { operation: None, planned });
-        }
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-        let kind = OperationKind::Update;
-        let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
-        self.start_forma(p, work, &decisions).await
+            let decisions = Decisions::new();
+            let permitted =
+                self.deployer.permit_plan(p, permits, "", &project, &prepared, &decisions).await?;
+            let planned = self.planner.shown(p, &project, &prepared, Vec::new()).await?;
+            if request.simulate {
+                return Ok(AppliedForma { operation: None, planned });
+            }
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            let kind = OperationKind::Update;
+            let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
+            start_forma(&self.deployer, p, work, &decisions).await
+        })
     }
 
     /// The plan of a move, and the writes to the records of stacks that go with it.
@@ -138,7 +142,7 @@ impl Control {
         origin: &Origin,
     ) -> Result<RecordChanges, ControlError> {
         let mut docs = BTreeMap::new();
-        for mut record in self.stack_records(project, &Query::default(), "stack").await? {
+        for mut record in self.stacks.stack_records(project, &Query::default(), "stack").await? {
             if outputs::follow(&mut record.doc.outputs, project, [from, to])
                 || [from.stack, to.stack].contains(&record.doc.label.as_str())
             {
@@ -158,9 +162,9 @@ impl Control {
             docs.insert(from.stack.to_owned(), empty(from.stack));
         }
 
-        let (shared, mut changes) = (self.named_policies(project).await?, RecordChanges::default());
+        let (shared, mut changes) = (self.stacks.named_policies(project).await?, RecordChanges::default());
         for (label, after) in &docs {
-            let stack = self.known_stack(project, label).await?;
+            let stack = self.stacks.known_stack(project, label).await?;
             let before = stack.record.as_ref().map(StackDoc::read).transpose()?;
             if before.as_ref() != Some(after) && !(is_last && label == from.stack) {
                 changes.writes.push(stack.write(project, after));

@@ -1,8 +1,9 @@
 //! Finds the shared targets that a forma replaces.
 
+use super::FormaPlanner;
 use super::origin::Origin;
+use crate::ControlError;
 use crate::deploy::target_replacement::changed_keys;
-use crate::{Control, ControlError};
 use formwork_forma_model::{Forma, Target};
 use formwork_model::{
     Catalog as _, Desired, Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Json, Path, Row, RowId,
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The targets to replace, by label, each with the properties that force the replacement.
 pub(crate) type TargetReplacements = BTreeMap<String, Vec<Path>>;
 
-impl Control {
+impl FormaPlanner {
     /// The declared targets that must be replaced, because a create-only key of their configuration changes.
     ///
     /// # Errors

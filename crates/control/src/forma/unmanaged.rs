@@ -1,9 +1,10 @@
 //! The records of unmanaged objects that discovery found, and importing them when a forma declares one.
 
 use super::plan::FormaPlanInput;
+use super::{FormaPlanner, FormaStacks};
 use crate::deploy::import_calls::Instances;
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
-use crate::{Control, ControlError, Principal};
+use crate::{ControlError, Principal};
 use formwork_engine::Discovered;
 use formwork_model::{
     Action, Label, NativeId, Plan, ProjectId, ResourceDesired, Row, RowRef, StackId, Stored, TARGET_TYPE,
@@ -33,7 +34,7 @@ pub(crate) struct UnmanagedDoc {
     pub(crate) properties: Stored,
 }
 
-impl Control {
+impl FormaPlanner {
     /// Plans, and adopts what discovery found in place of creating it. A declaration may be fit only for an object that
     /// exists, as one that keeps a secret is, so a plan that fails is tried again too.
     ///
@@ -66,14 +67,14 @@ impl Control {
     ) -> Result<bool, ControlError> {
         let desired = &mut input.desired;
         let project = desired.project.clone();
-        if created.is_empty() || !self.has_found(&project).await? {
+        if created.is_empty() || !self.stacks.has_found(&project).await? {
             return Ok(false);
         }
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
-                    resource.import = self.found_as(&project, resource, &mut scopes).await?;
+                    resource.import = self.stacks.found_as(&project, resource, &mut scopes).await?;
                     resource.handling.found = resource.import.is_some();
                 }
             }
@@ -94,7 +95,9 @@ impl Control {
         }
         Ok(!input.imports.is_empty())
     }
+}
 
+impl FormaStacks {
     /// The records of all targets that are not reaped, by target, type and id. Includes objects that were
     /// imported since.
     pub(crate) async fn found_docs(&self, project: &ProjectId) -> Result<Vec<UnmanagedDoc>, ControlError> {

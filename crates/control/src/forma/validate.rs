@@ -2,8 +2,9 @@
 //! and by asking the plugins.
 
 use super::plan::stack_labels;
+use super::{FormaPlanner, Formae};
 use crate::access::stacks::{PLAN, stack_request};
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_forma_model::versions::VERSION_KEYS;
 use formwork_forma_model::{DesireRequest, Forma, Target, desired};
 use formwork_model::{
@@ -11,36 +12,41 @@ use formwork_model::{
     ErrorCode, Expr, Json, Kind, LookupRule, Mode, OnFailure, Path, Plan, ProjectId, ResourceDesired, Row,
     Step, Suggest, is_target_stack, target_stack,
 };
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-impl Control {
+impl Formae {
     /// Checks a forma against the schemas and rules of its types, without planning it or calling any provider.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn check_forma(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        forma: &Arc<Forma>,
-    ) -> Result<(), ControlError> {
-        let project = access::project_of(p, project)?;
-        for label in stack_labels(forma) {
-            access::demand(p, &stack_request(PLAN, &project, &label))?;
-        }
-        demand_no_repetition(forma)?;
-        let targets = self.reader.rows(&target_stack(&project)).await?;
-        self.demand_versions(forma, &targets).await?;
-        let request = DesireRequest {
-            project: &project,
-            mode: Mode::Reconcile,
-            on_failure: OnFailure::Continue,
-            catalog: &*self.catalog,
-        };
-        self.demand_sound(forma, &desired(forma, &request), &targets)
+    pub fn check<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        forma: &'a Arc<Forma>,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            for label in stack_labels(forma) {
+                access::demand(p, &stack_request(PLAN, &project, &label))?;
+            }
+            demand_no_repetition(forma)?;
+            let targets = self.reader.rows(&target_stack(&project)).await?;
+            self.planner.demand_versions(forma, &targets).await?;
+            let request = DesireRequest {
+                project: &project,
+                mode: Mode::Reconcile,
+                on_failure: OnFailure::Continue,
+                catalog: &*self.catalog,
+            };
+            self.planner.demand_sound(forma, &desired(forma, &request), &targets)
+        })
     }
+}
 
+impl FormaPlanner {
     /// Whether a forma's targets are configured as their plugins' schemas say, and its resources keep the rules of
     /// their types and stand for an object each. `targets` are the rows of the project's.
     ///

@@ -1,19 +1,20 @@
 //! Deploys: create and update.
 
-use super::ObservePolicy;
 use super::plan::{FormationPlanInput, UNNAMED, rebind};
 use super::record::{FormationDoc, FormationStatus, PendingDeploy, seal_template};
+use super::{Formations, ObservePolicy};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::{Decisions, PreparedPlan, StartOperation, outdated, retry_if_outdated};
 use crate::input::{check_metadata, check_name, supplied};
-use crate::{Control, ControlError, Parameters, Principal, TemplateInput, ids};
+use crate::{ControlError, Parameters, Principal, TemplateInput, ids};
 use formwork_formation::resolved_parameters;
 use formwork_iam::Srn;
 use formwork_model::{
     Json, OnFailure, OperationId, OperationKind, PlanHash, ProjectId, StackId, StackKey, WireCode,
 };
 use formwork_store_core::{DomainError, UniqueKey};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// A formation to be made.
@@ -63,83 +64,89 @@ pub struct Deploy {
     pub operation: OperationId,
 }
 
-impl Control {
+impl Formations {
     /// Begins a formation's first deploy.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `FORMATION_MISSING_PARAMETERS`,
     /// `FORMATION_INVALID_METADATA`, `NAME_CONFLICT`, `PLAN_OUTDATED`. Nothing is stored then, but
     /// for a refusal in the audit.
-    pub async fn create_formation(
-        &self,
-        p: &Principal,
+    pub fn create<'a>(
+        &'a self,
+        p: &'a Principal,
         request: CreateFormation,
-    ) -> Result<Deploy, ControlError> {
-        let project =
-            self.project_to_write(p, request.project_id.as_ref(), "formations:CreateFormation").await?;
-        let permit = self.permit(p, &Self::creating(&project), &request.name).await?;
-        self.demand_project(&project).await?;
-        check_name(&request.name)?;
-        let mut checked = self.prepare(&request.template).await?;
-        let supplied = supplied(request.parameters.as_ref(), false);
-        let plan_input = FormationPlanInput {
-            principal: p,
-            project: &project,
-            name: UNNAMED,
-            existing: None,
-            supplied: &supplied,
-            strict: true,
-            observe: ObservePolicy::Off,
-            on_failure: request.on_failure,
-        };
-        let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
-        check_metadata(request.metadata.as_ref())?;
-        let decisions = Decisions::new();
-        let permitted =
-            self.deployer.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
-        self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-        self.demand_free_name(&project, &request.name).await?;
-        let stack = StackId::from(ids::mint("form"));
-        let operation = OperationId::from(ids::mint("form_op"));
-        rebind(
-            Arc::make_mut(&mut prepared.plan),
-            &stack,
-            &StackKey::new(project.clone(), request.name.as_str()),
-        );
-        let sealed = seal_template(&self.key, &stack, checked.template.raw());
-        let pending = PendingDeploy {
-            operation: operation.clone(),
-            kind: OperationKind::Create,
-            template: Some(sealed),
-            resolved_parameters: resolved_parameters(&checked.template, &supplied),
-        };
-        let doc = FormationDoc::creating(&request.name, request.metadata, pending);
-        let record = doc.insert(&stack, &project);
-        let start = StartOperation {
-            principal: p,
-            project: &project,
-            stack,
-            operation,
-            kind: OperationKind::Create,
-            records: vec![record],
-            permitted,
-            decisions: &decisions,
-        };
-        self.start_formation(prepared, start).await
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move {
+            let project = self
+                .authoriser
+                .project_to_write(p, request.project_id.as_ref(), "formations:CreateFormation")
+                .await?;
+            let permit = self.authoriser.permit(p, &Self::creating(&project), &request.name).await?;
+            self.projects.demand_project(&project).await?;
+            check_name(&request.name)?;
+            let mut checked = self.templates.prepare(&request.template).await?;
+            let supplied = supplied(request.parameters.as_ref(), false);
+            let plan_input = FormationPlanInput {
+                principal: p,
+                project: &project,
+                name: UNNAMED,
+                existing: None,
+                supplied: &supplied,
+                strict: true,
+                observe: ObservePolicy::Off,
+                on_failure: request.on_failure,
+            };
+            let mut prepared = self.prepare_formation(&mut checked, &plan_input).await?;
+            check_metadata(request.metadata.as_ref())?;
+            let decisions = Decisions::new();
+            let permitted =
+                self.deployer.permit_plan(p, permit, &request.name, &project, &prepared, &decisions).await?;
+            self.deployer.demand_hash(&prepared, request.plan_hash).await?;
+            self.demand_free_name(&project, &request.name).await?;
+            let stack = StackId::from(ids::mint("form"));
+            let operation = OperationId::from(ids::mint("form_op"));
+            rebind(
+                Arc::make_mut(&mut prepared.plan),
+                &stack,
+                &StackKey::new(project.clone(), request.name.as_str()),
+            );
+            let sealed = seal_template(&self.key, &stack, checked.template.raw());
+            let pending = PendingDeploy {
+                operation: operation.clone(),
+                kind: OperationKind::Create,
+                template: Some(sealed),
+                resolved_parameters: resolved_parameters(&checked.template, &supplied),
+            };
+            let doc = FormationDoc::creating(&request.name, request.metadata, pending);
+            let record = doc.insert(&stack, &project);
+            let start = StartOperation {
+                principal: p,
+                project: &project,
+                stack,
+                operation,
+                kind: OperationKind::Create,
+                records: vec![record],
+                permitted,
+                decisions: &decisions,
+            };
+            self.start_formation(prepared, start).await
+        })
     }
 
     /// Begins a further deploy.
     ///
     /// # Errors
-    /// As [`create_formation`](Self::create_formation), and `RESOURCE_NOT_FOUND`,
+    /// As [`create`](Self::create), and `RESOURCE_NOT_FOUND`,
     /// `OPERATION_IN_PROGRESS`.
-    pub async fn update_formation(
-        &self,
-        p: &Principal,
-        id: &StackId,
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
         request: UpdateFormation,
-    ) -> Result<Deploy, ControlError> {
-        retry_if_outdated(request.plan_hash, || self.update_once(p, id, request.clone())).await
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move {
+            retry_if_outdated(request.plan_hash, || self.update_once(p, id, request.clone())).await
+        })
     }
 
     async fn update_once(
@@ -148,12 +155,14 @@ impl Control {
         id: &StackId,
         request: UpdateFormation,
     ) -> Result<Deploy, ControlError> {
-        let existing = self.formation_record(p, id).await?;
-        let permit = self.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
+        let existing = self.formation_records.get(p, id).await?;
+        let permit =
+            self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await?;
         check_metadata(request.metadata.as_ref().and_then(Option::as_ref))?;
         self.deployer.demand_idle(&existing.id).await?;
-        let input = self.template_of(request.template, request.revision, Some(&existing)).await?;
-        let mut checked = self.prepare(&input).await?;
+        let input =
+            self.formation_records.template_of(request.template, request.revision, Some(&existing)).await?;
+        let mut checked = self.templates.prepare(&input).await?;
         let supplied = supplied(request.parameters.as_ref(), true);
         let plan_input = FormationPlanInput {
             principal: p,

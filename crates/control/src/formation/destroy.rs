@@ -1,101 +1,110 @@
 //! Teardown: everything the ledger stands for goes; the template is not needed.
 
+use super::Formations;
 use super::deploy::Deploy;
 use super::plan::PlannedFormation;
 use super::record::{FormationDoc, FormationRecord, FormationStatus, PendingDeploy};
 use crate::deploy::{Decisions, PreparedPlan, StartOperation};
 use crate::operations::name_failures;
-use crate::{Control, ControlError, Principal, access, ids};
+use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
     Catalog as _, DeletionPolicy, Desired, Diagnostics, Json, Matching, NativeId, OperationId, OperationKind,
     Ownership, Path, PlanHash, Row, StackDesired, StackId, StackKey, TypeName, WireCode,
 };
 use formwork_planner::{PlanRequest, plan};
 use formwork_plugin::{CallContext, ResourcePlugin as _};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// How long the pre-flight may take.
 const PREFLIGHT_MILLIS: u64 = 30_000;
 
-impl Control {
+impl Formations {
     /// Starts to destroy a formation. If a blocker can be foreseen, the request fails before anything is deleted.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `OPERATION_IN_PROGRESS`, `FORMATION_DELETE_FAILED`.
-    pub async fn delete_formation(
-        &self,
-        p: &Principal,
-        id: &StackId,
-        decisions: &Decisions,
-    ) -> Result<Deploy, ControlError> {
-        self.delete_formation_as_planned(p, id, decisions, None).await
+    pub fn delete<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        decisions: &'a Decisions,
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move { self.delete_as_planned(p, id, decisions, None).await })
     }
 
     /// Plans the deletion of a formation. Nothing is changed.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, `FORMATION_DELETE_FAILED`.
-    pub async fn plan_formation_deletion(
-        &self,
-        p: &Principal,
-        id: &StackId,
-    ) -> Result<PlannedFormation, ControlError> {
-        let existing = self.formation_record(p, id).await?;
-        access::demand(p, &Self::planning(&existing.project, Some(id)))?;
-        let prepared = self.prepare_deletion(&existing).await?;
-        let changes = self.deployer.reviewed_changes(p, &prepared).await?;
-        let decisions = Decisions::new();
-        let unauthorized =
-            self.deployer.plan_permissions(p, &existing.project, &prepared, &decisions).await?.denied;
-        let PreparedPlan { plan, hash, warnings, .. } = prepared;
-        Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
+    pub fn plan_deletion<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
+        Box::pin(async move {
+            let existing = self.formation_records.get(p, id).await?;
+            access::demand(p, &Self::planning(&existing.project, Some(id)))?;
+            let prepared = self.prepare_deletion(&existing).await?;
+            let changes = self.deployer.reviewed_changes(p, &prepared).await?;
+            let decisions = Decisions::new();
+            let unauthorized =
+                self.deployer.plan_permissions(p, &existing.project, &prepared, &decisions).await?.denied;
+            let PreparedPlan { plan, hash, warnings, .. } = prepared;
+            Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
+        })
     }
 
-    /// Like [`delete_formation`](Self::delete_formation), but only if the plan is the approved one.
+    /// Like [`delete`](Self::delete), but only if the plan is the approved one.
     ///
     /// # Errors
     /// As there, and `PLAN_OUTDATED`.
-    pub async fn delete_formation_as_planned(
-        &self,
-        p: &Principal,
-        id: &StackId,
-        decisions: &Decisions,
+    pub fn delete_as_planned<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+        decisions: &'a Decisions,
         approved: Option<PlanHash>,
-    ) -> Result<Deploy, ControlError> {
-        let existing = self.formation_record(p, id).await?;
-        let permit = self.permit(p, &existing.question("formations:DeleteFormation"), id.as_str()).await?;
-        self.deployer.demand_idle(&existing.id).await?;
-        let prepared = self.prepare_deletion(&existing).await?;
-        // What may not be done at all comes before what can't be done just now.
-        let permitted = self
-            .deployer
-            .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
-            .await?;
-        self.deployer.demand_hash(&prepared, approved).await?;
-        self.preflight(p, &existing, &prepared.rows).await?;
-        let operation = OperationId::from(ids::mint("form_op"));
-        let doc = FormationDoc {
-            status: FormationStatus::Deleting,
-            pending: Some(PendingDeploy {
-                operation: operation.clone(),
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move {
+            let existing = self.formation_records.get(p, id).await?;
+            let permit = self
+                .authoriser
+                .permit(p, &existing.question("formations:DeleteFormation"), id.as_str())
+                .await?;
+            self.deployer.demand_idle(&existing.id).await?;
+            let prepared = self.prepare_deletion(&existing).await?;
+            // What may not be done at all comes before what can't be done just now.
+            let permitted = self
+                .deployer
+                .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
+                .await?;
+            self.deployer.demand_hash(&prepared, approved).await?;
+            self.preflight(p, &existing, &prepared.rows).await?;
+            let operation = OperationId::from(ids::mint("form_op"));
+            let doc = FormationDoc {
+                status: FormationStatus::Deleting,
+                pending: Some(PendingDeploy {
+                    operation: operation.clone(),
+                    kind: OperationKind::Delete,
+                    template: None,
+                    resolved_parameters: None,
+                }),
+                ..existing.doc.clone()
+            };
+            let start = StartOperation {
+                principal: p,
+                project: &existing.project,
+                stack: id.clone(),
+                operation,
                 kind: OperationKind::Delete,
-                template: None,
-                resolved_parameters: None,
-            }),
-            ..existing.doc.clone()
-        };
-        let start = StartOperation {
-            principal: p,
-            project: &existing.project,
-            stack: id.clone(),
-            operation,
-            kind: OperationKind::Delete,
-            records: vec![doc.update(id, Some(existing.version))],
-            permitted,
-            decisions,
-        };
-        self.start_formation(prepared, start).await
+                records: vec![doc.update(id, Some(existing.version))],
+                permitted,
+                decisions,
+            };
+            self.start_formation(prepared, start).await
+        })
     }
 
     async fn prepare_deletion(&self, existing: &FormationRecord) -> Result<PreparedPlan, ControlError> {

@@ -1,8 +1,10 @@
 //! What there is at the targets of a formation. Nothing is changed and nothing stored.
 
-use crate::{Control, ControlError, Principal, access};
+use super::Formations;
+use crate::{ControlError, Principal, access};
 use formwork_engine::{DiscoverRequest, Discoveries};
 use formwork_model::{Row, StackId, TARGET_TYPE};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Which objects discovery reports.
@@ -15,44 +17,47 @@ pub enum DiscoveryScope {
     All,
 }
 
-impl Control {
+impl Formations {
     /// Looks for objects at a formation's targets, of the types that live there and are discovered. Who may
     /// plan may look.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn discover(
-        &self,
-        p: &Principal,
-        id: &StackId,
+    pub fn discover<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
         scope: DiscoveryScope,
-    ) -> Result<Discoveries, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        access::demand(p, &record.question("formations:PlanFormation"))?;
-        let rows = self.reader.rows(id).await?;
-        let managed: BTreeSet<_> = match scope {
-            DiscoveryScope::Others => {
-                rows.iter().flat_map(Row::objects).map(|(kind, id)| (kind.clone(), id.clone())).collect()
-            }
-            DiscoveryScope::All => BTreeSet::new(),
-        };
-        let mut all = Discoveries::default();
-        for target in rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())
-        {
-            let request = DiscoverRequest {
-                project: record.project.clone(),
-                actor: p.actor.clone(),
-                trace: p.trace.clone(),
-                target: Some(target.clone()),
-                types: self.catalog.discovered_at(target),
-                catalog: self.catalog.clone(),
-                managed: managed.clone(),
-                labels: BTreeMap::new(),
+    ) -> BoxFuture<'a, Result<Discoveries, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            access::demand(p, &record.question("formations:PlanFormation"))?;
+            let rows = self.reader.rows(id).await?;
+            let managed: BTreeSet<_> = match scope {
+                DiscoveryScope::Others => {
+                    rows.iter().flat_map(Row::objects).map(|(kind, id)| (kind.clone(), id.clone())).collect()
+                }
+                DiscoveryScope::All => BTreeSet::new(),
             };
-            let found = self.engine.discover(request).await;
-            all.found.extend(found.found);
-            all.left_out.extend(found.left_out);
-        }
-        Ok(all)
+            let mut all = Discoveries::default();
+            for target in
+                rows.iter().filter(|row| row.type_name.as_str() == TARGET_TYPE && row.current.is_some())
+            {
+                let request = DiscoverRequest {
+                    project: record.project.clone(),
+                    actor: p.actor.clone(),
+                    trace: p.trace.clone(),
+                    target: Some(target.clone()),
+                    types: self.catalog.discovered_at(target),
+                    catalog: self.catalog.clone(),
+                    managed: managed.clone(),
+                    labels: BTreeMap::new(),
+                };
+                let found = self.providers.discover(request).await;
+                all.found.extend(found.found);
+                all.left_out.extend(found.left_out);
+            }
+            Ok(all)
+        })
     }
 }

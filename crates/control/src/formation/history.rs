@@ -3,9 +3,11 @@
 //! deploy without its own.
 
 use super::record::{FormationDoc, FormationRecord, open_template};
-use crate::{Control, ControlError, Principal, TemplateInput, access};
+use super::{FormationRecords, FormationViews};
+use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_model::{ActorId, Json, OperationId, ProjectId, Sealed, StackId, Timestamp, WireCode};
 use formwork_store_core::{NewObject, ObjectWrite, Page, StoredObject};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 /// How many revisions of a formation are kept.
@@ -98,49 +100,55 @@ fn object_id(id: &StackId, number: u64) -> String {
     format!("{id}/revisions/{number}")
 }
 
-impl Control {
+impl FormationViews {
     /// A page of a formation's revisions, newest first, without their templates.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn formation_revisions(
-        &self,
-        p: &Principal,
-        id: &StackId,
+    pub fn revisions<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<RevisionView>, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        access::demand(p, &record.question("formations:GetFormation"))?;
-        let numbers = kept(&record.doc);
-        let total = numbers.clone().count();
-        let mut items = Vec::new();
-        for number in numbers.rev().skip(offset).take(limit) {
-            // One that a deploy outlived since the record was read is no longer there.
-            if let Some(object) = self.reader.object(&object_id(id, number)).await? {
-                items.push(view(id, read(&object)?));
+    ) -> BoxFuture<'a, Result<Page<RevisionView>, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            access::demand(p, &record.question("formations:GetFormation"))?;
+            let numbers = kept(&record.doc);
+            let total = numbers.clone().count();
+            let mut items = Vec::new();
+            for number in numbers.rev().skip(offset).take(limit) {
+                // One that a deploy outlived since the record was read is no longer there.
+                if let Some(object) = self.reader.object(&object_id(id, number)).await? {
+                    items.push(view(id, read(&object)?));
+                }
             }
-        }
-        Ok(Page { items, total })
+            Ok(Page { items, total })
+        })
     }
 
     /// One revision of a formation, with its template.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn formation_revision(
-        &self,
-        p: &Principal,
-        id: &StackId,
+    pub fn revision<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
         number: u64,
-    ) -> Result<RevisionView, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        access::demand(p, &record.question("formations:GetFormation"))?;
-        let doc = self.revision(&record, number).await?;
-        let template = self.masked(open_template(&self.key, id, &doc.template)?);
-        Ok(RevisionView { template: Some(template), ..view(id, doc) })
+    ) -> BoxFuture<'a, Result<RevisionView, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            access::demand(p, &record.question("formations:GetFormation"))?;
+            let doc = self.formation_records.revision(&record, number).await?;
+            let template = self.masked(open_template(&self.key, id, &doc.template)?);
+            Ok(RevisionView { template: Some(template), ..view(id, doc) })
+        })
     }
+}
 
+impl FormationRecords {
     /// The template to deploy: the request's, that of a revision, or the stored one.
     pub(crate) async fn template_of(
         &self,

@@ -29,3 +29,121 @@ pub(crate) use record::{FormationDoc, FormationRecord, PendingDeploy, TYPE as FO
 pub use saved::SavedPlanView;
 pub use validate::{ValidateFormation, Validation};
 pub use view::FormationView;
+
+use crate::TypeCatalog;
+use crate::access::{Authoriser, ProjectRecords};
+use crate::blocking::BlockingPool;
+use crate::deploy::Deployer;
+use crate::engine::ProviderReads;
+use crate::services::Services;
+use formwork_engine::Clock;
+use formwork_formation::Limits;
+use formwork_model::InstanceKey;
+use formwork_platform::Platform;
+use formwork_store_core::{Reader, Store};
+use std::sync::Arc;
+
+/// Reads the records of formations and their stored templates.
+pub(crate) struct FormationRecords {
+    reader: Arc<dyn Reader>,
+    key: InstanceKey,
+}
+
+impl FormationRecords {
+    pub(crate) fn new(services: &Services) -> Self {
+        Self { reader: services.reader.clone(), key: services.key.clone() }
+    }
+}
+
+/// Checks and lowers templates, independently of any formation.
+pub struct Templates {
+    authoriser: Arc<Authoriser>,
+    deployer: Arc<Deployer>,
+    catalog: Arc<TypeCatalog>,
+    limits: Limits,
+    blocking: BlockingPool,
+}
+
+impl Templates {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>, deployer: &Arc<Deployer>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            deployer: deployer.clone(),
+            catalog: services.catalog.clone(),
+            limits: services.limits,
+            blocking: BlockingPool::default(),
+        }
+    }
+}
+
+/// Shows formations with their revisions and operations. Credentials are masked.
+pub struct FormationViews {
+    authoriser: Arc<Authoriser>,
+    formation_records: Arc<FormationRecords>,
+    templates: Arc<Templates>,
+    reader: Arc<dyn Reader>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+    masked_templates: MaskedTemplates,
+}
+
+impl FormationViews {
+    pub(crate) fn new(
+        services: &Services,
+        authoriser: &Arc<Authoriser>,
+        formation_records: &Arc<FormationRecords>,
+        templates: &Arc<Templates>,
+    ) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            formation_records: formation_records.clone(),
+            templates: templates.clone(),
+            reader: services.reader.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+            masked_templates: MaskedTemplates::default(),
+        }
+    }
+}
+
+/// Plans, creates, updates and deletes formations, and applies saved plans.
+pub struct Formations {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    formation_records: Arc<FormationRecords>,
+    templates: Arc<Templates>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    providers: ProviderReads,
+    platform: Arc<Platform>,
+    catalog: Arc<TypeCatalog>,
+    key: InstanceKey,
+    clock: Arc<dyn Clock>,
+}
+
+impl Formations {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        formation_records: &Arc<FormationRecords>,
+        templates: &Arc<Templates>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            formation_records: formation_records.clone(),
+            templates: templates.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            providers: services.providers.clone(),
+            platform: services.platform.clone(),
+            catalog: services.catalog.clone(),
+            key: services.key.clone(),
+            clock: services.clock.clone(),
+        }
+    }
+}

@@ -3,11 +3,12 @@
 use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
 use super::saved::SavePlan;
+use super::{FormationRecords, Formations};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::deploy::{Decisions, DeniedAction, PlanChange, PreparedPlan};
 use crate::input::supplied;
-use crate::{Control, ControlError, Parameters, Principal, TemplateInput, access};
+use crate::{ControlError, Parameters, Principal, TemplateInput, access};
 use formwork_formation::{Supplied, missing_parameters, resolved_parameters};
 use formwork_iam::Srn;
 use formwork_model::{
@@ -15,6 +16,7 @@ use formwork_model::{
     StackKey,
 };
 use formwork_planner::{PlanRequest, plan};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -92,41 +94,41 @@ pub(crate) struct FormationPlanInput<'a> {
     pub(crate) on_failure: OnFailure,
 }
 
-impl Control {
+impl Formations {
     /// Plans a deploy. Nothing is changed.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND` for a formation that is not there.
-    pub async fn plan_formation(
-        &self,
-        p: &Principal,
+    pub fn plan<'a>(
+        &'a self,
+        p: &'a Principal,
         request: PlanFormation,
-    ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Purpose::Preview).await
+    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
+        Box::pin(async move { self.plan_and(p, request, Purpose::Preview).await })
     }
 
     /// Plans a deploy, and rejects missing parameters as the deploy would.
     ///
     /// # Errors
-    /// As [`plan_formation`](Self::plan_formation), and `FORMATION_MISSING_PARAMETERS`.
-    pub async fn plan_formation_strictly(
-        &self,
-        p: &Principal,
+    /// As [`plan`](Self::plan), and `FORMATION_MISSING_PARAMETERS`.
+    pub fn plan_strictly<'a>(
+        &'a self,
+        p: &'a Principal,
         request: PlanFormation,
-    ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Purpose::Approve).await
+    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
+        Box::pin(async move { self.plan_and(p, request, Purpose::Approve).await })
     }
 
     /// Plans a deploy and keeps the plan, so that it can be shown and carried out by its hash.
     ///
     /// # Errors
-    /// As [`plan_formation`](Self::plan_formation).
-    pub async fn save_formation_plan(
-        &self,
-        p: &Principal,
+    /// As [`plan`](Self::plan).
+    pub fn save_plan<'a>(
+        &'a self,
+        p: &'a Principal,
         request: PlanFormation,
-    ) -> Result<PlannedFormation, ControlError> {
-        self.plan_and(p, request, Purpose::Save).await
+    ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
+        Box::pin(async move { self.plan_and(p, request, Purpose::Save).await })
     }
 
     async fn plan_and(
@@ -136,7 +138,7 @@ impl Control {
         purpose: Purpose,
     ) -> Result<PlannedFormation, ControlError> {
         let existing = match &request.formation_id {
-            Some(id) => Some(self.formation_record(p, id).await?),
+            Some(id) => Some(self.formation_records.get(p, id).await?),
             None => None,
         };
         let project = match &existing {
@@ -149,9 +151,10 @@ impl Control {
             return Err(ControlError::not_found("Formation", record.id.as_str()));
         }
         access::demand(p, &Self::planning(&project, existing.as_ref().map(|record| &record.id)))?;
-        self.demand_project(&project).await?;
-        let input = self.template_of(request.template, request.revision, existing.as_ref()).await?;
-        let mut checked = self.prepare(&input).await?;
+        self.projects.demand_project(&project).await?;
+        let input =
+            self.formation_records.template_of(request.template, request.revision, existing.as_ref()).await?;
+        let mut checked = self.templates.prepare(&input).await?;
         let supplied = supplied(request.parameters.as_ref(), existing.is_some());
         let plan_input = FormationPlanInput {
             principal: p,
@@ -192,21 +195,6 @@ impl Control {
         AccessRequest::new("formations:PlanFormation", project, Srn::new(project, FORMATION_SRN_TYPE, id))
     }
 
-    /// The request's template, or the stored one if the request has none. This lets a caller change only the
-    /// parameters, or retry a failed deploy, without sending secrets again.
-    pub(crate) fn template_or_stored(
-        &self,
-        input: Option<TemplateInput>,
-        existing: Option<&FormationRecord>,
-    ) -> Result<TemplateInput, ControlError> {
-        match (input, existing) {
-            (Some(input), _) => Ok(input),
-            (None, Some(record)) => Ok(TemplateInput::Json(record.template(&self.key)?)),
-            (None, None) => Err(ControlError::validation("Missing required field(s): template")
-                .with_meta(serde_json::json!({ "missingFields": ["template"] }))),
-        }
-    }
-
     /// Lowers, asks handlers, observes and plans.
     pub(crate) async fn prepare_formation(
         &self,
@@ -215,7 +203,8 @@ impl Control {
     ) -> Result<PreparedPlan, ControlError> {
         let stack = plan_input.existing.map_or_else(|| UNBORN.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
-        let mut desired = self.lower(checked, plan_input.supplied, stack.clone(), key, plan_input.strict)?;
+        let mut desired =
+            self.templates.lower(checked, plan_input.supplied, stack.clone(), key, plan_input.strict)?;
         for stack in &mut desired.stacks {
             stack.on_failure = plan_input.on_failure;
         }
@@ -271,6 +260,23 @@ impl Control {
         }));
         prepared.warnings.splice(..0, checked.warnings.drain(..));
         Ok(prepared)
+    }
+}
+
+impl FormationRecords {
+    /// The request's template, or the stored one if the request has none. This lets a caller change only the
+    /// parameters, or retry a failed deploy, without sending secrets again.
+    pub(crate) fn template_or_stored(
+        &self,
+        input: Option<TemplateInput>,
+        existing: Option<&FormationRecord>,
+    ) -> Result<TemplateInput, ControlError> {
+        match (input, existing) {
+            (Some(input), _) => Ok(input),
+            (None, Some(record)) => Ok(TemplateInput::Json(record.template(&self.key)?)),
+            (None, None) => Err(ControlError::validation("Missing required field(s): template")
+                .with_meta(serde_json::json!({ "missingFields": ["template"] }))),
+        }
     }
 }
 

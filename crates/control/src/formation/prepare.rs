@@ -1,6 +1,7 @@
 //! From a template to desired state: parse, check, parameters, lower.
 
-use crate::{Control, ControlError, TemplateInput};
+use super::Templates;
+use crate::{ControlError, TemplateInput};
 use formwork_formation::{
     LowerRequest, Supplied, Template, check, invalid_parameters, lower, missing_parameters,
     unknown_parameters,
@@ -15,7 +16,7 @@ pub(crate) struct CheckedTemplate {
     pub(crate) warnings: Vec<Diagnostic>,
 }
 
-impl Control {
+impl Templates {
     /// Checks a template statically; all that is wrong comes at once.
     pub(crate) fn check_template(&self, input: &TemplateInput) -> (Option<Template>, Diagnostics) {
         let document = match input.document(&self.limits) {

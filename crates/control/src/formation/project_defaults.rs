@@ -1,13 +1,14 @@
 //! Values that a template inherits from its project. Agents and chats that name neither a provider nor a route
 //! use the project's default model route, and a deploy fails if there is none.
 
-use crate::{Control, ControlError};
+use super::Formations;
+use crate::ControlError;
 use formwork_model::{
     Action, Desired, Diagnostic, DiagnosticCode, Json, Path, Plan, Planned, ProjectId, Step, Tree, TypeName,
 };
 use formwork_platform::Platform;
 
-impl Control {
+impl Formations {
     /// What a plan would fail at in a project that has no default model route.
     pub(crate) async fn without_a_model(
         &self,
@@ -15,7 +16,7 @@ impl Control {
         plan: &Plan,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let inheriting: Vec<&Step> = plan.steps.iter().filter(|step| will_inherit(step)).collect();
-        if inheriting.is_empty() || self.project_settings(project).await?.default_model_route_id.is_some() {
+        if inheriting.is_empty() || self.projects.settings(project).await?.default_model_route_id.is_some() {
             return Ok(Vec::new());
         }
         let lacking = inheriting.into_iter().map(|step| {

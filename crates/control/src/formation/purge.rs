@@ -2,13 +2,15 @@
 //! that rule, or the marking of the attribute as a credential. Such outputs are never shown; this module deletes them
 //! from the store.
 
+use super::Formations;
 use super::record::{FormationDoc, FormationRecord, TYPE};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::{Control, ControlError, Principal, TemplateInput, access};
+use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_iam::Srn;
 use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, Json, Path, StackId};
 use formwork_store_core::{DomainError, DomainTx, ListQuery};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 
 /// How many records are read at a time.
@@ -36,38 +38,44 @@ pub struct PurgedFormation {
     pub busy: bool,
 }
 
-impl Control {
+impl Formations {
     /// Removes credentials from the outputs that formations keep, those of deleted ones too. What
     /// is to go follows from each formation's own template, so a second purge finds nothing. Admins
     /// only.
     ///
     /// # Errors
     /// `FORBIDDEN`, `SECRET_NOT_DECRYPTABLE`.
-    pub async fn purge_secret_outputs(&self, p: &Principal, dry_run: bool) -> Result<Purge, ControlError> {
-        let question =
-            AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
-        if dry_run {
-            access::demand(p, &question)?;
-            return Ok(Purge { dry_run, formations: self.exposing().await? });
-        }
-        let permit = self.permit(p, &question, "").await?;
-        let formations = self.exposing().await?;
-        let doomed: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
-        let detail: Vec<Json> = doomed
-            .iter()
-            .map(
-                |formation| serde_json::json!({ "formation_id": formation.id, "outputs": formation.outputs }),
-            )
-            .collect();
-        let record = permit.record("", serde_json::json!({ "purged": detail }));
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            for formation in &doomed {
-                purge(tx, formation)?;
+    pub fn purge_secret_outputs<'a>(
+        &'a self,
+        p: &'a Principal,
+        dry_run: bool,
+    ) -> BoxFuture<'a, Result<Purge, ControlError>> {
+        Box::pin(async move {
+            let question =
+                AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
+            if dry_run {
+                access::demand(p, &question)?;
+                return Ok(Purge { dry_run, formations: self.exposing().await? });
             }
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(Purge { dry_run, formations })
+            let permit = self.authoriser.permit(p, &question, "").await?;
+            let formations = self.exposing().await?;
+            let doomed: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
+            let detail: Vec<Json> = doomed
+                .iter()
+                .map(
+                    |formation| serde_json::json!({ "formation_id": formation.id, "outputs": formation.outputs }),
+                )
+                .collect();
+            let record = permit.record("", serde_json::json!({ "purged": detail }));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                for formation in &doomed {
+                    purge(tx, formation)?;
+                }
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(Purge { dry_run, formations })
+        })
     }
 
     /// The formations whose outputs hold credentials.
@@ -95,7 +103,7 @@ impl Control {
 
     fn exposed(&self, record: FormationRecord) -> Result<Option<PurgedFormation>, ControlError> {
         let Some(kept) = record.doc.outputs.as_ref() else { return Ok(None) };
-        let (_, found) = self.check_template(&TemplateInput::Json(record.template(&self.key)?));
+        let (_, found) = self.templates.check_template(&TemplateInput::Json(record.template(&self.key)?));
         let outputs = credential_outputs(&found, kept);
         let busy = record.doc.pending.is_some();
         let exposed = PurgedFormation { id: record.id, name: record.doc.name, outputs, busy };

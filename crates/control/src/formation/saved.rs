@@ -1,5 +1,6 @@
 //! Plans that are kept: shown without their source, and carried out by their hash.
 
+use super::Formations;
 use super::deploy::Deploy;
 use super::plan::{UNBORN, rebind};
 use super::record::{
@@ -8,12 +9,13 @@ use super::record::{
 use crate::access::authorise::Permit;
 use crate::deploy::{Decisions, PreparedPlan, StartOperation};
 use crate::input::check_name;
-use crate::{Control, ControlError, Principal, access, ids};
+use crate::{ControlError, Principal, access, ids};
 use formwork_model::{
     Digest, Json, OperationId, OperationKind, Plan, PlanHash, Row, Sealed, Secret, SecretSlots, SlotId,
     StackId, StackKey, Timestamp, WireCode, digest_of,
 };
 use formwork_store_core::{ObjectWrite, SavedPlan};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,7 +56,7 @@ pub(crate) struct SavePlan<'a> {
     pub(super) resolved_parameters: Option<Json>,
 }
 
-impl Control {
+impl Formations {
     /// Keeps a plan.
     pub(crate) async fn keep(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
         let SavePlan { hash, secrets, plan, existing, template, resolved_parameters } = kept;
@@ -91,16 +93,22 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn saved_plan(&self, p: &Principal, hash: PlanHash) -> Result<SavedPlanView, ControlError> {
-        let (saved, request) = self.saved(p, hash).await?;
-        if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
-            return Err(ControlError::not_found("Plan", &hash.to_string()));
-        }
-        Ok(SavedPlanView {
-            hash,
-            plan: saved.plan,
-            formation: request.formation,
-            created_at: saved.created_at,
+    pub fn saved_plan<'a>(
+        &'a self,
+        p: &'a Principal,
+        hash: PlanHash,
+    ) -> BoxFuture<'a, Result<SavedPlanView, ControlError>> {
+        Box::pin(async move {
+            let (saved, request) = self.saved(p, hash).await?;
+            if !access::may(p, &Self::planning(&saved.project, request.formation.as_ref())) {
+                return Err(ControlError::not_found("Plan", &hash.to_string()));
+            }
+            Ok(SavedPlanView {
+                hash,
+                plan: saved.plan,
+                formation: request.formation,
+                created_at: saved.created_at,
+            })
         })
     }
 
@@ -111,52 +119,54 @@ impl Control {
     /// that the formation has another template by now;
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `NAME_CONFLICT`, `OPERATION_IN_PROGRESS`,
     /// `VALIDATION_FAILED`.
-    pub async fn apply_plan(
-        &self,
-        p: &Principal,
+    pub fn apply_plan<'a>(
+        &'a self,
+        p: &'a Principal,
         hash: PlanHash,
-        name: Option<&str>,
-    ) -> Result<Deploy, ControlError> {
-        let (saved, request) = self.saved(p, hash).await?;
-        let permit = self.permit_apply(p, &saved, &request, name).await?;
-        let mut secrets = SecretSlots::new();
-        for (slot, sealed) in &saved.slots {
-            secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
-        }
-        let operation = OperationId::from(ids::mint("form_op"));
-        let mut plan = Plan::clone(&saved.plan);
-        let onto = match request.formation.clone() {
-            Some(id) => self.onto_existing(p, id, request, &operation).await?,
-            None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
-        };
-        let Destination { stack, rows, record, kind } = onto;
-        let prepared = PreparedPlan {
-            plan: plan.into(),
-            hash,
-            secrets,
-            rows,
-            observed: BTreeMap::new(),
-            warnings: Vec::new(),
-        };
-        let decisions = Decisions::new();
-        let permitted = self
-            .deployer
-            .permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions)
-            .await?;
-        if let (OperationKind::Create, Some(name)) = (kind, name) {
-            self.demand_free_name(&saved.project, name).await?;
-        }
-        let start = StartOperation {
-            principal: p,
-            project: &saved.project,
-            stack,
-            operation,
-            kind,
-            records: vec![record],
-            permitted,
-            decisions: &decisions,
-        };
-        self.start_formation(prepared, start).await
+        name: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Deploy, ControlError>> {
+        Box::pin(async move {
+            let (saved, request) = self.saved(p, hash).await?;
+            let permit = self.permit_apply(p, &saved, &request, name).await?;
+            let mut secrets = SecretSlots::new();
+            for (slot, sealed) in &saved.slots {
+                secrets.insert(slot.clone(), self.open_slot(hash, slot, sealed)?);
+            }
+            let operation = OperationId::from(ids::mint("form_op"));
+            let mut plan = Plan::clone(&saved.plan);
+            let onto = match request.formation.clone() {
+                Some(id) => self.onto_existing(p, id, request, &operation).await?,
+                None => self.onto_new(&saved, request, name, &operation, &mut plan)?,
+            };
+            let Destination { stack, rows, record, kind } = onto;
+            let prepared = PreparedPlan {
+                plan: plan.into(),
+                hash,
+                secrets,
+                rows,
+                observed: BTreeMap::new(),
+                warnings: Vec::new(),
+            };
+            let decisions = Decisions::new();
+            let permitted = self
+                .deployer
+                .permit_plan(p, permit, stack.as_str(), &saved.project, &prepared, &decisions)
+                .await?;
+            if let (OperationKind::Create, Some(name)) = (kind, name) {
+                self.demand_free_name(&saved.project, name).await?;
+            }
+            let start = StartOperation {
+                principal: p,
+                project: &saved.project,
+                stack,
+                operation,
+                kind,
+                records: vec![record],
+                permitted,
+                decisions: &decisions,
+            };
+            self.start_formation(prepared, start).await
+        })
     }
 
     /// Demands what carrying a kept plan out takes, before anything is said of the request's body.
@@ -177,10 +187,12 @@ impl Control {
     ) -> Result<Permit, ControlError> {
         match &request.formation {
             Some(id) => {
-                let existing = self.formation_record(p, id).await?;
-                self.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await
+                let existing = self.formation_records.get(p, id).await?;
+                self.authoriser.permit(p, &existing.question("formations:UpdateFormation"), id.as_str()).await
             }
-            None => self.permit(p, &Self::creating(&saved.project), name.unwrap_or_default()).await,
+            None => {
+                self.authoriser.permit(p, &Self::creating(&saved.project), name.unwrap_or_default()).await
+            }
         }
     }
 
@@ -191,7 +203,7 @@ impl Control {
         request: Request,
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
-        let existing = self.formation_record(p, &stack).await?;
+        let existing = self.formation_records.get(p, &stack).await?;
         self.deployer.demand_idle(&existing.id).await?;
         if let Some(base) = request.base
             && base != self.template_digest(&existing)?

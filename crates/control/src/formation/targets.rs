@@ -1,15 +1,16 @@
 //! Targets that a template declares otherwise than they are: what of it makes one another target.
 
+use super::Formations;
 use super::plan::{FormationPlanInput, ObservePolicy};
 use crate::deploy::relocation::Relocations;
 use crate::deploy::target_replacement::{cannot_move, changed_keys, is_target, last_key, leaving};
-use crate::{Control, ControlError, access};
+use crate::{ControlError, access};
 use formwork_formation::Template;
 use formwork_model::{Catalog as _, Desired, Diagnostics, Expr, Json, Observation, Path, Plan, Row, RowId};
 use formwork_planner::{KnownStacks, MoveFacts};
 use std::collections::BTreeMap;
 
-impl Control {
+impl Formations {
     /// Marks the configuration keys whose change replaces each declared target: every changed key that the plugin does
     /// not declare as updatable.
     pub(super) fn mark_target_replacements(&self, desired: &mut Desired, rows: &[Row]) {

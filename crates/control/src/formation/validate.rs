@@ -1,13 +1,15 @@
 //! Validation: everything that can be said without deploying, all at once.
 
+use super::Templates;
 use super::plan::{UNBORN, UNNAMED};
 use super::prepare::CheckedTemplate;
 use super::project_defaults::taken_from_the_project;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::input::supplied;
-use crate::{Control, ControlError, Parameters, Principal, TemplateInput};
+use crate::{ControlError, Parameters, Principal, TemplateInput};
 use formwork_formation::{Supplied, Template, invalid_parameters, missing_parameters, unknown_parameters};
 use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey};
+use futures_util::future::BoxFuture;
 
 /// What lets somebody have handlers asked.
 const VALIDATING: [&str; 4] = [
@@ -45,7 +47,7 @@ enum Providers {
     NotAsked,
 }
 
-impl Control {
+impl Templates {
     /// Validates a template. It needs no project and changes nothing. Handlers of custom types are
     /// asked once everything else is right, if the principal may validate formations anywhere: they
     /// are servers of the operator's, which not everybody who can log in may call.
@@ -53,28 +55,30 @@ impl Control {
     /// # Errors
     /// `VALIDATION_FAILED`: an output would publish a credential, which a script must not overlook;
     /// `FORMATION_HANDLER_FAILED`: a handler could not say; `RATE_LIMITED`.
-    pub async fn validate(
-        &self,
-        p: &Principal,
-        request: &ValidateFormation,
-    ) -> Result<Validation, ControlError> {
-        let validation = self.validate_with(p, request, Providers::Asked).await?;
-        if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
-            return Err(ControlError::invalid_template(&validation.found));
-        }
-        Ok(validation)
+    pub fn validate<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ValidateFormation,
+    ) -> BoxFuture<'a, Result<Validation, ControlError>> {
+        Box::pin(async move {
+            let validation = self.validate_with(p, request, Providers::Asked).await?;
+            if validation.found.errors().any(|error| error.code == DiagnosticCode::ExposedCredential) {
+                return Err(ControlError::invalid_template(&validation.found));
+            }
+            Ok(validation)
+        })
     }
 
     /// Validates a template without calling any handler or plugin.
     ///
     /// # Errors
     /// None for a template that is invalid: that is in the result.
-    pub async fn validate_offline(
-        &self,
-        p: &Principal,
-        request: &ValidateFormation,
-    ) -> Result<Validation, ControlError> {
-        self.validate_with(p, request, Providers::NotAsked).await
+    pub fn validate_offline<'a>(
+        &'a self,
+        p: &'a Principal,
+        request: &'a ValidateFormation,
+    ) -> BoxFuture<'a, Result<Validation, ControlError>> {
+        Box::pin(async move { self.validate_with(p, request, Providers::NotAsked).await })
     }
 
     async fn validate_with(
@@ -136,7 +140,7 @@ impl Control {
     /// Whether the principal may validate, or do what begins with it, in any project.
     async fn may_call_handlers(&self, p: &Principal) -> Result<bool, ControlError> {
         for action in VALIDATING {
-            let reach = self.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;
+            let reach = self.authoriser.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;
             if reach.is_none_or(|projects| !projects.is_empty()) {
                 return Ok(true);
             }

@@ -1,19 +1,20 @@
 //! Formations, as people read them: credentials masked.
 
-use super::Deploy;
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
 use super::record::{FormationRecord, FormationStatus, TYPE, live_link};
+use super::{Deploy, FormationRecords, FormationViews};
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::FORMATION_SRN_TYPE;
-use crate::operations::OperationView;
-use crate::{Control, ControlError, Principal, TemplateInput, access};
+use crate::operations::{OperationView, operation_view};
+use crate::{ControlError, Principal, TemplateInput, access};
 use formwork_iam::Srn;
 use formwork_model::{
     Diagnostics, Failure, Json, OperationId, ProjectId, Row, RowStatus, StackId, Timestamp,
 };
 use formwork_platform::page_where;
 use formwork_store_core::{ListQuery, Page, StoredObject, UniqueKey};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
 /// A formation, safe to show.
@@ -65,13 +66,9 @@ fn worth_showing(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
     rows
 }
 
-impl Control {
+impl FormationRecords {
     /// The record of a formation that is not deleted.
-    pub(crate) async fn formation_record(
-        &self,
-        p: &Principal,
-        id: &StackId,
-    ) -> Result<FormationRecord, ControlError> {
+    pub(crate) async fn get(&self, p: &Principal, id: &StackId) -> Result<FormationRecord, ControlError> {
         let missing = || ControlError::not_found("Formation", id.as_str());
         let object = self.reader.object(id.as_str()).await?.filter(|object| object.type_name == TYPE);
         let record = FormationRecord::from_object(object.ok_or_else(missing)?)?;
@@ -80,18 +77,26 @@ impl Control {
         }
         Ok(record)
     }
+}
 
+impl FormationViews {
     /// One formation with its resources.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn get_formation(&self, p: &Principal, id: &StackId) -> Result<FormationView, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        let question = record.question("formations:GetFormation");
-        self.audit_read(p, &question, id.as_str()).await?;
-        access::demand(p, &question)?;
-        let rows = self.reader.rows(id).await?;
-        self.view(record, Some(rows))
+    pub fn get<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+    ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            let question = record.question("formations:GetFormation");
+            self.authoriser.audit_read(p, &question, id.as_str()).await?;
+            access::demand(p, &question)?;
+            let rows = self.reader.rows(id).await?;
+            self.view(record, Some(rows))
+        })
     }
 
     /// The formation that the principal has just deployed: who may deploy it is told what came of
@@ -99,10 +104,16 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
-    pub async fn deployed(&self, p: &Principal, deploy: &Deploy) -> Result<FormationView, ControlError> {
-        let record = self.formation_record(p, &deploy.formation).await?;
-        let rows = self.reader.rows(&deploy.formation).await?;
-        self.view(record, Some(rows))
+    pub fn deployed<'a>(
+        &'a self,
+        p: &'a Principal,
+        deploy: &'a Deploy,
+    ) -> BoxFuture<'a, Result<FormationView, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, &deploy.formation).await?;
+            let rows = self.reader.rows(&deploy.formation).await?;
+            self.view(record, Some(rows))
+        })
     }
 
     /// A page of the formations that the principal could get one by one, oldest first, without their
@@ -110,39 +121,44 @@ impl Control {
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`.
-    pub async fn list_formations(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<FormationView>, ControlError> {
-        let projects = self.reach(p, project, "formations:ListFormations", FORMATION_SRN_TYPE).await?;
-        self.audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
-        if projects.as_ref().is_some_and(Vec::is_empty) {
-            return Ok(Page { items: Vec::new(), total: 0 });
-        }
-        let query = ListQuery {
-            type_name: TYPE.to_owned(),
-            projects: projects.unwrap_or_default(),
-            linked: Some(live_link()),
-            limit,
-            offset,
-        };
-        let may_get = |object: &StoredObject| {
-            object.project.as_ref().is_some_and(|project| {
-                let srn = Srn::new(project, FORMATION_SRN_TYPE, &object.id);
-                access::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
-            })
-        };
-        let page = if p.is_unlimited() {
-            self.reader.objects(&query).await?
-        } else {
-            page_where(&*self.reader, query, |object| Ok(may_get(object))).await?
-        };
-        let items =
-            page.items.into_iter().map(|object| self.view(FormationRecord::from_object(object)?, None));
-        Ok(Page { items: items.collect::<Result<_, _>>()?, total: page.total })
+    ) -> BoxFuture<'a, Result<Page<FormationView>, ControlError>> {
+        Box::pin(async move {
+            let projects =
+                self.authoriser.reach(p, project, "formations:ListFormations", FORMATION_SRN_TYPE).await?;
+            self.authoriser
+                .audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .await?;
+            if projects.as_ref().is_some_and(Vec::is_empty) {
+                return Ok(Page { items: Vec::new(), total: 0 });
+            }
+            let query = ListQuery {
+                type_name: TYPE.to_owned(),
+                projects: projects.unwrap_or_default(),
+                linked: Some(live_link()),
+                limit,
+                offset,
+            };
+            let may_get = |object: &StoredObject| {
+                object.project.as_ref().is_some_and(|project| {
+                    let srn = Srn::new(project, FORMATION_SRN_TYPE, &object.id);
+                    access::may(p, &AccessRequest::new("formations:GetFormation", project, srn))
+                })
+            };
+            let page = if p.is_unlimited() {
+                self.reader.objects(&query).await?
+            } else {
+                page_where(&*self.reader, query, |object| Ok(may_get(object))).await?
+            };
+            let items =
+                page.items.into_iter().map(|object| self.view(FormationRecord::from_object(object)?, None));
+            Ok(Page { items: items.collect::<Result<_, _>>()?, total: page.total })
+        })
     }
 
     /// The formation with this name, without its resources, if the principal could list it. Without a project, it
@@ -150,47 +166,56 @@ impl Control {
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` if there is no default project.
-    pub async fn find_formation(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        name: &str,
-    ) -> Result<Option<FormationView>, ControlError> {
-        let project = access::project_of(p, project)?;
-        let projects = self.reach(p, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
-        self.audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE).await?;
-        if projects.as_ref().is_some_and(Vec::is_empty) {
-            return Ok(None);
-        }
-        let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
-        let Some(object) = self.reader.find_object(Some(&project), TYPE, &key).await? else {
-            return Ok(None);
-        };
-        let record = FormationRecord::from_object(object)?;
-        let is_listed = record.doc.status != FormationStatus::Deleted
-            && access::may(p, &record.question("formations:GetFormation"));
-        is_listed.then(|| self.view(record, None)).transpose()
+    pub fn find<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Option<FormationView>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let projects = self
+                .authoriser
+                .reach(p, Some(&project), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .await?;
+            self.authoriser
+                .audit_list(p, projects.as_deref(), "formations:ListFormations", FORMATION_SRN_TYPE)
+                .await?;
+            if projects.as_ref().is_some_and(Vec::is_empty) {
+                return Ok(None);
+            }
+            let key = UniqueKey { key: "name".to_owned(), value: name.to_owned() };
+            let Some(object) = self.reader.find_object(Some(&project), TYPE, &key).await? else {
+                return Ok(None);
+            };
+            let record = FormationRecord::from_object(object)?;
+            let is_listed = record.doc.status != FormationStatus::Deleted
+                && access::may(p, &record.question("formations:GetFormation"));
+            is_listed.then(|| self.view(record, None)).transpose()
+        })
     }
 
     /// A page of a formation's operations, oldest first, with their events.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn formation_operations(
-        &self,
-        p: &Principal,
-        id: &StackId,
+    pub fn operations<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<OperationView>, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        access::demand(p, &record.question("formations:ListFormationEvents"))?;
-        let page = self.reader.operations(id, limit, offset).await?;
-        let mut items = Vec::with_capacity(page.items.len());
-        for record in page.items {
-            items.push(self.operation_view(record).await?);
-        }
-        Ok(Page { items, total: page.total })
+    ) -> BoxFuture<'a, Result<Page<OperationView>, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            access::demand(p, &record.question("formations:ListFormationEvents"))?;
+            let page = self.reader.operations(id, limit, offset).await?;
+            let mut items = Vec::with_capacity(page.items.len());
+            for record in page.items {
+                items.push(operation_view(&*self.reader, record).await?);
+            }
+            Ok(Page { items, total: page.total })
+        })
     }
 
     fn view(&self, record: FormationRecord, rows: Option<Vec<Row>>) -> Result<FormationView, ControlError> {
@@ -236,7 +261,7 @@ impl Control {
 
     /// A stored template with its declared credentials masked, and what is found in it.
     fn readable(&self, template: Json) -> (Json, Diagnostics) {
-        let (template, found) = self.check_template(&TemplateInput::Json(template));
+        let (template, found) = self.templates.check_template(&TemplateInput::Json(template));
         let masked = template.map_or(Json::Null, |template| template.credentials_masked(&*self.catalog));
         (masked, found)
     }

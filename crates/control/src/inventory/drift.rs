@@ -1,12 +1,20 @@
 //! Drift reports for a stack, a formation or a whole project. Nothing is changed or stored.
 
+use crate::access::ProjectRecords;
 use crate::access::stacks::{PLAN, stack_request};
-use crate::deploy::DriftFound;
+use crate::background::WatchedStacks;
+use crate::deploy::{Deployer, DriftFound};
+use crate::forma::{FormaStacks, Formae};
+use crate::formation::FormationRecords;
 use crate::query::Query;
-use crate::{Control, ControlError, Principal, ResourceDrift, access};
+use crate::services::Services;
+use crate::{ControlError, Principal, ResourceDrift, access};
 use formwork_forma_model::is_forma_stack;
 use formwork_model::{Action, OperationStatus, ProjectId, Row, StackId, WireCode, target_stack};
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// How many operations back it is looked for when and from where an object was last applied.
 const HISTORY: usize = 32;
@@ -58,25 +66,55 @@ impl StackDrift {
     }
 }
 
-impl Control {
+/// Reports the drift that syncs have recorded.
+pub struct DriftReports {
+    projects: Arc<ProjectRecords>,
+    formation_records: Arc<FormationRecords>,
+    stacks: Arc<FormaStacks>,
+    watched: Arc<WatchedStacks>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+}
+
+impl DriftReports {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        formation_records: &Arc<FormationRecords>,
+        stacks: &Arc<FormaStacks>,
+        watched: &Arc<WatchedStacks>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            formation_records: formation_records.clone(),
+            stacks: stacks.clone(),
+            watched: watched.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+
     /// Reads the objects of a stack and reports their drift, by the rule that plans use. Requires permission to
     /// plan, which shows the same data.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where something changes what is looked at.
-    pub async fn stack_drift(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        label: &str,
-    ) -> Result<StackDrift, ControlError> {
-        let project = access::project_of(p, project)?;
-        access::demand(p, &stack_request(PLAN, &project, label))?;
-        let stack = self.known_stack(&project, label).await?;
-        if stack.record.is_none() {
-            return Err(ControlError::not_found("Stack", label));
-        }
-        self.drift_of(p, &project, &stack.id, label).await
+    pub fn stack<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        label: &'a str,
+    ) -> BoxFuture<'a, Result<StackDrift, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            access::demand(p, &stack_request(PLAN, &project, label))?;
+            let stack = self.stacks.known_stack(&project, label).await?;
+            if stack.record.is_none() {
+                return Err(ControlError::not_found("Stack", label));
+            }
+            self.drift_of(p, &project, &stack.id, label).await
+        })
     }
 
     /// Reads the objects of a formation and reports their drift, by the rule that plans use. Requires
@@ -85,40 +123,48 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` where a deploy changes what
     /// is looked at.
-    pub async fn formation_drift(&self, p: &Principal, id: &StackId) -> Result<FormationDrift, ControlError> {
-        let record = self.formation_record(p, id).await?;
-        access::demand(p, &record.question("formations:PlanFormation"))?;
-        self.deployer.demand_idle(&record.id).await?;
-        let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
-        Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
+    pub fn formation<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a StackId,
+    ) -> BoxFuture<'a, Result<FormationDrift, ControlError>> {
+        Box::pin(async move {
+            let record = self.formation_records.get(p, id).await?;
+            access::demand(p, &record.question("formations:PlanFormation"))?;
+            self.deployer.demand_idle(&record.id).await?;
+            let found = self.drift_of(p, &record.project, id, &record.doc.name).await?;
+            Ok(FormationDrift { formation: id.clone(), checked: found.checked, resources: found.resources })
+        })
     }
 
     /// Looks at all stacks and formations of a project that the principal may plan.
     ///
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
-    pub async fn project_drift(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-    ) -> Result<ProjectDrift, ControlError> {
-        let project = access::project_of(p, project)?;
-        let mut stacks = self.looked_at(p, &project, &Query::default()).await?;
-        if stacks.is_empty() {
-            // Somebody who may see nothing is not told that all is well.
-            access::demand(p, &Self::planning_formae(&project))?;
-            self.demand_project(&project).await?;
-        }
-        stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
-        let mut all = ProjectDrift::default();
-        for stack in stacks {
-            match self.drift_of(p, &project, &stack.id, &stack.name).await {
-                Ok(drift) => all.stacks.push(drift),
-                Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
-                Err(error) => return Err(error),
+    pub fn project<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+    ) -> BoxFuture<'a, Result<ProjectDrift, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            let mut stacks = self.watched.looked_at(p, &project, &Query::default()).await?;
+            if stacks.is_empty() {
+                // Somebody who may see nothing is not told that all is well.
+                access::demand(p, &Formae::planning_formae(&project))?;
+                self.projects.demand_project(&project).await?;
             }
-        }
-        Ok(all)
+            stacks.sort_by(|left, right| (&left.name, &left.id).cmp(&(&right.name, &right.id)));
+            let mut all = ProjectDrift::default();
+            for stack in stacks {
+                match self.drift_of(p, &project, &stack.id, &stack.name).await {
+                    Ok(drift) => all.stacks.push(drift),
+                    Err(error) if error.code == WireCode::OperationInProgress => all.busy.push(stack.name),
+                    Err(error) => return Err(error),
+                }
+            }
+            Ok(all)
+        })
     }
 
     /// Looks at the objects of a stack or a formation, for somebody who may.
@@ -132,7 +178,7 @@ impl Control {
         let mut rows = self.idle_rows(id).await?;
         let revision = |row: &Row| (row.id.clone(), row.revision);
         let revisions: Vec<_> = rows.iter().map(revision).collect();
-        let reaped = self.reaped(project).await?;
+        let reaped = self.stacks.reaped(project).await?;
         rows.retain(|row| !reaped.hides(row));
         let mut all = rows.clone();
         if is_forma_stack(id) {

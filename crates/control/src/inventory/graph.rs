@@ -1,14 +1,20 @@
 //! The dependency graph of a forma.
 
+use crate::access::ProjectRecords;
 use crate::access::stacks::{PLAN, stack_request};
+use crate::forma::FormaPlanner;
 use crate::forma::plan::{FormaPlanInput, referred, stack_labels};
-use crate::{Control, ControlError, Principal, access};
+use crate::services::Services;
+use crate::{ControlError, Principal, TypeCatalog, access};
 use formwork_forma_model::{DesireRequest, Forma, desired};
 use formwork_model::{
     Action, BoundRef, Desired, EdgeKind, InputLeaf, InputPart, Mode, OnFailure, Plan, ProjectId, Row, RowRef,
     Step, StepId, TARGET_TYPE, is_target_stack, target_stack,
 };
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 /// What waits for what, in the order in which it is made where nothing of it is there yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,35 +82,58 @@ impl From<EdgeKind> for FormaEdgeKind {
     }
 }
 
-impl Control {
+/// Builds the dependency graph of a forma.
+pub struct FormaGraphs {
+    projects: Arc<ProjectRecords>,
+    planner: Arc<FormaPlanner>,
+    reader: Arc<dyn Reader>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl FormaGraphs {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        planner: &Arc<FormaPlanner>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            planner: planner.clone(),
+            reader: services.reader.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+
     /// What waits for what in a forma. What it refers to and does not declare must be there.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn forma_graph(
-        &self,
-        p: &Principal,
-        project: Option<&ProjectId>,
-        forma: &Forma,
-    ) -> Result<FormaGraph, ControlError> {
-        let project = access::project_of(p, project)?;
-        for label in stack_labels(forma) {
-            access::demand(p, &stack_request(PLAN, &project, &label))?;
-        }
-        self.demand_project(&project).await?;
-        let desired = desired(
-            forma,
-            &DesireRequest {
-                project: &project,
-                mode: Mode::Reconcile,
-                on_failure: OnFailure::Continue,
-                catalog: &*self.catalog,
-            },
-        );
-        let rows = self.rows_around(&desired).await?;
-        let known = referred(&desired);
-        let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
-        Ok(graph(&self.forma_plan(&input)?.plan))
+    pub fn graph<'a>(
+        &'a self,
+        p: &'a Principal,
+        project: Option<&'a ProjectId>,
+        forma: &'a Forma,
+    ) -> BoxFuture<'a, Result<FormaGraph, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project)?;
+            for label in stack_labels(forma) {
+                access::demand(p, &stack_request(PLAN, &project, &label))?;
+            }
+            self.projects.demand_project(&project).await?;
+            let desired = desired(
+                forma,
+                &DesireRequest {
+                    project: &project,
+                    mode: Mode::Reconcile,
+                    on_failure: OnFailure::Continue,
+                    catalog: &*self.catalog,
+                },
+            );
+            let rows = self.rows_around(&desired).await?;
+            let known = referred(&desired);
+            let input = FormaPlanInput { rows, known, ..FormaPlanInput::new(desired) };
+            Ok(graph(&self.planner.forma_plan(&input)?.plan))
+        })
     }
 
     /// The rows of what is referred to and not declared.

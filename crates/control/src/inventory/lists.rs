@@ -1,14 +1,16 @@
 //! Lists of the resources, stacks, targets and policies of formae, filtered by a query.
 
+use super::Inventory;
 use crate::access::stacks::stack_request;
 use crate::background::TargetHealth;
 use crate::deploy::scopes::{ScopeSource, Scopes};
 use crate::forma::stacks::StackRecord;
 use crate::forma::unmanaged::{UnmanagedDoc, found_id};
 use crate::query::{POLICIES, Query, RESOURCES, STACKS, Searchable, SearchableRow, TARGETS, truth};
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_forma_model::extract::UNMANAGED;
 use formwork_model::{Json, NativeId, Path, ProjectId, Row, Timestamp, TypeName, target_stack};
+use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
@@ -164,39 +166,41 @@ fn label_of(policy: &Json) -> Option<String> {
     shared.or(policy["Label"].as_str()).map(str::to_owned)
 }
 
-impl Control {
+impl Inventory {
     /// The stacks of a project that the principal may see, by label.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn forma_stacks(
-        &self,
-        p: &Principal,
-        asked: &InventoryQuery,
-    ) -> Result<Vec<InventoryStack>, ControlError> {
-        let project = access::project_of(p, asked.project_id.as_ref())?;
-        let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
-        let reaped = self.reaped(&project).await?;
-        let mut stacks = Vec::new();
-        for record in self.visible_stacks(p, &project, &query, "label").await? {
-            if !query.passes(&record) {
-                continue;
+    pub fn stacks<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a InventoryQuery,
+    ) -> BoxFuture<'a, Result<Vec<InventoryStack>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = Query::maybe(asked.query.as_deref(), &STACKS)?;
+            let reaped = self.stacks.reaped(&project).await?;
+            let mut stacks = Vec::new();
+            for record in self.stacks.visible_stacks(p, &project, &query, "label").await? {
+                if !query.passes(&record) {
+                    continue;
+                }
+                let rows = self.reader.rows(&record.id).await?;
+                let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
+                if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
+                    continue;
+                }
+                stacks.push(InventoryStack {
+                    id: record.id.to_string(),
+                    label: record.doc.label,
+                    description: record.doc.description,
+                    policies: record.doc.policies,
+                    resources,
+                    created_at: record.created_at,
+                });
             }
-            let rows = self.reader.rows(&record.id).await?;
-            let resources = rows.iter().filter(|row| row.is_live() && !reaped.hides(row)).count();
-            if resources == 0 && rows.iter().any(|row| reaped.hides(row)) {
-                continue;
-            }
-            stacks.push(InventoryStack {
-                id: record.id.to_string(),
-                label: record.doc.label,
-                description: record.doc.description,
-                policies: record.doc.policies,
-                resources,
-                created_at: record.created_at,
-            });
-        }
-        Ok(stacks)
+            Ok(stacks)
+        })
     }
 
     /// The resources of a project's stacks that the principal may see, by stack, label and type; then, for who may
@@ -204,45 +208,51 @@ impl Control {
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn forma_resources(
-        &self,
-        p: &Principal,
-        asked: &InventoryQuery,
-    ) -> Result<Vec<InventoryResource>, ControlError> {
-        let project = access::project_of(p, asked.project_id.as_ref())?;
-        let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
-        let reaped = self.reaped(&project).await?;
-        let mut resources = Vec::new();
-        for record in self.visible_stacks(p, &project, &query, "stack").await? {
-            let stack = &record.doc.label;
-            let mut rows = self.reader.rows(&record.id).await?;
-            rows.retain(|row| {
-                row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack, row })
-            });
-            rows.sort_by(|left, right| (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name)));
-            resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
-        }
-        if access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
-            let found = self.unmanaged(&project, &query).await?;
-            resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
-        }
-        Ok(resources)
+    pub fn resources<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a InventoryQuery,
+    ) -> BoxFuture<'a, Result<Vec<InventoryResource>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = Query::maybe(asked.query.as_deref(), &RESOURCES)?;
+            let reaped = self.stacks.reaped(&project).await?;
+            let mut resources = Vec::new();
+            for record in self.stacks.visible_stacks(p, &project, &query, "stack").await? {
+                let stack = &record.doc.label;
+                let mut rows = self.reader.rows(&record.id).await?;
+                rows.retain(|row| {
+                    row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack, row })
+                });
+                rows.sort_by(|left, right| {
+                    (&left.label, &left.type_name).cmp(&(&right.label, &right.type_name))
+                });
+                resources.extend(rows.iter().map(|row| InventoryResource::managed(stack, row)));
+            }
+            if access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+                let found = self.unmanaged(&project, &query).await?;
+                resources.extend(found.into_iter().map(|doc| InventoryResource::found(&project, doc)));
+            }
+            Ok(resources)
+        })
     }
 
-    /// One of the [resources](Self::forma_resources), by its id.
+    /// One of the [resources](Self::resources), by its id.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `RESOURCE_NOT_FOUND`, also for one that the principal may not see.
-    pub async fn forma_resource(
-        &self,
-        p: &Principal,
+    pub fn resource<'a>(
+        &'a self,
+        p: &'a Principal,
         project_id: Option<ProjectId>,
-        id: &str,
-    ) -> Result<InventoryResource, ControlError> {
-        let all = self.forma_resources(p, &InventoryQuery { project_id, query: None }).await?;
-        all.into_iter()
-            .find(|resource| resource.id == id)
-            .ok_or_else(|| ControlError::not_found("Resource", id))
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<InventoryResource, ControlError>> {
+        Box::pin(async move {
+            let all = self.resources(p, &InventoryQuery { project_id, query: None }).await?;
+            all.into_iter()
+                .find(|resource| resource.id == id)
+                .ok_or_else(|| ControlError::not_found("Resource", id))
+        })
     }
 
     /// What was discovered, passes a query, and is still nobody's.
@@ -256,7 +266,7 @@ impl Control {
             return Ok(unmanaged);
         }
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
-        for doc in self.found_docs(project).await? {
+        for doc in self.stacks.found_docs(project).await? {
             if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 unmanaged.push(doc);
             }
@@ -268,30 +278,33 @@ impl Control {
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn forma_targets(
-        &self,
-        p: &Principal,
-        asked: &InventoryQuery,
-    ) -> Result<Vec<InventoryTarget>, ControlError> {
-        let project = access::project_of(p, asked.project_id.as_ref())?;
-        let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
-        access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-        let mut targets = Vec::new();
-        for row in self.reader.rows(&target_stack(&project)).await? {
-            let Some(object) = &row.current else { continue };
-            let at = |key| object.sent.at(&Path::of([key])).map(|value| value.masked()).unwrap_or_default();
-            targets.push(InventoryTarget {
-                label: row.label.to_string(),
-                namespace: at("namespace").as_str().unwrap_or_default().to_owned(),
-                config: at("config"),
-                discoverable: at("discoverable") != Json::Bool(false),
-                reaping: Some(at("reaping")).filter(|reaping| !reaping.is_null()),
-                health: self.health(&row).await?,
-            });
-        }
-        targets.retain(|target| query.passes(target));
-        targets.sort_by(|left, right| left.label.cmp(&right.label));
-        Ok(targets)
+    pub fn targets<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a InventoryQuery,
+    ) -> BoxFuture<'a, Result<Vec<InventoryTarget>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = Query::maybe(asked.query.as_deref(), &TARGETS)?;
+            access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let mut targets = Vec::new();
+            for row in self.reader.rows(&target_stack(&project)).await? {
+                let Some(object) = &row.current else { continue };
+                let at =
+                    |key| object.sent.at(&Path::of([key])).map(|value| value.masked()).unwrap_or_default();
+                targets.push(InventoryTarget {
+                    label: row.label.to_string(),
+                    namespace: at("namespace").as_str().unwrap_or_default().to_owned(),
+                    config: at("config"),
+                    discoverable: at("discoverable") != Json::Bool(false),
+                    reaping: Some(at("reaping")).filter(|reaping| !reaping.is_null()),
+                    health: self.health.of_target(&row).await?,
+                });
+            }
+            targets.retain(|target| query.passes(target));
+            targets.sort_by(|left, right| left.label.cmp(&right.label));
+            Ok(targets)
+        })
     }
 
     /// The policies of a project's stacks that the principal may see: first those that stacks share, by label, then
@@ -299,28 +312,30 @@ impl Control {
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn forma_policies(
-        &self,
-        p: &Principal,
-        asked: &InventoryQuery,
-    ) -> Result<Vec<InventoryPolicy>, ControlError> {
-        let project = access::project_of(p, asked.project_id.as_ref())?;
-        let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
-        // A policy that is asked for by one stack is shown with all that have it.
-        let stacks = self.visible_stacks(p, &project, &Query::default(), "stack").await?;
-        // One that no stack has is shown to who may list them all.
-        let mut named = self.named_policies(&project).await?;
-        if !access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
-            let has = |label: &str| {
-                stacks
-                    .iter()
-                    .any(|stack| stack.doc.policies.iter().any(|it| label_of(it).as_deref() == Some(label)))
-            };
-            named.retain(|label, _| has(label));
-        }
-        let mut policies = policies_of(&stacks, named);
-        policies.retain(|policy| query.passes(policy));
-        Ok(policies)
+    pub fn policies<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a InventoryQuery,
+    ) -> BoxFuture<'a, Result<Vec<InventoryPolicy>, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = Query::maybe(asked.query.as_deref(), &POLICIES)?;
+            // A policy that is asked for by one stack is shown with all that have it.
+            let stacks = self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await?;
+            // One that no stack has is shown to who may list them all.
+            let mut named = self.stacks.named_policies(&project).await?;
+            if !access::may(p, &stack_request("stacks:ListStacks", &project, "*")) {
+                let has = |label: &str| {
+                    stacks.iter().any(|stack| {
+                        stack.doc.policies.iter().any(|it| label_of(it).as_deref() == Some(label))
+                    })
+                };
+                named.retain(|label, _| has(label));
+            }
+            let mut policies = policies_of(&stacks, named);
+            policies.retain(|policy| query.passes(policy));
+            Ok(policies)
+        })
     }
 }
 

@@ -8,9 +8,46 @@ mod lists;
 mod stats;
 mod vitals;
 
-pub use drift::{FormationDrift, ProjectDrift, StackDrift};
-pub use extract::{ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, TerraformObject};
-pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaNode};
+pub use drift::{DriftReports, FormationDrift, ProjectDrift, StackDrift};
+pub use extract::{
+    ExtractForma, ExtractFormat, ExtractTerraform, ExtractedForma, Extractor, TerraformObject,
+};
+pub use graph::{FormaEdge, FormaEdgeKind, FormaGraph, FormaGraphs, FormaNode};
 pub use lists::{InventoryPolicy, InventoryQuery, InventoryResource, InventoryStack, InventoryTarget};
 pub use stats::Stats;
-pub use vitals::Vitals;
+pub use vitals::{Monitoring, Vitals};
+
+use crate::background::HealthMonitor;
+use crate::deploy::Deployer;
+use crate::forma::FormaStacks;
+use crate::formation::FormationViews;
+use crate::services::Services;
+use formwork_store_core::Reader;
+use std::sync::Arc;
+
+/// Lists and counts the stacks, resources, targets and policies of a project.
+pub struct Inventory {
+    formation_views: Arc<FormationViews>,
+    stacks: Arc<FormaStacks>,
+    health: Arc<HealthMonitor>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+}
+
+impl Inventory {
+    pub(crate) fn new(
+        services: &Services,
+        formation_views: &Arc<FormationViews>,
+        stacks: &Arc<FormaStacks>,
+        health: &Arc<HealthMonitor>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            formation_views: formation_views.clone(),
+            stacks: stacks.clone(),
+            health: health.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+        }
+    }
+}

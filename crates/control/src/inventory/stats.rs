@@ -1,9 +1,11 @@
 //! Counts of the stacks, resources and targets of a project.
 
+use super::Inventory;
 use crate::access::stacks::stack_request;
 use crate::query::Query;
-use crate::{Control, ControlError, InventoryQuery, Principal, access};
+use crate::{ControlError, InventoryQuery, Principal, access};
 use formwork_model::{ProjectId, TypeName};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
 /// How much a project has.
@@ -21,31 +23,37 @@ pub struct Stats {
     pub targets: BTreeMap<&'static str, u64>,
 }
 
-impl Control {
+impl Inventory {
     /// Counts what a project has. Who may list all its stacks may know.
     ///
     /// # Errors
     /// `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
-    pub async fn stats(&self, p: &Principal, project_id: Option<ProjectId>) -> Result<Stats, ControlError> {
-        let project = access::project_of(p, project_id.as_ref())?;
-        access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
-        let (mut stats, all) = (Stats::default(), Query::default());
-        for target in self.forma_targets(p, &InventoryQuery { project_id, query: None }).await? {
-            *stats.targets.entry(target.health.state.name()).or_default() += 1;
-        }
-        let reaped = self.reaped(&project).await?;
-        for stack in self.visible_stacks(p, &project, &all, "stack").await? {
-            let mut rows = self.reader.rows(&stack.id).await?;
-            stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
-            rows.retain(|row| row.is_live() && !reaped.hides(row));
-            stats.stacks += u64::from(!rows.is_empty());
-            for row in rows {
-                *stats.managed.entry(row.type_name).or_default() += 1;
+    pub fn stats<'a>(
+        &'a self,
+        p: &'a Principal,
+        project_id: Option<ProjectId>,
+    ) -> BoxFuture<'a, Result<Stats, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, project_id.as_ref())?;
+            access::demand(p, &stack_request("stacks:ListStacks", &project, "*"))?;
+            let (mut stats, all) = (Stats::default(), Query::default());
+            for target in self.targets(p, &InventoryQuery { project_id, query: None }).await? {
+                *stats.targets.entry(target.health.state.name()).or_default() += 1;
             }
-        }
-        for found in self.unmanaged(&project, &all).await? {
-            *stats.unmanaged.entry(found.type_name).or_default() += 1;
-        }
-        Ok(stats)
+            let reaped = self.stacks.reaped(&project).await?;
+            for stack in self.stacks.visible_stacks(p, &project, &all, "stack").await? {
+                let mut rows = self.reader.rows(&stack.id).await?;
+                stats.reaped += rows.iter().filter(|row| reaped.hides(row)).count() as u64;
+                rows.retain(|row| row.is_live() && !reaped.hides(row));
+                stats.stacks += u64::from(!rows.is_empty());
+                for row in rows {
+                    *stats.managed.entry(row.type_name).or_default() += 1;
+                }
+            }
+            for found in self.unmanaged(&project, &all).await? {
+                *stats.unmanaged.entry(found.type_name).or_default() += 1;
+            }
+            Ok(stats)
+        })
     }
 }

@@ -1,12 +1,21 @@
 //! The state of the whole instance, for its metrics.
 
+use crate::access::ProjectRecords;
 use crate::access::actors::system_principal;
-use crate::access::authorise::{AccessRequest, forbidden};
+use crate::access::authorise::AccessRequest;
+use crate::background::WatchedStacks;
+use crate::engine::RunningOperations;
+use crate::forma::FormaStacks;
 use crate::query::Query;
-use crate::{Census, Control, ControlError, DriftChecks, Principal, access};
-use formwork_engine::WaitsFor;
+use crate::services::Services;
+use crate::tally::Tally;
+use crate::{Census, ControlError, DriftChecks, Principal, access};
+use formwork_engine::{Clock, WaitsFor};
 use formwork_iam::Srn;
-use formwork_model::{Row, TARGET_TYPE};
+use formwork_model::{ProjectId, Row, TARGET_TYPE};
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -34,31 +43,66 @@ pub struct Vitals {
     pub checks: DriftChecks,
 }
 
-impl Control {
+/// Collects the figures for the metrics endpoint.
+pub struct Monitoring {
+    projects: Arc<ProjectRecords>,
+    stacks: Arc<FormaStacks>,
+    watched: Arc<WatchedStacks>,
+    reader: Arc<dyn Reader>,
+    runs: RunningOperations,
+    clock: Arc<dyn Clock>,
+    default_project: ProjectId,
+    tally: Arc<Tally>,
+}
+
+impl Monitoring {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        stacks: &Arc<FormaStacks>,
+        watched: &Arc<WatchedStacks>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            stacks: stacks.clone(),
+            watched: watched.clone(),
+            reader: services.reader.clone(),
+            runs: services.runs.clone(),
+            clock: services.clock.clone(),
+            default_project: services.default_project.clone(),
+            tally: services.tally.clone(),
+        }
+    }
+
     /// The state of the instance. It covers all projects, so the permission is checked in the operator's own
     /// project, the default one.
     ///
     /// # Errors
     /// `FORBIDDEN`; faults of the store.
-    pub async fn vitals(&self, p: &Principal) -> Result<Vitals, ControlError> {
-        let project = self.default_project.get().ok_or_else(forbidden)?;
-        access::demand(p, &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")))?;
-        let census = self.census().await?;
-        let open = self.reader.open_operations().await?;
-        let (running, now) = (self.engine.running(), self.clock.now());
-        let ages = open.iter().filter_map(|it| Some(now.since(it.record.as_ref().ok()?.started_at)));
-        let holders = open.iter().map(|operation| operation.holder.as_ref());
-        Ok(Vitals {
-            running: running.len(),
-            waiting: running
-                .iter()
-                .flat_map(|handle| handle.waiting().into_iter().map(|step| step.on))
-                .collect(),
-            unfinished: open.len(),
-            unattended: holders.filter(|holder| holder.is_none_or(|it| it.expires_at <= now)).count(),
-            oldest: Duration::from_millis(ages.max().unwrap_or_default()),
-            census,
-            checks: self.tally.checks(),
+    pub fn vitals<'a>(&'a self, p: &'a Principal) -> BoxFuture<'a, Result<Vitals, ControlError>> {
+        Box::pin(async move {
+            let project = &self.default_project;
+            access::demand(
+                p,
+                &AccessRequest::new("metrics:GetMetrics", project, Srn::any(project, "metrics")),
+            )?;
+            let census = self.census().await?;
+            let open = self.reader.open_operations().await?;
+            let (running, now) = (self.runs.running(), self.clock.now());
+            let ages = open.iter().filter_map(|it| Some(now.since(it.record.as_ref().ok()?.started_at)));
+            let holders = open.iter().map(|operation| operation.holder.as_ref());
+            Ok(Vitals {
+                running: running.len(),
+                waiting: running
+                    .iter()
+                    .flat_map(|handle| handle.waiting().into_iter().map(|step| step.on))
+                    .collect(),
+                unfinished: open.len(),
+                unattended: holders.filter(|holder| holder.is_none_or(|it| it.expires_at <= now)).count(),
+                oldest: Duration::from_millis(ages.max().unwrap_or_default()),
+                census,
+                checks: self.tally.checks(),
+            })
         })
     }
 
@@ -69,10 +113,11 @@ impl Control {
             return Ok(census);
         }
         let mut census = Census::default();
-        for project in self.project_ids().await? {
-            let (p, reaped) = (system_principal("agent:metrics", &project), self.reaped(&project).await?);
+        for project in self.projects.ids().await? {
+            let (p, reaped) =
+                (system_principal("agent:metrics", &project), self.stacks.reaped(&project).await?);
             let counts = |row: &&Row| row.type_name.as_str() != TARGET_TYPE && !reaped.hides(row);
-            for stack in self.looked_at(&p, &project, &Query::default()).await? {
+            for stack in self.watched.looked_at(&p, &project, &Query::default()).await? {
                 let rows = self.reader.rows(&stack.id).await?;
                 for object in rows.iter().filter(counts).filter_map(|row| row.current.as_ref()) {
                     census.managed += 1;

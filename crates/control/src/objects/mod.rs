@@ -7,3 +7,43 @@ mod projects;
 mod resources;
 
 pub use owners::Owner;
+pub use projects::Projects;
+pub(crate) use projects::default_project;
+
+use crate::TypeCatalog;
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
+use crate::services::Services;
+use formwork_platform::Platform;
+use formwork_store_core::{Reader, Store};
+use std::sync::Arc;
+
+/// Reads and writes platform resources directly, outside any deploy.
+pub struct Resources {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    platform: Arc<Platform>,
+    catalog: Arc<TypeCatalog>,
+}
+
+impl Resources {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            platform: services.platform.clone(),
+            catalog: services.catalog.clone(),
+        }
+    }
+}

@@ -1,8 +1,9 @@
 //! Validates the graph of an orchestration without creating it.
 
+use super::Resources;
 use super::resources::named_project;
 use crate::access::authorise::AccessRequest;
-use crate::{Control, ControlError, JsonMap, Principal, Validation, access};
+use crate::{ControlError, JsonMap, Principal, Validation, access};
 use formwork_iam::Srn;
 use formwork_model::{Json, ProjectId};
 use formwork_platform::Platform;
@@ -10,7 +11,7 @@ use formwork_platform::Platform;
 /// What a check of a graph does not need.
 const OPTIONAL: [&str; 1] = ["name"];
 
-impl Control {
+impl Resources {
     /// What is wrong with the properties that an orchestration could have, in the body's `project_id` or
     /// the credential's. Nothing is looked up and nothing stored.
     ///

@@ -1,7 +1,9 @@
 //! Finds the formation that manages an object.
 
-use crate::{Control, ControlError};
+use super::Resources;
+use crate::ControlError;
 use formwork_model::{Label, StackId, TypeName};
+use futures_util::future::BoxFuture;
 
 /// The resource of a formation that an object belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,15 +14,21 @@ pub struct Owner {
     pub logical_id: Label,
 }
 
-impl Control {
+impl Resources {
     /// Who owns an object: what a deploy made, adopted, or still has to clean up. What was given up
     /// (retained, released) is nobody's.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn owner_of(&self, type_name: &TypeName, id: &str) -> Result<Option<Owner>, ControlError> {
-        let owners = self.deployer.owners(type_name, &id.into()).await?;
-        let first = owners.into_iter().next();
-        Ok(first.map(|row| Owner { formation: row.stack, logical_id: row.label }))
+    pub fn owner_of<'a>(
+        &'a self,
+        type_name: &'a TypeName,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Owner>, ControlError>> {
+        Box::pin(async move {
+            let owners = self.deployer.owners(type_name, &id.into()).await?;
+            let first = owners.into_iter().next();
+            Ok(first.map(|row| Owner { formation: row.stack, logical_id: row.label }))
+        })
     }
 }

@@ -2,104 +2,122 @@
 
 use crate::access::authorise::AccessRequest;
 use crate::access::projects::{Project, TYPE, all, missing};
+use crate::access::{Authoriser, ProjectRecords};
 use crate::input::check_name;
-use crate::{Control, ControlError, Principal, access, ids};
+use crate::services::Services;
+use crate::{ControlError, Principal, TypeCatalog, access, ids};
+use formwork_engine::Clock;
 use formwork_iam::Srn;
 use formwork_model::{Catalog as _, ErrorCode, Json, ProjectId, WireCode};
-use formwork_platform::ProjectChange;
-use formwork_store_core::{AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, UniqueKey};
+use formwork_platform::{Platform, ProjectChange};
+use formwork_store_core::{
+    AuditRecord, DomainError, DomainTx, ListQuery, NewObject, Page, Reader, Store, UniqueKey,
+};
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
 
 /// The name of the project that requests mean which name none.
 const DEFAULT: &str = "default";
 
-impl Control {
-    /// The project `default`, made if there is none.
-    pub(crate) async fn default_project(&self) -> Result<Project, ControlError> {
-        let key = UniqueKey { key: "name".to_owned(), value: DEFAULT.to_owned() };
-        if let Some(found) = self.reader.find_object(None, TYPE, &key).await? {
-            return Project::of(found);
-        }
-        match self.insert_project(named(DEFAULT), None).await {
-            // Another process made it at the same time.
-            Err(error) if error.code == WireCode::NameConflict => self
-                .reader
-                .find_object(None, TYPE, &key)
-                .await?
-                .map_or_else(|| Err(ControlError::not_found("Project", DEFAULT)), Project::of),
-            made => made,
-        }
-    }
+/// Creates, lists, updates and deletes projects.
+pub struct Projects {
+    records: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    platform: Arc<Platform>,
+    catalog: Arc<TypeCatalog>,
+    clock: Arc<dyn Clock>,
+    default_project: ProjectId,
+}
 
-    async fn insert_project(
-        &self,
-        object: NewObject,
-        record: Option<AuditRecord>,
-    ) -> Result<Project, ControlError> {
-        let id = object.id.clone();
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            tx.insert(object)?;
-            record.map_or(Ok(()), |record| tx.audit(record)).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        let made = self.reader.object(&id).await?;
-        made.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
+impl Projects {
+    pub(crate) fn new(
+        services: &Services,
+        records: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+    ) -> Self {
+        Self {
+            records: records.clone(),
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            platform: services.platform.clone(),
+            catalog: services.catalog.clone(),
+            clock: services.clock.clone(),
+            default_project: services.default_project.clone(),
+        }
     }
 
     /// Makes a project. Admins only.
     ///
     /// # Errors
     /// `NAME_CONFLICT`, `FORBIDDEN`, `VALIDATION_FAILED`.
-    pub async fn create_project(&self, p: &Principal, name: &str) -> Result<Project, ControlError> {
-        let question = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
-        let permit = self.permit(p, &question, "").await?;
-        check_name(name)?;
-        let object = named(name);
-        let record = permit.record(&object.id, serde_json::json!({ "name": name }));
-        // The project's own audit begins with how it came to be.
-        let record = AuditRecord { project: Some(object.id.as_str().into()), ..record };
-        self.insert_project(object, Some(record)).await
+    pub fn create<'a>(
+        &'a self,
+        p: &'a Principal,
+        name: &'a str,
+    ) -> BoxFuture<'a, Result<Project, ControlError>> {
+        Box::pin(async move {
+            let question = AccessRequest::global("projects:CreateProject", Srn::any_global(TYPE));
+            let permit = self.authoriser.permit(p, &question, "").await?;
+            check_name(name)?;
+            let object = named(name);
+            let record = permit.record(&object.id, serde_json::json!({ "name": name }));
+            // The project's own audit begins with how it came to be.
+            let record = AuditRecord { project: Some(object.id.as_str().into()), ..record };
+            insert_project(&*self.store, object, Some(record)).await
+        })
     }
 
     /// The projects that the principal may list and could get one by one, oldest first.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn list_projects(
-        &self,
-        p: &Principal,
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<Project>, ControlError> {
-        if p.is_unlimited() && p.scope.is_none() {
-            let page = self.reader.objects(&all(limit, offset)).await?;
-            let items = page.items.into_iter().map(Project::of).collect::<Result<_, _>>()?;
-            return Ok(Page { items, total: page.total });
-        }
-        let candidates = match &p.scope {
-            Some(scope) => vec![scope.clone()],
-            None => self.project_ids().await?,
-        };
-        let sees = |id: &ProjectId| {
-            ["projects:ListProjects", "projects:GetProject"]
-                .iter()
-                .all(|action| access::may(p, &looking(action, id)))
-        };
-        let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
-        let mut items = Vec::new();
-        for id in seen.iter().skip(offset).take(limit) {
-            items.extend(self.reader.object(id.as_str()).await?.map(Project::of).transpose()?);
-        }
-        Ok(Page { items, total: seen.len() })
+    ) -> BoxFuture<'a, Result<Page<Project>, ControlError>> {
+        Box::pin(async move {
+            if p.is_unlimited() && p.scope.is_none() {
+                let page = self.reader.objects(&all(limit, offset)).await?;
+                let items = page.items.into_iter().map(Project::of).collect::<Result<_, _>>()?;
+                return Ok(Page { items, total: page.total });
+            }
+            let candidates = match &p.scope {
+                Some(scope) => vec![scope.clone()],
+                None => self.records.ids().await?,
+            };
+            let sees = |id: &ProjectId| {
+                ["projects:ListProjects", "projects:GetProject"]
+                    .iter()
+                    .all(|action| access::may(p, &looking(action, id)))
+            };
+            let seen: Vec<_> = candidates.into_iter().filter(sees).collect();
+            let mut items = Vec::new();
+            for id in seen.iter().skip(offset).take(limit) {
+                items.extend(self.reader.object(id.as_str()).await?.map(Project::of).transpose()?);
+            }
+            Ok(Page { items, total: seen.len() })
+        })
     }
 
     /// One project.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn get_project(&self, p: &Principal, id: &ProjectId) -> Result<Project, ControlError> {
-        let question = looking("projects:GetProject", id);
-        self.audit_read(p, &question, id.as_str()).await?;
-        if access::may(p, &question) { self.project(id).await } else { Err(missing(id)) }
+    pub fn get<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a ProjectId,
+    ) -> BoxFuture<'a, Result<Project, ControlError>> {
+        Box::pin(async move {
+            let question = looking("projects:GetProject", id);
+            self.authoriser.audit_read(p, &question, id.as_str()).await?;
+            if access::may(p, &question) { self.records.get(id).await } else { Err(missing(id)) }
+        })
     }
 
     /// Changes a project's name and settings: those that the body does not name stay.
@@ -107,32 +125,34 @@ impl Control {
     /// # Errors
     /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `VALIDATION_FAILED`, `NAME_CONFLICT`, and what the settings
     /// refuse with.
-    pub async fn update_project(
-        &self,
-        p: &Principal,
-        id: &ProjectId,
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a ProjectId,
         body: Json,
-    ) -> Result<Project, ControlError> {
-        let permit = self.permit(p, &Self::updating(id), id.as_str()).await?;
-        self.demand_project(id).await?;
-        let change = ProjectChange::parse(body)?;
-        if let Some(name) = change.name() {
-            check_name(name)?;
-            if self.default_project.get() == Some(id) && name != DEFAULT {
-                return Err(ControlError::validation(
-                    "The default project cannot be renamed: it serves requests that name no project.",
-                ));
+    ) -> BoxFuture<'a, Result<Project, ControlError>> {
+        Box::pin(async move {
+            let permit = self.authoriser.permit(p, &Self::updating(id), id.as_str()).await?;
+            self.records.demand_project(id).await?;
+            let change = ProjectChange::parse(body)?;
+            if let Some(name) = change.name() {
+                check_name(name)?;
+                if self.default_project == *id && name != DEFAULT {
+                    return Err(ControlError::validation(
+                        "The default project cannot be renamed: it serves requests that name no project.",
+                    ));
+                }
             }
-        }
-        let set: Vec<&str> = change.names().collect();
-        let record = permit.record(id.as_str(), serde_json::json!({ "set": set }));
-        let project = id.clone();
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            change.apply(tx, &project)?;
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        self.project(id).await
+            let set: Vec<&str> = change.names().collect();
+            let record = permit.record(id.as_str(), serde_json::json!({ "set": set }));
+            let project = id.clone();
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                change.apply(tx, &project)?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            self.records.get(id).await
+        })
     }
 
     /// Whether a project may be changed.
@@ -145,39 +165,88 @@ impl Control {
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn purge_expired_content(&self) -> Result<usize, ControlError> {
-        Ok(self.platform.purge_expired_content(self.clock.now()).await?)
+    pub fn purge_expired_content(&self) -> BoxFuture<'_, Result<usize, ControlError>> {
+        Box::pin(async move { Ok(self.platform.purge_expired_content(self.clock.now()).await?) })
     }
 
     /// Deletes an empty project, and the tokens that are confined to it. Admins only.
     ///
     /// # Errors
     /// `PROJECT_HAS_DEPENDENTS`, `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
-    pub async fn delete_project(&self, p: &Principal, id: &ProjectId) -> Result<(), ControlError> {
-        let permit = self.permit(p, &looking("projects:DeleteProject", id).for_admins(), id.as_str()).await?;
-        let name = self.project(id).await?.name;
-        if self.default_project.get() == Some(id) {
-            return Err(ControlError::of(
-                ErrorCode::DefaultProjectProtected,
-                "The default project cannot be deleted: it serves requests that name no project.",
-            ));
-        }
-        let project = id.clone();
-        let types: Vec<String> = self.catalog.names().iter().map(ToString::to_string).collect();
-        let record = permit.record(id.as_str(), serde_json::json!({ "name": name }));
-        let job = Box::new(move |tx: &mut dyn DomainTx| {
-            // What is made in a project checks that it is there, in its own transaction; so nothing
-            // can come in between.
-            for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
-                demand_none(tx, &project, type_name)?;
+    pub fn delete<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a ProjectId,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let permit = self
+                .authoriser
+                .permit(p, &looking("projects:DeleteProject", id).for_admins(), id.as_str())
+                .await?;
+            let name = self.records.get(id).await?.name;
+            if self.default_project == *id {
+                return Err(ControlError::of(
+                    ErrorCode::DefaultProjectProtected,
+                    "The default project cannot be deleted: it serves requests that name no project.",
+                ));
             }
-            formwork_identity::tokens::revoke_all_of(tx, &project)?;
-            tx.delete(project.as_str())?;
-            tx.audit(record).map(|()| Json::Null)
-        });
-        self.store.domain(None, None, job).await?;
-        Ok(())
+            let project = id.clone();
+            let types: Vec<String> = self.catalog.names().iter().map(ToString::to_string).collect();
+            let record = permit.record(id.as_str(), serde_json::json!({ "name": name }));
+            let job = Box::new(move |tx: &mut dyn DomainTx| {
+                // What is made in a project checks that it is there, in its own transaction; so nothing
+                // can come in between.
+                for type_name in types.iter().map(String::as_str).chain(["formation", crate::forma::STACK]) {
+                    demand_none(tx, &project, type_name)?;
+                }
+                formwork_identity::tokens::revoke_all_of(tx, &project)?;
+                tx.delete(project.as_str())?;
+                tx.audit(record).map(|()| Json::Null)
+            });
+            self.store.domain(None, None, job).await?;
+            Ok(())
+        })
     }
+
+    /// The project that a request is for, by the name that it gives.
+    ///
+    /// # Errors
+    /// It names none and there is no default one, or the credential is confined to another.
+    pub fn named(&self, p: &Principal, named: Option<&ProjectId>) -> Result<ProjectId, ControlError> {
+        access::project_of(p, named)
+    }
+}
+
+/// The project `default`, made if there is none.
+pub(crate) async fn default_project(store: &dyn Store) -> Result<Project, ControlError> {
+    let key = UniqueKey { key: "name".to_owned(), value: DEFAULT.to_owned() };
+    if let Some(found) = store.reader().find_object(None, TYPE, &key).await? {
+        return Project::of(found);
+    }
+    match insert_project(store, named(DEFAULT), None).await {
+        // Another process made it at the same time.
+        Err(error) if error.code == WireCode::NameConflict => store
+            .reader()
+            .find_object(None, TYPE, &key)
+            .await?
+            .map_or_else(|| Err(ControlError::not_found("Project", DEFAULT)), Project::of),
+        made => made,
+    }
+}
+
+async fn insert_project(
+    store: &dyn Store,
+    object: NewObject,
+    record: Option<AuditRecord>,
+) -> Result<Project, ControlError> {
+    let id = object.id.clone();
+    let job = Box::new(move |tx: &mut dyn DomainTx| {
+        tx.insert(object)?;
+        record.map_or(Ok(()), |record| tx.audit(record)).map(|()| Json::Null)
+    });
+    store.domain(None, None, job).await?;
+    let made = store.reader().object(&id).await?;
+    made.map_or_else(|| Err(ControlError::not_found("Project", &id)), Project::of)
 }
 
 /// Refuses to delete a project that has something of a type.

@@ -1,9 +1,10 @@
 //! CRUD for the types of the platform, through the same functions and rules as a deploy.
 
+use super::Resources;
 use crate::access::actions::{Access, Target, Verb};
 use crate::access::authorise::{Permit, forbidden};
 use crate::access::write_check::{CheckedObject, WriteCheck};
-use crate::{Control, ControlError, JsonMap, Principal, access};
+use crate::{ControlError, JsonMap, Principal, access};
 use formwork_model::{ErrorCode, Json, ProjectId, TypeName, WireCode};
 use formwork_platform::{
     ActionMethod, Caller, CallerKind, Listed, Made, MaySee, Platform, PlatformError, RestAction, RestList,
@@ -11,6 +12,7 @@ use formwork_platform::{
 };
 use formwork_rules::Backoff;
 use formwork_store_core::{AuditRecord, Page, StoredObject};
+use futures_util::future::BoxFuture;
 use rand::RngExt as _;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,40 +24,43 @@ const PATIENCE: Duration = Duration::from_secs(8);
 /// The upper limits of the random pauses between those attempts.
 const BACKOFF: Backoff = Backoff::from_millis(1, 100);
 
-impl Control {
+impl Resources {
     /// Makes a resource. Its project is the body's `project_id`, else its owner's, else the credential's.
     ///
     /// # Errors
     /// Those of the type, `FORBIDDEN`, `API_KEY_PROJECT_SCOPE`.
-    pub async fn create_resource(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
+    pub fn create<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
         body: Json,
-    ) -> Result<Made, ControlError> {
-        let access = self.access(type_name)?;
-        let (named, body) = if Platform::is_global(type_name) { (None, body) } else { split_project(body)? };
-        let named = match named {
-            None => self.project_of_owner(p, type_name, &body).await?,
-            named => named,
-        };
-        let project = self.home(p, type_name, named.as_ref(), &access).await?;
-        let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
-        let permit = self.permit(p, &question, "").await?;
-        if let Some(project) = &project {
-            self.demand_project(project).await?;
-        }
-        let record = permit.record("", Json::Null);
-        let decided = WriteCheck { record, made_in: project.clone(), about: None };
-        let platform = self.platform.accompanied(Arc::new(decided));
-        let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
-        if made.existed {
-            // Making one does not show what is there already to whoever may not read it.
-            let id = made.shown["id"].as_str().unwrap_or_default();
-            let object = self.resource(p, type_name, id).await?;
-            access::demand(p, &access.getting(p, &object))?;
-        }
-        Ok(made)
+    ) -> BoxFuture<'a, Result<Made, ControlError>> {
+        Box::pin(async move {
+            let access = self.access(type_name)?;
+            let (named, body) =
+                if Platform::is_global(type_name) { (None, body) } else { split_project(body)? };
+            let named = match named {
+                None => self.project_of_owner(p, type_name, &body).await?,
+                named => named,
+            };
+            let project = self.home(p, type_name, named.as_ref(), &access).await?;
+            let question = access.writing(p, Verb::Create, project.as_ref(), Target::New(&body))?;
+            let permit = self.authoriser.permit(p, &question, "").await?;
+            if let Some(project) = &project {
+                self.projects.demand_project(project).await?;
+            }
+            let record = permit.record("", Json::Null);
+            let decided = WriteCheck { record, made_in: project.clone(), about: None };
+            let platform = self.platform.accompanied(Arc::new(decided));
+            let made = platform.rest_create(&caller(p), type_name, project.as_ref(), body, None).await?;
+            if made.existed {
+                // Making one does not show what is there already to whoever may not read it.
+                let id = made.shown["id"].as_str().unwrap_or_default();
+                let object = self.resource(p, type_name, id).await?;
+                access::demand(p, &access.getting(p, &object))?;
+            }
+            Ok(made)
+        })
     }
 
     /// The project of the object that a new one belongs to, such as a session's agent, if the principal may
@@ -86,7 +91,7 @@ impl Control {
             return Ok(None);
         }
         let action = access.action(Verb::Create)?;
-        self.project_to_write(p, named, &action).await.map(Some)
+        self.authoriser.project_to_write(p, named, &action).await.map(Some)
     }
 
     /// The project of the resource whose collection a route serves; with an `id`, only if that is
@@ -94,22 +99,24 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
-    pub async fn parent_project(
-        &self,
-        p: &Principal,
-        route: &RestRoute,
-        parent: &RestParent,
-        parent_id: &str,
-        id: Option<&str>,
-    ) -> Result<Option<ProjectId>, ControlError> {
-        let found = self.resource(p, &parent.type_name.into(), parent_id).await?;
-        let Some(id) = id else { return Ok(found.project) };
-        let item = self.resource(p, &route.type_name.into(), id).await?;
-        if shown_properties(&item)[parent.property].as_str() == Some(parent_id) {
-            return Ok(found.project);
-        }
-        // In the words for one that is nowhere, which this one must not be told from.
-        Err(self.resource_missing(&route.type_name.into(), id).await)
+    pub fn parent_project<'a>(
+        &'a self,
+        p: &'a Principal,
+        route: &'a RestRoute,
+        parent: &'a RestParent,
+        parent_id: &'a str,
+        id: Option<&'a str>,
+    ) -> BoxFuture<'a, Result<Option<ProjectId>, ControlError>> {
+        Box::pin(async move {
+            let found = self.resource(p, &parent.type_name.into(), parent_id).await?;
+            let Some(id) = id else { return Ok(found.project) };
+            let item = self.resource(p, &route.type_name.into(), id).await?;
+            if shown_properties(&item)[parent.property].as_str() == Some(parent_id) {
+                return Ok(found.project);
+            }
+            // In the words for one that is nowhere, which this one must not be told from.
+            Err(self.resource_missing(&route.type_name.into(), id).await)
+        })
     }
 
     /// Demands that a principal may read the resource whose collection showed it nothing: an empty list
@@ -117,40 +124,44 @@ impl Control {
     ///
     /// # Errors
     /// What is said of a resource that is not there.
-    pub async fn demand_parent_seen(
-        &self,
-        p: &Principal,
-        parent: &RestParent,
-        parent_id: &str,
-    ) -> Result<(), ControlError> {
-        let type_name: TypeName = parent.type_name.into();
-        let found = self.resource(p, &type_name, parent_id).await?;
-        if access::may(p, &self.access(&type_name)?.getting(p, &found)) {
-            return Ok(());
-        }
-        Err(self.resource_missing(&type_name, parent_id).await)
+    pub fn demand_parent_seen<'a>(
+        &'a self,
+        p: &'a Principal,
+        parent: &'a RestParent,
+        parent_id: &'a str,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let type_name: TypeName = parent.type_name.into();
+            let found = self.resource(p, &type_name, parent_id).await?;
+            if access::may(p, &self.access(&type_name)?.getting(p, &found)) {
+                return Ok(());
+            }
+            Err(self.resource_missing(&type_name, parent_id).await)
+        })
     }
 
     /// Carries out one of a route's actions on a resource.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and what the type refuses with.
-    pub async fn act_on_resource(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
-        id: &str,
-        action: &RestAction,
+    pub fn act_on<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
+        id: &'a str,
+        action: &'a RestAction,
         body: Json,
-    ) -> Result<Json, ControlError> {
-        let mut attempts = Attempts::new();
-        loop {
-            match self.act_once(p, type_name, id, action, body.clone()).await {
-                Err(error) if attempts.again(&error).await => {}
-                Err(error) => return Err(Attempts::outcome(error, id)),
-                done => return done,
+    ) -> BoxFuture<'a, Result<Json, ControlError>> {
+        Box::pin(async move {
+            let mut attempts = Attempts::new();
+            loop {
+                match self.act_once(p, type_name, id, action, body.clone()).await {
+                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) => return Err(Attempts::outcome(error, id)),
+                    done => return done,
+                }
             }
-        }
+        })
     }
 
     async fn act_once(
@@ -169,7 +180,7 @@ impl Control {
         }
         let (caller, within) = (caller(p), within(&object));
         if action.method == ActionMethod::Get {
-            self.audit_read(p, &question, id).await?;
+            self.authoriser.audit_read(p, &question, id).await?;
             if !access::may(p, &question) {
                 return Err(self.resource_missing(type_name, id).await);
             }
@@ -178,7 +189,7 @@ impl Control {
                 .rest_act(&caller, type_name, within.as_deref(), id, action, body)
                 .await?);
         }
-        let permit = self.permit(p, &question, id).await?;
+        let permit = self.authoriser.permit(p, &question, id).await?;
         let accompanied = self.deciding(permit, Json::Null, p, &object);
         let acted =
             accompanied.platform.rest_act(&caller, type_name, within.as_deref(), id, action, body).await;
@@ -190,27 +201,29 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see the resource itself.
-    pub async fn list_related(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
-        id: &str,
-        (action, listed): (&RestAction, &Listed),
+    pub fn list_related<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
+        id: &'a str,
+        (action, listed): (&'a RestAction, &'a Listed),
         slice: (usize, usize),
-    ) -> Result<Page<Json>, ControlError> {
-        let access = self.access(type_name)?;
-        let object = self.resource(p, type_name, id).await?;
-        let question = access.doing(p, action.operation, &object);
-        self.audit_read(p, &question, id).await?;
-        if !access::may(p, &question) {
-            return Err(self.resource_missing(type_name, id).await);
-        }
-        let items = self.access(&listed.type_name.into())?;
-        let reads_all =
-            object.project.as_ref().is_some_and(|project| access::may(p, &items.getting_any(project)));
-        let may_see = |item: &StoredObject| access::may(p, &items.getting(p, item));
-        let may_see: Option<MaySee<'_>> = if reads_all { None } else { Some(&may_see) };
-        Ok(self.platform.rest_related(listed, &object, slice, may_see).await?)
+    ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
+        Box::pin(async move {
+            let access = self.access(type_name)?;
+            let object = self.resource(p, type_name, id).await?;
+            let question = access.doing(p, action.operation, &object);
+            self.authoriser.audit_read(p, &question, id).await?;
+            if !access::may(p, &question) {
+                return Err(self.resource_missing(type_name, id).await);
+            }
+            let items = self.access(&listed.type_name.into())?;
+            let reads_all =
+                object.project.as_ref().is_some_and(|project| access::may(p, &items.getting_any(project)));
+            let may_see = |item: &StoredObject| access::may(p, &items.getting(p, item));
+            let may_see: Option<MaySee<'_>> = if reads_all { None } else { Some(&may_see) };
+            Ok(self.platform.rest_related(listed, &object, slice, may_see).await?)
+        })
     }
 
     /// One resource.
@@ -218,23 +231,25 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it; `FORBIDDEN` for a type that is
     /// for admins only.
-    pub async fn get_resource(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
-        id: &str,
-    ) -> Result<Json, ControlError> {
-        let access = self.access(type_name)?;
-        if access.admin_only() && !p.is_admin() {
-            return Err(forbidden());
-        }
-        let object = self.resource(p, type_name, id).await?;
-        let question = access.getting(p, &object);
-        self.audit_read(p, &question, id).await?;
-        if !access::may(p, &question) {
-            return Err(self.resource_missing(type_name, id).await);
-        }
-        Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
+    pub fn get<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
+        id: &'a str,
+    ) -> BoxFuture<'a, Result<Json, ControlError>> {
+        Box::pin(async move {
+            let access = self.access(type_name)?;
+            if access.admin_only() && !p.is_admin() {
+                return Err(forbidden());
+            }
+            let object = self.resource(p, type_name, id).await?;
+            let question = access.getting(p, &object);
+            self.authoriser.audit_read(p, &question, id).await?;
+            if !access::may(p, &question) {
+                return Err(self.resource_missing(type_name, id).await);
+            }
+            Ok(self.platform.rest_get(type_name, within(&object).as_deref(), id).await?)
+        })
     }
 
     /// A page of a type's resources, oldest first.
@@ -242,60 +257,66 @@ impl Control {
     /// # Errors
     /// `VALIDATION_FAILED` for a filter that the type does not have; `FORBIDDEN` for a type that is
     /// for admins only.
-    pub async fn list_resources(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
+    pub fn list<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
         mut filters: BTreeMap<String, String>,
         limit: usize,
         offset: usize,
-    ) -> Result<Page<Json>, ControlError> {
-        let access = self.access(type_name)?;
-        if access.admin_only() && !p.is_admin() {
-            return Err(forbidden());
-        }
-        let named = filters.remove("project_id").map(ProjectId::from);
-        let projects = self.reach(p, named.as_ref(), &access.list(), access.srn_type()).await?;
-        if !Platform::is_global(type_name) {
-            self.audit_list(p, projects.as_deref(), &access.list(), access.srn_type()).await?;
-        }
-        // Who may read whatever is there need not be asked for each.
-        let reads_all = |projects: &Vec<ProjectId>| {
-            projects.iter().all(|project| access::may(p, &access.getting_any(project)))
-        };
-        let reads_all = match &projects {
-            None => true,
-            Some(_) if Platform::is_global(type_name) => false,
-            Some(projects) => reads_all(projects),
-        };
-        let filters = filters.into_iter().collect();
-        let query = RestList { type_name: type_name.clone(), projects, filters, limit: Some(limit), offset };
-        if reads_all {
-            return Ok(self.platform.rest_list(query).await?);
-        }
-        let may_see = |object: &StoredObject| access::may(p, &access.getting(p, object));
-        Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
+    ) -> BoxFuture<'a, Result<Page<Json>, ControlError>> {
+        Box::pin(async move {
+            let access = self.access(type_name)?;
+            if access.admin_only() && !p.is_admin() {
+                return Err(forbidden());
+            }
+            let named = filters.remove("project_id").map(ProjectId::from);
+            let projects =
+                self.authoriser.reach(p, named.as_ref(), &access.list(), access.srn_type()).await?;
+            if !Platform::is_global(type_name) {
+                self.authoriser.audit_list(p, projects.as_deref(), &access.list(), access.srn_type()).await?;
+            }
+            // Who may read whatever is there need not be asked for each.
+            let reads_all = |projects: &Vec<ProjectId>| {
+                projects.iter().all(|project| access::may(p, &access.getting_any(project)))
+            };
+            let reads_all = match &projects {
+                None => true,
+                Some(_) if Platform::is_global(type_name) => false,
+                Some(projects) => reads_all(projects),
+            };
+            let filters = filters.into_iter().collect();
+            let query =
+                RestList { type_name: type_name.clone(), projects, filters, limit: Some(limit), offset };
+            if reads_all {
+                return Ok(self.platform.rest_list(query).await?);
+            }
+            let may_see = |object: &StoredObject| access::may(p, &access.getting(p, object));
+            Ok(self.platform.rest_list_where(query, Some(&may_see)).await?)
+        })
     }
 
     /// Changes the properties of a resource that the body names.
     ///
     /// # Errors
     /// Those of the type, `FORBIDDEN`, `RESOURCE_NOT_FOUND`.
-    pub async fn update_resource(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
-        id: &str,
+    pub fn update<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
+        id: &'a str,
         body: Json,
-    ) -> Result<Json, ControlError> {
-        let mut attempts = Attempts::new();
-        loop {
-            match self.change_once(p, type_name, id, body.clone()).await {
-                Err(error) if attempts.again(&error).await => {}
-                Err(error) => return Err(Attempts::outcome(error, id)),
-                done => return done,
+    ) -> BoxFuture<'a, Result<Json, ControlError>> {
+        Box::pin(async move {
+            let mut attempts = Attempts::new();
+            loop {
+                match self.change_once(p, type_name, id, body.clone()).await {
+                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) => return Err(Attempts::outcome(error, id)),
+                    done => return done,
+                }
             }
-        }
+        })
     }
 
     async fn change_once(
@@ -308,7 +329,7 @@ impl Control {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Update, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.permit(p, &question, id).await?;
+        let permit = self.authoriser.permit(p, &question, id).await?;
         let accompanied = self.deciding(permit, Json::Null, p, &object);
         let (caller, projects, seen) = (caller(p), within(&object), Some(object.version));
         let platform = accompanied.platform;
@@ -320,21 +341,23 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and what the type refuses with.
-    pub async fn delete_resource(
-        &self,
-        p: &Principal,
-        type_name: &TypeName,
-        id: &str,
+    pub fn delete<'a>(
+        &'a self,
+        p: &'a Principal,
+        type_name: &'a TypeName,
+        id: &'a str,
         force: bool,
-    ) -> Result<(), ControlError> {
-        let mut attempts = Attempts::new();
-        loop {
-            match self.delete_once(p, type_name, id, force).await {
-                Err(error) if attempts.again(&error).await => {}
-                Err(error) => return Err(Attempts::outcome(error, id)),
-                done => return done,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let mut attempts = Attempts::new();
+            loop {
+                match self.delete_once(p, type_name, id, force).await {
+                    Err(error) if attempts.again(&error).await => {}
+                    Err(error) => return Err(Attempts::outcome(error, id)),
+                    done => return done,
+                }
             }
-        }
+        })
     }
 
     async fn delete_once(
@@ -347,7 +370,7 @@ impl Control {
         let access = self.access(type_name)?;
         let object = self.resource(p, type_name, id).await?;
         let question = access.writing(p, Verb::Delete, object.project.as_ref(), Target::Stored(&object))?;
-        let permit = self.permit(p, &question, id).await?;
+        let permit = self.authoriser.permit(p, &question, id).await?;
         let accompanied = self.deciding(permit, serde_json::json!({ "force": force }), p, &object);
         let (caller, within) = (caller(p), within(&object));
         let deleted =
@@ -424,6 +447,11 @@ impl Control {
             self.store.audit(AuditRecord { allowed: false, ..record }).await?;
         }
         Err(error)
+    }
+
+    /// The actions and resource names of a type.
+    pub(crate) fn access(&self, type_name: &TypeName) -> Result<Access, ControlError> {
+        Access::of(&self.catalog, type_name)
     }
 }
 

@@ -1,14 +1,15 @@
 //! Commands: operations under the names that the forma side uses. Operations on formations are included, since
 //! all operations share one table.
 
-use super::{follows, stacks_of};
+use super::{Operations, follows, operation_view, stacks_of};
 use crate::access::actors::source;
 use crate::query::{COMMANDS, Query, Searchable, truth};
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_model::{
     Action, Entry, ErrorCode, Event, EventAction, EventStatus, NativeId, OperationId, OperationKind,
     OperationRecord, OperationStatus, Plan, ProjectId, Step, StepId, Timestamp, TypeName, WireCode,
 };
+use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -192,47 +193,56 @@ impl Searchable for OperationRecord {
     }
 }
 
-impl Control {
+impl Operations {
     /// The newest commands of a project that the principal may follow.
     ///
     /// # Errors
     /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
-    pub async fn commands(
-        &self,
-        p: &Principal,
-        asked: &CommandQuery,
+    pub fn commands<'a>(
+        &'a self,
+        p: &'a Principal,
+        asked: &'a CommandQuery,
         limit: usize,
-    ) -> Result<CommandList, ControlError> {
-        let project = access::project_of(p, asked.project_id.as_ref())?;
-        let query = Self::command_query(p, asked)?;
-        let mut found = match query.only("id") {
-            Some(ids) => self.operations_named(ids).await?,
-            None => {
-                self.latest(&project, limit.saturating_add(1), |record| passes(p, &query, record)).await?
+    ) -> BoxFuture<'a, Result<CommandList, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, asked.project_id.as_ref())?;
+            let query = Self::command_query(p, asked)?;
+            let mut found = match query.only("id") {
+                Some(ids) => self.operations_named(ids).await?,
+                None => {
+                    self.latest(&project, limit.saturating_add(1), |record| passes(p, &query, record)).await?
+                }
+            };
+            found.retain(|record| record.project == project && passes(p, &query, record));
+            let more = found.len() > limit;
+            found.truncate(limit);
+            let mut commands = Vec::with_capacity(found.len());
+            for record in found {
+                let state = self.command_state(&record).await?;
+                commands.push(CommandView { state, record, updates: None });
             }
-        };
-        found.retain(|record| record.project == project && passes(p, &query, record));
-        let more = found.len() > limit;
-        found.truncate(limit);
-        let mut commands = Vec::with_capacity(found.len());
-        for record in found {
-            let state = self.command_state(&record).await?;
-            commands.push(CommandView { state, record, updates: None });
-        }
-        Ok(CommandList { commands, more })
+            Ok(CommandList { commands, more })
+        })
     }
 
     /// One command with what becomes of each resource.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn command(&self, p: &Principal, id: &OperationId) -> Result<CommandView, ControlError> {
-        let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
-        let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
-        let view = self.operation_view(record).await?;
-        let state = self.command_state(&view.record).await?;
-        let updates = view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
-        Ok(CommandView { record: view.record, state, updates: Some(updates) })
+    pub fn command<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<CommandView, ControlError>> {
+        Box::pin(async move {
+            let found = self.reader.operation(id).await?.filter(|record| follows(p, record));
+            let record = found.ok_or_else(|| ControlError::not_found("Command", id.as_str()))?;
+            let view = operation_view(&*self.reader, record).await?;
+            let state = self.command_state(&view.record).await?;
+            let updates =
+                view.plan.as_ref().map(|plan| updates(plan, &view.events, state)).unwrap_or_default();
+            Ok(CommandView { record: view.record, state, updates: Some(updates) })
+        })
     }
 
     /// How far a command is. Whether one that runs was asked to stop is in its journal.
@@ -250,22 +260,24 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND` if there is none; as of [`cancel`](Self::cancel) for the first that can't be stopped.
-    pub async fn cancel_commands(
-        &self,
-        p: &Principal,
-        which: &CancelSelector,
+    pub fn cancel_commands<'a>(
+        &'a self,
+        p: &'a Principal,
+        which: &'a CancelSelector,
         force: bool,
-    ) -> Result<Vec<OperationId>, ControlError> {
-        let running = match which {
-            CancelSelector::One(id) => self.running_one(p, id).await?,
-            CancelSelector::Found(asked) => self.running_of(p, asked).await?,
-        };
-        let mut canceled = Vec::new();
-        for record in running {
-            self.cancel(p, &record.id, force).await?;
-            canceled.push(record.id);
-        }
-        Ok(canceled)
+    ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
+        Box::pin(async move {
+            let running = match which {
+                CancelSelector::One(id) => self.running_one(p, id).await?,
+                CancelSelector::Found(asked) => self.running_of(p, asked).await?,
+            };
+            let mut canceled = Vec::new();
+            for record in running {
+                self.cancel(p, &record.id, force).await?;
+                canceled.push(record.id);
+            }
+            Ok(canceled)
+        })
     }
 
     async fn running_one(

@@ -6,15 +6,20 @@ pub use commands::{
     CancelSelector, CommandList, CommandQuery, CommandState, CommandView, ResourceUpdate, UpdateState,
 };
 
+use crate::access::Authoriser;
 use crate::access::authorise::AccessRequest;
 use crate::access::stacks::{APPLY, DESTROY, FORMATION_SRN_TYPE, stack_request};
-use crate::{Control, ControlError, Principal, access};
+use crate::engine::RunningOperations;
+use crate::services::Services;
+use crate::{ControlError, Principal, access};
 use formwork_engine::{CancelOutcome, Waiting};
 use formwork_forma_model::is_forma_stack;
 use formwork_iam::Srn;
 use formwork_model::{
     ErrorCode, Event, OperationId, OperationKind, OperationRecord, Plan, StackId, TARGET_STACK,
 };
+use formwork_store_core::{Reader, Store};
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -36,54 +41,71 @@ pub struct OperationView {
     pub formation: StackId,
 }
 
-impl Control {
+/// Lists, follows and cancels operations.
+pub struct Operations {
+    authoriser: Arc<Authoriser>,
+    store: Arc<dyn Store>,
+    reader: Arc<dyn Reader>,
+    runs: RunningOperations,
+}
+
+impl Operations {
+    pub(crate) fn new(services: &Services, authoriser: &Arc<Authoriser>) -> Self {
+        Self {
+            authoriser: authoriser.clone(),
+            store: services.store.clone(),
+            reader: services.reader.clone(),
+            runs: services.runs.clone(),
+        }
+    }
+
     /// One operation's record, without its events and its plan.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn operation_record(
-        &self,
-        p: &Principal,
-        id: &OperationId,
-    ) -> Result<OperationRecord, ControlError> {
-        let found = self.reader.operation(id).await?;
-        found
-            .filter(|record| follows(p, record))
-            .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))
+    pub fn record<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<OperationRecord, ControlError>> {
+        Box::pin(async move {
+            let found = self.reader.operation(id).await?;
+            found
+                .filter(|record| follows(p, record))
+                .ok_or_else(|| ControlError::not_found("Operation", id.as_str()))
+        })
     }
 
     /// One operation.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn operation(&self, p: &Principal, id: &OperationId) -> Result<OperationView, ControlError> {
-        let record = self.operation_record(p, id).await?;
-        self.operation_view(record).await
-    }
-
-    pub(crate) async fn operation_view(
-        &self,
-        record: OperationRecord,
-    ) -> Result<OperationView, ControlError> {
-        let events = self.reader.events(&record.id, 0, MOST_EVENTS).await?;
-        let plan = self.reader.plan_outline(&record.id).await?;
-        let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
-        Ok(OperationView { record, events, plan, formation })
+    pub fn get<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+    ) -> BoxFuture<'a, Result<OperationView, ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            operation_view(&*self.reader, record).await
+        })
     }
 
     /// The events of an operation after a cursor.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
-    pub async fn operation_events(
-        &self,
-        p: &Principal,
-        id: &OperationId,
+    pub fn events<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
         after: u64,
         limit: usize,
-    ) -> Result<Vec<Event>, ControlError> {
-        self.operation_record(p, id).await?;
-        Ok(self.reader.events(id, after, limit).await?)
+    ) -> BoxFuture<'a, Result<Vec<Event>, ControlError>> {
+        Box::pin(async move {
+            self.record(p, id).await?;
+            Ok(self.reader.events(id, after, limit).await?)
+        })
     }
 
     /// Rises with every event that this process stores.
@@ -93,31 +115,35 @@ impl Control {
 
     /// What an operation of this process waits for.
     pub fn waiting(&self, id: &OperationId) -> Vec<Waiting> {
-        self.engine.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
+        self.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
     }
 
     /// Waits until an operation is over, in this process or another.
     ///
     /// # Errors
     /// Faults of the store.
-    pub async fn wait(&self, id: &OperationId) -> Result<(), ControlError> {
-        if let Some(handle) = self.engine.handle(id) {
-            handle.finished().await;
-        }
-        // Lost to another process, or never ours: the store knows.
-        while self.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
-            tokio::time::sleep(POLL).await;
-        }
-        Ok(())
+    pub fn wait<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            if let Some(handle) = self.runs.handle(id) {
+                handle.finished().await;
+            }
+            // Lost to another process, or never ours: the store knows.
+            while self.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
+                tokio::time::sleep(POLL).await;
+            }
+            Ok(())
+        })
     }
 
     /// Waits until this process gives an operation up unfinished, because it can't reach the store;
     /// for ever if it ends, or runs elsewhere.
-    pub async fn given_up(&self, id: &OperationId) {
-        match self.engine.handle(id) {
-            Some(handle) => handle.given_up().await,
-            None => std::future::pending().await,
-        }
+    pub fn given_up<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            match self.runs.handle(id) {
+                Some(handle) => handle.given_up().await,
+                None => std::future::pending().await,
+            }
+        })
     }
 
     /// Asks an operation to stop; `force` gives up its undos too. It takes what starting it takes, of each of its
@@ -125,30 +151,52 @@ impl Control {
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if another process runs it.
-    pub async fn cancel(&self, p: &Principal, id: &OperationId, force: bool) -> Result<(), ControlError> {
-        let record = self.operation_record(p, id).await?;
-        let mut permits = Vec::new();
-        for question in about(&record, Intent::Start) {
-            permits.push(self.permit(p, &question, id.as_str()).await?);
-        }
-        if record.status.is_final() {
-            return Ok(());
-        }
-        // Written before: what a canceled operation does is in its own journal.
-        let detail = serde_json::json!({ "cancel": true, "force": force });
-        for permit in permits {
-            self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
-        }
-        match self.engine.cancel(id, force).await {
-            // It may have ended meanwhile.
-            CancelOutcome::NotRunning if self.operation_record(p, id).await?.status.is_final() => Ok(()),
-            CancelOutcome::NotRunning => Err(ControlError::of(
-                ErrorCode::OperationRunsElsewhere,
-                format!("Operation '{id}' runs in another process; cancel it there."),
-            )),
-            CancelOutcome::Requested => Ok(()),
-        }
+    pub fn cancel<'a>(
+        &'a self,
+        p: &'a Principal,
+        id: &'a OperationId,
+        force: bool,
+    ) -> BoxFuture<'a, Result<(), ControlError>> {
+        Box::pin(async move {
+            let record = self.record(p, id).await?;
+            let mut permits = Vec::new();
+            for question in about(&record, Intent::Start) {
+                permits.push(self.authoriser.permit(p, &question, id.as_str()).await?);
+            }
+            if record.status.is_final() {
+                return Ok(());
+            }
+            // Written before: what a canceled operation does is in its own journal.
+            let detail = serde_json::json!({ "cancel": true, "force": force });
+            for permit in permits {
+                self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
+            }
+            match self.runs.cancel(id, force).await {
+                // It may have ended meanwhile.
+                CancelOutcome::NotRunning if self.record(p, id).await?.status.is_final() => Ok(()),
+                CancelOutcome::NotRunning => Err(ControlError::of(
+                    ErrorCode::OperationRunsElsewhere,
+                    format!("Operation '{id}' runs in another process; cancel it there."),
+                )),
+                CancelOutcome::Requested => Ok(()),
+            }
+        })
     }
+
+    /// The operations that run in this process.
+    pub fn running(&self) -> Vec<OperationId> {
+        self.runs.running().iter().map(|handle| handle.id().clone()).collect()
+    }
+}
+
+pub(crate) async fn operation_view(
+    reader: &dyn Reader,
+    record: OperationRecord,
+) -> Result<OperationView, ControlError> {
+    let events = reader.events(&record.id, 0, MOST_EVENTS).await?;
+    let plan = reader.plan_outline(&record.id).await?;
+    let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
+    Ok(OperationView { record, events, plan, formation })
 }
 
 /// Who started an operation may follow it, and so may whoever could have, or may read what it is on.

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
+mod architecture;
 mod opinions;
 mod plans;
 mod state;
@@ -42,12 +43,12 @@ impl World {
     /// What a query finds, as `label=id`.
     async fn listed(&self, query: &str) -> Vec<String> {
         let asked = InventoryQuery { project_id: None, query: Some(query.to_owned()) };
-        let found = self.control.forma_resources(&self.admin, &asked).await.unwrap();
+        let found = self.control.inventory().resources(&self.admin, &asked).await.unwrap();
         found.into_iter().map(|it| format!("{}={}", it.label, it.native_id.unwrap())).collect()
     }
 
     async fn discover(&self) {
-        self.control.discover_found(&self.admin, None, None).await.unwrap();
+        self.control.discovery().discover(&self.admin, None, None).await.unwrap();
     }
 
     async fn destroy(&self, what: DestroySelector) {
@@ -59,8 +60,10 @@ impl World {
             plan_hash: None,
             origin: formwork_control::Origin::default(),
         };
-        self.succeeds(&self.control.destroy_forma(&self.admin, &request).await.unwrap().operation.unwrap())
-            .await;
+        self.succeeds(
+            &self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap(),
+        )
+        .await;
     }
 
     /// How the target is after the provider refused so for some hours, while an agent watched.
@@ -69,7 +72,7 @@ impl World {
         self.sync().await;
         for _ in 0..hours * 3 {
             sleep(20 * MINUTE).await;
-            for reaping in self.control.reap_everywhere().await.unwrap() {
+            for reaping in self.control.reaper().reap_everywhere().await.unwrap() {
                 assert_eq!(self.succeeds(&reaping.operation).await, "policy:reap");
             }
         }
@@ -78,7 +81,9 @@ impl World {
     }
 
     async fn health(&self) -> HealthState {
-        self.control.forma_targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0].health.state
+        self.control.inventory().targets(&self.admin, &InventoryQuery::default()).await.unwrap()[0]
+            .health
+            .state
     }
 }
 
@@ -144,7 +149,9 @@ async fn a_new_target_is_looked_into_soon_and_what_was_found_goes_with_it() {
     world.put("x", "web");
     let (mut timers, mut looks) = (DiscoveryTimers::default(), Vec::new());
     for minute in 0..25 {
-        looks.extend(world.control.discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute));
+        looks.extend(
+            world.control.discovery().discover_due(&mut timers, 600_000).await.unwrap().map(|_| minute),
+        );
         sleep(MINUTE).await;
     }
     assert_eq!(looks, [1, 11, 21]);
@@ -168,10 +175,20 @@ async fn a_reaped_target_is_left_alone_until_it_is_declared_again() {
     world.sync().await;
     world.discover().await;
     let cadence = Cadence { others: Some(0), by_type: Vec::new() };
-    assert!(world.control.synchronize_due(&mut SyncTimers::default(), &cadence).await.unwrap().is_none());
-    assert!(world.control.act_on_policies(&mut PolicyTimers::default()).await.unwrap().is_empty());
+    assert!(
+        world.control.sync().synchronize_due(&mut SyncTimers::default(), &cadence).await.unwrap().is_none()
+    );
+    assert!(
+        world
+            .control
+            .stack_policies()
+            .act_on_policies(&mut PolicyTimers::default())
+            .await
+            .unwrap()
+            .is_empty()
+    );
     assert!(world.listed("target:here").await.is_empty());
-    assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 2);
+    assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 2);
     let mut referring = declared.clone();
     referring["Targets"] = json!([]);
     assert_eq!(world.apply(referring).await.unwrap_err().code, WireCode::TargetReaped);
@@ -189,10 +206,10 @@ async fn what_is_at_a_reaped_target_is_forgotten_by_a_person_without_a_call_and_
     let world = World::with(Cloud::default(), declared).await;
     assert_eq!(world.refusing(DOWN, 25).await, HealthState::Reaped);
     world.cloud().calls = 0;
-    let expired = world.control.check_ttl(&world.admin, None).await.unwrap().remove(0);
+    let expired = world.control.stack_policies().check_ttl(&world.admin, None).await.unwrap().remove(0);
     assert_eq!(expired.outcome.unwrap_err().code, WireCode::TargetReaped);
     world.destroy(DestroySelector::Found("target:here".to_owned())).await;
-    assert_eq!(world.control.stats(&world.admin, None).await.unwrap().reaped, 0);
+    assert_eq!(world.control.inventory().stats(&world.admin, None).await.unwrap().reaped, 0);
     assert_eq!(world.cloud().calls, 0);
 }
 
@@ -212,8 +229,8 @@ async fn a_target_is_not_reaped_that_refuses_or_was_written_to_or_says_never() {
 #[tokio::test(start_paused = true)]
 async fn a_project_is_not_deleted_from_under_its_stacks() {
     let world = World::with(Cloud::default(), forma("a", 1)).await;
-    let refused = world.control.delete_project(&world.admin, &world.project).await.unwrap_err();
+    let refused = world.control.projects().delete(&world.admin, &world.project).await.unwrap_err();
     assert_eq!(refused.code, WireCode::ProjectHasDependents);
     world.destroy(DestroySelector::Stack("a".to_owned())).await;
-    world.control.delete_project(&world.admin, &world.project).await.unwrap();
+    world.control.projects().delete(&world.admin, &world.project).await.unwrap();
 }

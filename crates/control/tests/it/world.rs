@@ -108,7 +108,7 @@ pub(crate) async fn open(
         default_project: None,
         trace: None,
     };
-    let project = control.create_project(&admin, name).await.expect("it is made").id;
+    let project = control.projects().create(&admin, name).await.expect("it is made").id;
     admin.default_project = Some(project.clone());
     (control, admin, project)
 }
@@ -171,7 +171,9 @@ impl World {
     }
 
     pub(crate) async fn apply(&self, forma: Json) -> Result<(), ControlError> {
-        if let Some(operation) = self.control.apply_forma(&self.admin, self.request(forma)).await?.operation {
+        if let Some(operation) =
+            self.control.formae().apply(&self.admin, self.request(forma)).await?.operation
+        {
             self.succeeds(&operation).await;
         }
         Ok(())
@@ -179,13 +181,13 @@ impl World {
 
     /// Waits for an operation, and answers with its actor.
     pub(crate) async fn succeeds(&self, operation: &OperationId) -> String {
-        self.control.wait(operation).await.expect("it ends");
-        let record = self.control.operation_record(&self.admin, operation).await.expect("it is kept");
+        self.control.operations().wait(operation).await.expect("it ends");
+        let record = self.control.operations().record(&self.admin, operation).await.expect("it is kept");
         assert_eq!(record.status, OperationStatus::Succeeded, "{:?}", record.failure);
         record.actor.to_string()
     }
 
     pub(crate) async fn sync(&self) -> Synchronized {
-        self.control.synchronize(&self.admin, &Synchronize::default()).await.expect("it looks")
+        self.control.sync().synchronize(&self.admin, &Synchronize::default()).await.expect("it looks")
     }
 }

@@ -36,6 +36,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.audit_entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+    let found =
+        app.control.audit_log().entries(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::audit_entry)
 }

@@ -81,13 +81,13 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
         most if most <= MOST => most,
         _ => return Err(ApiFailure::validation(format!("`max_results` must be between 0 and {MOST}"))),
     };
-    let found = app.control.commands(&principal, &asked, most).await?;
+    let found = app.control.operations().commands(&principal, &asked, most).await?;
     let commands = found.commands.iter().map(views::command).collect();
     json(StatusCode::OK, &wire::CommandStatuses { commands, more: found.more })
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    let command = app.control.command(&principal, &id.into()).await?;
+    let command = app.control.operations().command(&principal, &id.into()).await?;
     let commands = vec![views::command(&command)];
     json(StatusCode::OK, &wire::CommandStatuses { commands, more: false })
 }
@@ -104,7 +104,7 @@ async fn cancel(State(app): State<App>, Caller(principal): Caller, request: Requ
             return Err(ApiFailure::validation("Pass either `command_id` or `query`, not both"));
         }
     };
-    let canceled = app.control.cancel_commands(&principal, &which, body.force).await?;
+    let canceled = app.control.operations().cancel_commands(&principal, &which, body.force).await?;
     let command_ids = canceled.iter().map(ToString::to_string).collect();
     json(StatusCode::ACCEPTED, &wire::CanceledCommands { command_ids, forced: body.force })
 }

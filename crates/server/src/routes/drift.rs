@@ -63,7 +63,7 @@ fn of_stack(path: &'static str, id: &'static str, summary: &'static str) -> Endp
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    let drift = app.control.formation_drift(&principal, &id.into()).await?;
+    let drift = app.control.drift_reports().formation(&principal, &id.into()).await?;
     json(StatusCode::OK, &view(drift))
 }
 
@@ -74,13 +74,13 @@ async fn show_stack(
     query: Query,
 ) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.stack_drift(&principal, project.as_ref(), &stack).await?;
+    let drift = app.control.drift_reports().stack(&principal, project.as_ref(), &stack).await?;
     json(StatusCode::OK, &stack_view(drift))
 }
 
 async fn show_project(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let drift = app.control.project_drift(&principal, project.as_ref()).await?;
+    let drift = app.control.drift_reports().project(&principal, project.as_ref()).await?;
     let view = wire::ProjectDrift {
         drifted: drift.stacks.iter().any(control::StackDrift::has_drifted),
         stacks: drift.stacks.into_iter().map(stack_view).collect(),

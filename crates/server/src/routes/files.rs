@@ -94,13 +94,13 @@ async fn upload_base64(State(app): State<App>, Caller(principal): Caller, reques
     let reading = Reading::in_project(Gate::UploadFile, MOST_BODY);
     let members = reading.read_fields(&app, &principal, request, (&FIELDS, &["content"])).await?;
     let control = app.control.clone();
-    let made = detached(async move { control.upload_file(&principal, members).await }).await?;
+    let made = detached(async move { control.resources().upload_file(&principal, members).await }).await?;
     json(StatusCode::CREATED, &made)
 }
 
 /// Whatever the bytes are, a browser is to keep them and not to run them.
 async fn download(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    let file = app.control.download_file(&principal, &id).await?;
+    let file = app.control.resources().download_file(&principal, &id).await?;
     let mut headers = HeaderMap::new();
     let is_type =
         |kind: &String| kind.split_once('/').is_some_and(|(kind, rest)| !kind.is_empty() && !rest.is_empty());
@@ -120,7 +120,7 @@ fn in_header(character: char) -> char {
 }
 
 async fn download_base64(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    let file = app.control.download_file(&principal, &id).await?;
+    let file = app.control.resources().download_file(&principal, &id).await?;
     let told = json!({
         "content": BASE64_STANDARD.encode(&file.bytes),
         "size": file.bytes.len(),

@@ -180,7 +180,7 @@ async fn apply(
     origin: Origin,
 ) -> Answer {
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.project_named(&principal, named.as_ref())?;
+    let project = app.control.projects().named(&principal, named.as_ref())?;
     let mode = body.mode.ok_or_else(|| ApiFailure::validation("`mode` is needed: `reconcile` or `patch`"))?;
     let apply = control::ApplyForma {
         project_id: named,
@@ -203,11 +203,11 @@ async fn apply(
             "A plan file cannot include `unknown_outcomes`: send them with `plan`",
         )),
         (true, true) => {
-            let (planned, text) = app.control.seal_forma_plan(&principal, &apply).await?;
+            let (planned, text) = app.control.formae().seal_plan(&principal, &apply).await?;
             answer(None, planned, Some(text))
         }
         (true, false) => {
-            let planned = app.control.plan_forma(&principal, &apply).await?;
+            let planned = app.control.formae().plan(&principal, &apply).await?;
             control::check_decisions(&planned.plan, &decisions)?;
             answer(None, planned, None)
         }
@@ -215,7 +215,7 @@ async fn apply(
         (false, false) => {
             let control = app.control.clone();
             applied(
-                detached(async move { control.apply_forma_deciding(&principal, apply, &decisions).await })
+                detached(async move { control.formae().apply_deciding(&principal, apply, &decisions).await })
                     .await?,
             )
         }
@@ -228,7 +228,7 @@ async fn discover(State(app): State<App>, Caller(principal): Caller, request: Re
     let project = body.project_id.map(ProjectId::from);
     let control = app.control.clone();
     let found = detached(async move {
-        control.discover_found(&principal, project.as_ref(), body.target.as_deref()).await
+        control.discovery().discover(&principal, project.as_ref(), body.target.as_deref()).await
     });
     let control::DiscoveryReport { found, left_out } = found.await?;
     let view = |found: control::FoundResource| wire::FoundResource {
@@ -288,7 +288,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, query: Query
         new_stack: query.text(NEW_STACK.name).unwrap_or("main").to_owned(),
     };
     let control = app.control.clone();
-    extracted(detached(async move { control.extract_forma(&principal, wanted).await }).await?)
+    extracted(detached(async move { control.extractor().extract(&principal, wanted).await }).await?)
 }
 
 pub(super) fn extracted(written: control::ExtractedForma) -> Answer {
@@ -329,7 +329,10 @@ async fn apply_plan(
         simulate: body.simulate,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.apply_plan_file(&principal, request, &decisions).await }).await?)
+    applied(
+        detached(async move { control.formae().apply_plan_file(&principal, request, &decisions).await })
+            .await?,
+    )
 }
 
 async fn destroy(
@@ -340,7 +343,7 @@ async fn destroy(
     origin: Origin,
 ) -> Answer {
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.project_named(&principal, named.as_ref())?;
+    let project = app.control.projects().named(&principal, named.as_ref())?;
     let what = match (body.forma, body.query, body.plan) {
         (Some(json), None, None) => control::DestroySelector::Declared(forma(json, body.places, &project)?),
         (None, Some(query), None) => control::DestroySelector::Found(query),
@@ -356,7 +359,7 @@ async fn destroy(
     };
     let control = app.control.clone();
     applied(
-        detached(async move { control.destroy_forma_deciding(&principal, &destroy, &decisions).await })
+        detached(async move { control.formae().destroy_deciding(&principal, &destroy, &decisions).await })
             .await?,
     )
 }
@@ -366,12 +369,12 @@ async fn graph(State(app): State<App>, Caller(principal): Caller, query: Query, 
     let reading = Reading::in_project(Gate::PlanForma, app.options.forma_body);
     let body: wire::GraphForma = reading.read(&app, &principal, request).await?;
     let named = body.project_id.map(ProjectId::from);
-    let project = app.control.project_named(&principal, named.as_ref())?;
+    let project = app.control.projects().named(&principal, named.as_ref())?;
     let forma = forma(body.forma, body.places, &project)?;
     if validate {
-        app.control.check_forma(&principal, named.as_ref(), &forma).await?;
+        app.control.formae().check(&principal, named.as_ref(), &forma).await?;
     }
-    let found = app.control.forma_graph(&principal, named.as_ref(), &forma).await?;
+    let found = app.control.forma_graphs().graph(&principal, named.as_ref(), &forma).await?;
     json(StatusCode::OK, &views::forma_graph(&found))
 }
 

@@ -180,9 +180,9 @@ async fn validate(
     let body: ValidateFormation = reading.read(&app, &principal, request).await?;
     let request = views::validate(body);
     let validation = if offline {
-        app.control.validate_offline(&principal, &request).await?
+        app.control.templates().validate_offline(&principal, &request).await?
     } else {
-        app.control.validate(&principal, &request).await?
+        app.control.templates().validate(&principal, &request).await?
     };
     json(StatusCode::OK, &views::validation(&validation))
 }
@@ -190,11 +190,11 @@ async fn validate(
 async fn graph(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = Reading::open(app.options.formation_body);
     let body: GraphFormation = reading.read(&app, &principal, request).await?;
-    json(StatusCode::OK, &views::graph(app.control.graph(&views::template(body.template)).await?))
+    json(StatusCode::OK, &views::graph(app.control.templates().graph(&views::template(body.template)).await?))
 }
 
 async fn schema(State(app): State<App>, Caller(_): Caller) -> Answer {
-    json(StatusCode::OK, &app.control.template_schema())
+    json(StatusCode::OK, &app.control.templates().schema())
 }
 
 async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, request: Request) -> Answer {
@@ -202,18 +202,18 @@ async fn plan(State(app): State<App>, Caller(principal): Caller, query: Query, r
     let reading = Reading::in_project(Gate::PlanFormation, app.options.formation_body);
     let body: PlanFormation = reading.read(&app, &principal, request).await?;
     if destroy {
-        let planned = app.control.plan_formation_deletion(&principal, &formation_to_delete(body)?).await?;
+        let planned = app.control.formations().plan_deletion(&principal, &formation_to_delete(body)?).await?;
         return json(StatusCode::OK, &crate::plan_views::formation(planned));
     }
     let save = body.save.unwrap_or(false);
     let plan = views::plan(body);
     let planned = if save {
         let control = app.control.clone();
-        detached(async move { control.save_formation_plan(&principal, plan).await }).await?
+        detached(async move { control.formations().save_plan(&principal, plan).await }).await?
     } else if strict {
-        app.control.plan_formation_strictly(&principal, plan).await?
+        app.control.formations().plan_strictly(&principal, plan).await?
     } else {
-        app.control.plan_formation(&principal, plan).await?
+        app.control.formations().plan(&principal, plan).await?
     };
     json(StatusCode::OK, &crate::plan_views::formation(planned))
 }
@@ -234,7 +234,7 @@ async fn create(State(app): State<App>, Caller(principal): Caller, query: Query,
     let body: CreateFormation = reading.read(&app, &principal, request).await?;
     let create = views::create(body)?;
     let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.create_formation(&asking, create).await }).await?;
+    let deploy = detached(async move { control.formations().create(&asking, create).await }).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::CREATED).await
 }
 
@@ -251,7 +251,7 @@ async fn update(
     let body: UpdateFormation = reading.read(&app, &principal, request).await?;
     let update = views::update(body)?;
     let (control, asking) = (app.control.clone(), principal.clone());
-    let deploy = detached(async move { control.update_formation(&asking, &id, update).await }).await?;
+    let deploy = detached(async move { control.formations().update(&asking, &id, update).await }).await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }
 
@@ -267,8 +267,8 @@ pub(super) async fn deployed(
     if !wait {
         return accepted(&deploy);
     }
-    app.control.wait(&deploy.operation).await?;
-    json(status, &views::formation(app.control.deployed(principal, &deploy).await?))
+    app.control.operations().wait(&deploy.operation).await?;
+    json(status, &views::formation(app.control.formation_views().deployed(principal, &deploy).await?))
 }
 
 fn accepted(deploy: &Deploy) -> Answer {
@@ -282,14 +282,14 @@ async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id, 
     let approved = views::plan_hash(query.text(PLAN_HASH.name).map(str::to_owned))?;
     let (control, asking) = (app.control.clone(), principal.clone());
     let deploy = detached(async move {
-        control.delete_formation_as_planned(&asking, &id.into(), &decisions, approved).await
+        control.formations().delete_as_planned(&asking, &id.into(), &decisions, approved).await
     })
     .await?;
     if !wait {
         return accepted(&deploy);
     }
-    app.control.wait(&deploy.operation).await?;
-    let record = app.control.operation_record(&principal, &deploy.operation).await?;
+    app.control.operations().wait(&deploy.operation).await?;
+    let record = app.control.operations().record(&principal, &deploy.operation).await?;
     match (record.status, record.failure) {
         (OperationStatus::Succeeded, left) => {
             json(StatusCode::OK, &DeleteResult { success: true, error: left.map(Into::into) })
@@ -319,20 +319,22 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let slice = query.slice()?;
     let project = query.text(PROJECT.name).map(ProjectId::from);
     if let Some(name) = query.text(NAME.name) {
-        let found = app.control.find_formation(&principal, project.as_ref(), name).await?;
+        let found = app.control.formation_views().find(&principal, project.as_ref(), name).await?;
         let total = usize::from(found.is_some());
         return page(found.into_iter().skip(slice.offset), total, slice, views::formation);
     }
-    let found = app.control.list_formations(&principal, project.as_ref(), slice.limit, slice.offset).await?;
+    let found =
+        app.control.formation_views().list(&principal, project.as_ref(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::formation)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::formation(app.control.get_formation(&principal, &id.into()).await?))
+    json(StatusCode::OK, &views::formation(app.control.formation_views().get(&principal, &id.into()).await?))
 }
 
 async fn operations(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let slice = query.slice()?;
-    let found = app.control.formation_operations(&principal, &id.into(), slice.limit, slice.offset).await?;
+    let found =
+        app.control.formation_views().operations(&principal, &id.into(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, |view| views::formation_operation(&view))
 }

@@ -83,7 +83,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_stacks(&principal, &asked(&query)).await?;
+    let found = app.control.inventory().stacks(&principal, &asked(&query)).await?;
     let view = |stack: control::InventoryStack| wire::FormaStack {
         id: stack.id,
         label: stack.label,
@@ -96,7 +96,7 @@ async fn stacks(State(app): State<App>, Caller(principal): Caller, query: Query)
 }
 
 async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_targets(&principal, &asked(&query)).await?;
+    let found = app.control.inventory().targets(&principal, &asked(&query)).await?;
     let view = |target: control::InventoryTarget| wire::FormaTarget {
         label: target.label,
         namespace: target.namespace,
@@ -111,7 +111,7 @@ async fn targets(State(app): State<App>, Caller(principal): Caller, query: Query
 }
 
 async fn policies(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_policies(&principal, &asked(&query)).await?;
+    let found = app.control.inventory().policies(&principal, &asked(&query)).await?;
     let view = |policy: control::InventoryPolicy| wire::FormaPolicy {
         label: policy.label,
         type_name: policy.type_name,
@@ -122,18 +122,18 @@ async fn policies(State(app): State<App>, Caller(principal): Caller, query: Quer
 }
 
 async fn resources(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_resources(&principal, &asked(&query)).await?;
+    let found = app.control.inventory().resources(&principal, &asked(&query)).await?;
     json(StatusCode::OK, &found.into_iter().map(resource_view).collect::<Vec<_>>())
 }
 
 async fn summary(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let found = app.control.forma_resources(&principal, &asked(&query)).await?;
+    let found = app.control.inventory().resources(&principal, &asked(&query)).await?;
     let view = |resource| wire::FormaResource { properties: None, ..resource_view(resource) };
     json(StatusCode::OK, &found.into_iter().map(view).collect::<Vec<_>>())
 }
 
 async fn resource(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
-    let found = app.control.forma_resource(&principal, asked(&query).project_id, &id).await?;
+    let found = app.control.inventory().resource(&principal, asked(&query).project_id, &id).await?;
     json(StatusCode::OK, &resource_view(found))
 }
 
@@ -152,7 +152,7 @@ fn resource_view(resource: control::InventoryResource) -> wire::FormaResource {
 }
 
 async fn stats(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
-    let stats = app.control.stats(&principal, asked(&query).project_id).await?;
+    let stats = app.control.inventory().stats(&principal, asked(&query).project_id).await?;
     let view = wire::Stats {
         stacks: stats.stacks,
         managed_resources: by_name(&stats.managed),
@@ -168,15 +168,15 @@ fn by_name(counts: &BTreeMap<impl ToString, u64>) -> BTreeMap<String, u64> {
 }
 
 async fn plugins(State(app): State<App>, Caller(_): Caller) -> Answer {
-    json(StatusCode::OK, &app.control.plugins().iter().map(plugin_view).collect::<Vec<_>>())
+    json(StatusCode::OK, &app.control.types().plugins().iter().map(plugin_view).collect::<Vec<_>>())
 }
 
 async fn plugin(State(app): State<App>, Caller(_): Caller, Id(name): Id) -> Answer {
-    json(StatusCode::OK, &plugin_view(&app.control.plugin(&name)?))
+    json(StatusCode::OK, &plugin_view(&app.control.types().plugin(&name)?))
 }
 
 async fn plugin_schema(State(app): State<App>, Caller(_): Caller, Id(name): Id, query: Query) -> Answer {
-    let name = app.control.plugin(&name)?.name;
+    let name = app.control.types().plugin(&name)?.name;
     let (source, digest) = (app.options.schemas.clone(), query.text(DIGEST.name).map(str::to_owned));
     let answer = tokio::task::spawn_blocking(move || {
         match source.map_or(Ok(None), |source| source.read(&name, digest.as_deref())) {

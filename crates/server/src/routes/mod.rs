@@ -138,7 +138,7 @@ impl Reading {
         let named = refused.read.as_ref().and_then(|body| body["project_id"].as_str()).map(ProjectId::from);
         let (control, principal, gate) = (app.control.clone(), principal.clone(), (self.gate)(named));
         // A refusal is written down, also when its client is gone.
-        let gated = async move { Ok(control.gate(&principal, &gate).await) };
+        let gated = async move { Ok(control.gatekeeper().check(&principal, &gate).await) };
         match detached(gated).await {
             // That no project is named is one more thing that is wrong with the body.
             Ok(Err(error)) if error.code != WireCode::ValidationFailed => error.into(),

@@ -53,15 +53,15 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::operation(&app.control.operation(&principal, &id.into()).await?))
+    json(StatusCode::OK, &views::operation(&app.control.operations().get(&principal, &id.into()).await?))
 }
 
 async fn cancel(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
     let reading = Reading { optional: true, ..Reading::open(app.options.body) };
     let body: CancelOperation = reading.read(&app, &principal, request).await?;
     let id = OperationId::from(id);
-    app.control.cancel(&principal, &id, body.force).await?;
-    json(StatusCode::ACCEPTED, &views::operation(&app.control.operation(&principal, &id).await?))
+    app.control.operations().cancel(&principal, &id, body.force).await?;
+    json(StatusCode::ACCEPTED, &views::operation(&app.control.operations().get(&principal, &id).await?))
 }
 
 async fn events(
@@ -77,14 +77,14 @@ async fn events(
         return stream::follow(app, principal, id, after).await;
     }
     let limit = query.slice()?.limit;
-    let mut events = app.control.operation_events(&principal, &id, after, limit + 1).await?;
+    let mut events = app.control.operations().events(&principal, &id, after, limit + 1).await?;
     let is_last = events.len() <= limit;
     events.truncate(limit);
     // A page that does not end the list needs no look at the operation itself.
-    let complete = is_last && app.control.operation_record(&principal, &id).await?.status.is_final() && {
+    let complete = is_last && app.control.operations().record(&principal, &id).await?.status.is_final() && {
         // What was written between the two reads would be passed over.
         let next = events.last().map_or(after, |event| event.sequence);
-        app.control.operation_events(&principal, &id, next, 1).await?.is_empty()
+        app.control.operations().events(&principal, &id, next, 1).await?.is_empty()
     };
     let next_after = events.last().map_or(after, |event| event.sequence);
     let data = events.into_iter().map(views::operation_event).collect();

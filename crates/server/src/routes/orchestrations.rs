@@ -9,7 +9,7 @@ use crate::views;
 use axum::extract::{Request, State};
 use axum::http::{Method, StatusCode};
 use axum::routing::post;
-use formwork_control::{Control, Gate};
+use formwork_control::{Gate, Resources};
 use formwork_model::Json;
 use formwork_platform::openapi_schemas;
 
@@ -56,6 +56,6 @@ fn body() -> Json {
 async fn validate(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
     let reading = Reading::in_project(Gate::ValidateOrchestration, app.options.body);
     let members = reading.read_fields(&app, &principal, request, (&FIELDS, &REQUIRED)).await?;
-    let found = Control::validate_orchestration(&principal, members)?;
+    let found = Resources::validate_orchestration(&principal, members)?;
     json(StatusCode::OK, &views::validation(&found))
 }

@@ -47,7 +47,10 @@ fn hash(text: &str) -> Result<PlanHash, ApiFailure> {
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::saved_plan(&app.control.saved_plan(&principal, hash(&id)?).await?))
+    json(
+        StatusCode::OK,
+        &views::saved_plan(&app.control.formations().saved_plan(&principal, hash(&id)?).await?),
+    )
 }
 
 async fn apply(
@@ -63,6 +66,7 @@ async fn apply(
         Reading::new(Gate::ApplyPlan(hash), app.options.body).read(&app, &principal, request).await?;
     let (control, asking) = (app.control.clone(), principal.clone());
     let deploy =
-        detached(async move { control.apply_plan(&asking, hash, body.name.as_deref()).await }).await?;
+        detached(async move { control.formations().apply_plan(&asking, hash, body.name.as_deref()).await })
+            .await?;
     deployed(&app, &principal, deploy, wait, StatusCode::OK).await
 }

@@ -62,11 +62,11 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let slice = query.slice()?;
-    app.control.get_project(&principal, &ProjectId::from(id.as_str())).await?;
+    app.control.projects().get(&principal, &ProjectId::from(id.as_str())).await?;
     let filters = BTreeMap::from([("project_id".to_owned(), id)]);
     let type_name = TypeName::from("project_price");
     let read =
-        |limit, offset| app.control.list_resources(&principal, &type_name, filters.clone(), limit, offset);
+        |limit, offset| app.control.resources().list(&principal, &type_name, filters.clone(), limit, offset);
     let found = read(slice.limit, slice.offset).await?;
     // SOAT's clients read `prices` and ask for no page, so they get the whole list there.
     let mut prices = found.items.clone();
@@ -96,6 +96,8 @@ async fn set_prices(
         return Err(ApiFailure::validation("`prices` must be an array"));
     };
     let control = app.control.clone();
-    let set = detached(async move { control.set_project_prices(&principal, &project, prices).await }).await?;
+    let set =
+        detached(async move { control.resources().set_project_prices(&principal, &project, prices).await })
+            .await?;
     json(StatusCode::OK, &json!({ "data": set, "prices": set }))
 }

@@ -63,27 +63,27 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     let reading =
         Reading::new(Gate::Admin { action: "projects:CreateProject", srn_type: "project" }, app.options.body);
     let body: CreateProject = reading.read(&app, &principal, request).await?;
-    json(StatusCode::CREATED, &views::project(app.control.create_project(&principal, &body.name).await?))
+    json(StatusCode::CREATED, &views::project(app.control.projects().create(&principal, &body.name).await?))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
-    let found = app.control.list_projects(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.projects().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::project)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::project(app.control.get_project(&principal, &id.into()).await?))
+    json(StatusCode::OK, &views::project(app.control.projects().get(&principal, &id.into()).await?))
 }
 
 async fn update(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
     let id = ProjectId::from(id);
     let reading = Reading::new(Gate::UpdateProject(id.clone()), app.options.body);
     let body = reading.read_any(&app, &principal, request).await?;
-    json(StatusCode::OK, &views::project(app.control.update_project(&principal, &id, body).await?))
+    json(StatusCode::OK, &views::project(app.control.projects().update(&principal, &id, body).await?))
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    app.control.delete_project(&principal, &id.into()).await?;
+    app.control.projects().delete(&principal, &id.into()).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

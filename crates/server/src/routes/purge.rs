@@ -37,7 +37,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 async fn purge(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let dry_run = query.flag(DRY_RUN.name, false)?;
     let control = app.control.clone();
-    let purge = detached(async move { control.purge_secret_outputs(&principal, dry_run).await }).await?;
+    let purge =
+        detached(async move { control.formations().purge_secret_outputs(&principal, dry_run).await }).await?;
     json(StatusCode::OK, &view(purge))
 }
 

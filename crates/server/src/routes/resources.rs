@@ -242,7 +242,8 @@ async fn create(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
         parent.complete(&mut body)?;
     }
     let control = app.control.clone();
-    let made = detached(async move { control.create_resource(&principal, &type_name, body).await }).await?;
+    let made =
+        detached(async move { control.resources().create(&principal, &type_name, body).await }).await?;
     let status = if made.existed { 200 } else { route.create_status };
     json(StatusCode::from_u16(status).unwrap_or(StatusCode::CREATED), &made.shown)
 }
@@ -256,12 +257,12 @@ async fn list(app: App, principal: Principal, route: &RestRoute, ids: Ids, query
     }
     let type_name = TypeName::from(route.type_name);
     let mut found =
-        app.control.list_resources(&principal, &type_name, filters, slice.limit, slice.offset).await?;
+        app.control.resources().list(&principal, &type_name, filters, slice.limit, slice.offset).await?;
     for shown in &mut found.items {
         complete(&app, route, shown).await?;
     }
     if let (0, Some(of), Some(parent)) = (found.total, &route.parent, &parent) {
-        app.control.demand_parent_seen(&principal, of, &parent.id).await?;
+        app.control.resources().demand_parent_seen(&principal, of, &parent.id).await?;
     }
     page(found.items, found.total, slice, |item| item)
 }
@@ -278,7 +279,8 @@ async fn list_related(
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
     let of = (slice.limit, slice.offset);
-    let found = app.control.list_related(&principal, &type_name, id, (action, listed), of).await?;
+    let found =
+        app.control.resources().list_related(&principal, &type_name, id, (action, listed), of).await?;
     page(found.items, found.total, slice, |item| item)
 }
 
@@ -286,7 +288,7 @@ async fn show(app: App, principal: Principal, route: &RestRoute, ids: Ids) -> An
     let ids = ids.with_version_id(&app, &principal, route).await?;
     let id = ids.item(&app, &principal, route).await?;
     let type_name = TypeName::from(route.type_name);
-    let mut shown = app.control.get_resource(&principal, &type_name, id).await?;
+    let mut shown = app.control.resources().get(&principal, &type_name, id).await?;
     complete(&app, route, &mut shown).await?;
     marked(Done::Shown, id, owner(&app, &type_name, id).await?.as_ref(), StatusCode::OK, shown)
 }
@@ -306,7 +308,7 @@ async fn update(app: App, principal: Principal, route: &RestRoute, ids: Ids, req
     let (owner, of) = (owner(&app, &type_name, &id).await?, id.clone());
     let control = app.control.clone();
     let changed =
-        detached(async move { control.update_resource(&principal, &type_name, &id, body).await }).await?;
+        detached(async move { control.resources().update(&principal, &type_name, &id, body).await }).await?;
     marked(Done::Changed, &of, owner.as_ref(), StatusCode::OK, changed)
 }
 
@@ -316,7 +318,7 @@ async fn destroy(app: App, principal: Principal, route: &RestRoute, ids: Ids, qu
     let id = ids.item(&app, &principal, route).await?.to_owned();
     let owner = owner(&app, &type_name, &id).await?;
     let control = app.control.clone();
-    detached(async move { control.delete_resource(&principal, &type_name, &id, force).await }).await?;
+    detached(async move { control.resources().delete(&principal, &type_name, &id, force).await }).await?;
     match route.delete_status {
         DeleteStatus::NoContent => Ok(marked_empty(Done::Deleted, owner.as_ref())),
         DeleteStatus::Ok => {
@@ -349,7 +351,7 @@ async fn act(
     let of = id.clone();
     let control = app.control.clone();
     let answer =
-        detached(async move { control.act_on_resource(&principal, &type_name, &id, action, body).await })
+        detached(async move { control.resources().act_on(&principal, &type_name, &id, action, body).await })
             .await?;
     let status = StatusCode::from_u16(action.status).unwrap_or(StatusCode::OK);
     marked(Done::Changed, &of, owner.as_ref(), status, answer)
@@ -393,7 +395,8 @@ impl Ids {
         // Versions are numbered from 1 without gaps, and are listed oldest first.
         let found = app
             .control
-            .list_resources(principal, &route.type_name.into(), filters, 1, earlier as usize)
+            .resources()
+            .list(principal, &route.type_name.into(), filters, 1, earlier as usize)
             .await?;
         if let Some(id) = found.items.first().and_then(|version| version["id"].as_str()) {
             self.0.insert(route.id_param.to_owned(), id.to_owned());
@@ -417,7 +420,7 @@ impl Ids {
     ) -> Result<Option<Parent>, ApiFailure> {
         let Some(parent) = &route.parent else { return Ok(None) };
         let id = self.get(parent.property)?;
-        let project = app.control.parent_project(principal, route, parent, id, item).await?;
+        let project = app.control.resources().parent_project(principal, route, parent, id, item).await?;
         Ok(Some(Parent { property: parent.property, id: id.to_owned(), project }))
     }
 }

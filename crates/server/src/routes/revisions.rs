@@ -40,7 +40,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 async fn list(State(app): State<App>, Caller(principal): Caller, Id(id): Id, query: Query) -> Answer {
     let slice = query.slice()?;
-    let found = app.control.formation_revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
+    let found =
+        app.control.formation_views().revisions(&principal, &id.into(), slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, view)
 }
 
@@ -53,7 +54,10 @@ async fn show(
     let missing = || ApiFailure::new(WireCode::ResourceNotFound, "There is no such revision.");
     let Path((formation, number)) = ids.map_err(|_| missing())?;
     let number = number.parse().map_err(|_| missing())?;
-    json(StatusCode::OK, &view(app.control.formation_revision(&principal, &formation.into(), number).await?))
+    json(
+        StatusCode::OK,
+        &view(app.control.formation_views().revision(&principal, &formation.into(), number).await?),
+    )
 }
 
 fn view(revision: control::RevisionView) -> wire::FormationRevision {

@@ -89,8 +89,8 @@ async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let address = query.text(ADDRESS.name);
     let found = match query.text(FORMATION.name) {
-        Some(id) => app.control.formation_state(&principal, &id.into(), address).await?,
-        None => app.control.state_entries(&principal, project.as_ref(), address).await?,
+        Some(id) => app.control.inventory().formation_state(&principal, &id.into(), address).await?,
+        None => app.control.state().entries(&principal, project.as_ref(), address).await?,
     };
     let view = |entry: control::StateEntry| {
         let mut view = wire::StateEntry::default();
@@ -122,7 +122,7 @@ async fn remove(State(app): State<App>, Caller(principal): Caller, query: Query,
         origin: origin(&query, None)?,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.forget_resources(&principal, &request).await }).await?)
+    applied(detached(async move { control.state().forget_resources(&principal, &request).await }).await?)
 }
 
 async fn move_resource(
@@ -142,12 +142,12 @@ async fn move_resource(
         origin: origin(&query, None)?,
     };
     let control = app.control.clone();
-    applied(detached(async move { control.move_resource(&principal, &request).await }).await?)
+    applied(detached(async move { control.state().move_resource(&principal, &request).await }).await?)
 }
 
 async fn outputs(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
-    let found = app.control.stack_outputs(&principal, project.as_ref()).await?;
+    let found = app.control.state().outputs(&principal, project.as_ref()).await?;
     let view = |found: control::StackOutputs| {
         let mut view = wire::StackOutputs::default();
         (view.stack, view.unavailable) = (found.stack, found.unavailable);

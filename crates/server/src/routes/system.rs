@@ -60,7 +60,7 @@ async fn health() -> Answer {
 
 /// The cause of a failure is only logged, since anyone may ask.
 async fn ready(State(app): State<App>) -> Answer {
-    let reason = match tokio::time::timeout(PROBE, app.control.probe_store()).await {
+    let reason = match tokio::time::timeout(PROBE, app.control.instance().probe_store()).await {
         _ if app.options.shutdown.is_triggered() => "The server is stopping",
         Ok(Ok(false)) => KEY_ROTATED,
         Ok(Ok(true)) => return json(StatusCode::OK, &serde_json::json!({ "status": "ready" })),
@@ -74,7 +74,7 @@ async fn ready(State(app): State<App>) -> Answer {
 }
 
 async fn metrics(State(app): State<App>, Caller(principal): Caller) -> Answer {
-    let vitals = app.control.vitals(&principal).await?;
+    let vitals = app.control.monitoring().vitals(&principal).await?;
     let Some(monitor) = &app.options.monitor else {
         let message = "This process has no metrics: they need `formwork agent start`, built with the feature `telemetry`";
         return Err(ApiFailure::new(WireCode::ResourceNotFound, message));

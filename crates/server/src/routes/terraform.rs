@@ -57,5 +57,7 @@ async fn extract(State(app): State<App>, Caller(principal): Caller, request: Req
         outputs: body.outputs,
     };
     let control = app.control.clone();
-    extracted(detached(async move { control.extract_terraform(&principal, request).await }).await?)
+    extracted(
+        detached(async move { control.extractor().extract_terraform(&principal, request).await }).await?,
+    )
 }

@@ -47,17 +47,17 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
     let reading = Reading::in_project(Gate::CreateToken, app.options.body);
     let body: CreateToken = reading.read(&app, &principal, request).await?;
     let new = NewToken { name: body.name, project_id: body.project_id.map(Into::into) };
-    let (record, token) = app.control.create_token(&principal, new).await?;
+    let (record, token) = app.control.tokens().create(&principal, new).await?;
     json(StatusCode::CREATED, &views::new_token(record, &token))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
-    let found = app.control.list_tokens(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.tokens().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::token)
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    app.control.delete_token(&principal, &id).await?;
+    app.control.tokens().delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

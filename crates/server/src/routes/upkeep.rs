@@ -78,7 +78,7 @@ async fn synchronize(State(app): State<App>, Caller(principal): Caller, request:
     let body: wire::Synchronize = reading.read(&app, &principal, request).await?;
     let wanted = control::Synchronize { project_id: body.project_id.map(ProjectId::from), query: body.query };
     // Whoever goes away has no need of it any more: nothing is half done.
-    let seen = app.control.synchronize(&principal, &wanted).await?;
+    let seen = app.control.sync().synchronize(&principal, &wanted).await?;
     json(StatusCode::OK, &view(seen))
 }
 
@@ -113,7 +113,9 @@ fn unseen(unseen: control::SkippedObjects) -> wire::Unseen {
 async fn check_ttl(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
-    let acted = detached(async move { control.check_ttl(&principal, project.as_ref()).await }).await?;
+    let acted =
+        detached(async move { control.stack_policies().check_ttl(&principal, project.as_ref()).await })
+            .await?;
     let view = |action: control::PolicyAction| {
         let (command_id, reason) = match action.outcome {
             Ok(operation) => (Some(operation.to_string()), None),
@@ -128,7 +130,10 @@ async fn reconcile(State(app): State<App>, Caller(principal): Caller, Id(stack):
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
     let begun =
-        detached(async move { control.reconcile_stack(&principal, project.as_ref(), &stack).await }).await?;
+        detached(
+            async move { control.stack_policies().reconcile(&principal, project.as_ref(), &stack).await },
+        )
+        .await?;
     let status = if begun.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     json(status, &wire::StackReconciled { command_id: begun.map(|id| id.to_string()) })
 }
@@ -136,7 +141,7 @@ async fn reconcile(State(app): State<App>, Caller(principal): Caller, Id(stack):
 async fn reap(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let project = query.text(PROJECT.name).map(ProjectId::from);
     let control = app.control.clone();
-    let reaping = detached(async move { control.reap(&principal, project.as_ref()).await }).await?;
+    let reaping = detached(async move { control.reaper().reap(&principal, project.as_ref()).await }).await?;
     let view = |it: control::ReapReport| wire::TargetsReaped {
         targets: it.targets,
         command_id: Some(it.operation.to_string()),

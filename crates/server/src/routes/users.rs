@@ -98,21 +98,21 @@ async fn bootstrap(State(app): State<App>, peer: Peer, request: Request) -> Answ
     let caller = guard::caller(&app, request.headers()).await;
     if !peer.is_owner() || request.headers().contains_key(axum::http::header::AUTHORIZATION) {
         let gate = Gate::Admin { action: "users:CreateUser", srn_type: "user" };
-        app.control.gate(&caller?.0, &gate).await?;
+        app.control.gatekeeper().check(&caller?.0, &gate).await?;
     }
     let body: Credentials = Reading::open(CREDENTIALS_BODY).read_open(&app, request).await?;
-    let user = app.control.bootstrap_user(&body.username, Secret::new(body.password)).await?;
+    let user = app.control.users().bootstrap(&body.username, Secret::new(body.password)).await?;
     json(StatusCode::CREATED, &views::user(user))
 }
 
 async fn login(State(app): State<App>, Source(source): Source, request: Request) -> Answer {
     let body: Credentials = Reading::open(CREDENTIALS_BODY).read_open(&app, request).await?;
-    let login = app.control.login(&body.username, Secret::new(body.password), &source).await?;
+    let login = app.control.users().login(&body.username, Secret::new(body.password), &source).await?;
     json(StatusCode::OK, &views::login(login))
 }
 
 async fn me(State(app): State<App>, Caller(principal): Caller) -> Answer {
-    json(StatusCode::OK, &views::user(app.control.current_user(&principal).await?))
+    json(StatusCode::OK, &views::user(app.control.users().current(&principal).await?))
 }
 
 async fn create(State(app): State<App>, Caller(principal): Caller, request: Request) -> Answer {
@@ -123,27 +123,27 @@ async fn create(State(app): State<App>, Caller(principal): Caller, request: Requ
         password: Secret::new(body.password),
         role: body.role.map_or(Role::User, views::role_of),
     };
-    json(StatusCode::CREATED, &views::user(app.control.create_user(&principal, new).await?))
+    json(StatusCode::CREATED, &views::user(app.control.users().create(&principal, new).await?))
 }
 
 async fn list(State(app): State<App>, Caller(principal): Caller, query: Query) -> Answer {
     let slice = query.slice()?;
-    let found = app.control.list_users(&principal, slice.limit, slice.offset).await?;
+    let found = app.control.users().list(&principal, slice.limit, slice.offset).await?;
     page(found.items, found.total, slice, views::user)
 }
 
 async fn show(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    json(StatusCode::OK, &views::user(app.control.get_user(&principal, &id).await?))
+    json(StatusCode::OK, &views::user(app.control.users().get(&principal, &id).await?))
 }
 
 async fn destroy(State(app): State<App>, Caller(principal): Caller, Id(id): Id) -> Answer {
-    app.control.delete_user(&principal, &id).await?;
+    app.control.users().delete(&principal, &id).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 async fn attach(State(app): State<App>, Caller(principal): Caller, Id(id): Id, request: Request) -> Answer {
     let reading = Reading::new(Gate::AttachPolicies(id.clone()), app.options.body);
     let body: AttachPolicies = reading.read(&app, &principal, request).await?;
-    app.control.attach_user_policies(&principal, &id, body.policy_ids).await?;
+    app.control.users().attach_policies(&principal, &id, body.policy_ids).await?;
     Ok(StatusCode::NO_CONTENT.into_response())
 }

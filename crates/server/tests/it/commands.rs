@@ -23,7 +23,7 @@ async fn applied(world: &World, project: &str) -> String {
     let begun = world.post("/commands", forma(project, json!({}))).await;
     assert_eq!(begun.status, 202, "{}", begun.text);
     let id = begun.body["command_id"].as_str().expect("an id").to_owned();
-    world.control.wait(&id.as_str().into()).await.expect("it ends");
+    world.control.operations().wait(&id.as_str().into()).await.expect("it ends");
     id
 }
 
@@ -192,7 +192,12 @@ async fn a_move_in_the_state_needs_permission_to_apply_both_stacks() {
     });
     let declared = json!({ "forma": { "Stacks": [{ "Label": "site" }], "Resources": [memory] } });
     let begun = world.post("/commands", forma(&project, declared)).await;
-    world.control.wait(&begun.body["command_id"].as_str().expect(&begun.text).into()).await.expect("it ends");
+    world
+        .control
+        .operations()
+        .wait(&begun.body["command_id"].as_str().expect(&begun.text).into())
+        .await
+        .expect("it ends");
 
     let body = json!({ "project_id": project, "source": "site/kb", "destination": "data/" });
     for (name, stack, status) in [("bob", "site", 403), ("eve", "data", 403), ("mel", "*", 202)] {

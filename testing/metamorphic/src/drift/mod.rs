@@ -151,19 +151,20 @@ impl Sequence<'_> {
 
     fn drift(&self) -> Result<Changes, Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
-        let found = runtime.block_on(control.project_drift(principal, None)).map_err(Violation::stuck)?;
+        let found =
+            runtime.block_on(control.drift_reports().project(principal, None)).map_err(Violation::stuck)?;
         Ok(found.stacks.iter().flat_map(|stack| &stack.resources).flat_map(changes_of).collect())
     }
 
     fn synchronized(&self) -> Result<Changes, Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
-        let seen = runtime.block_on(control.synchronize(principal, &Synchronize::default()));
+        let seen = runtime.block_on(control.sync().synchronize(principal, &Synchronize::default()));
         Ok(seen.map_err(Violation::stuck)?.drifted.iter().flat_map(|(_, it)| changes_of(it)).collect())
     }
 
     fn demand_refusal(&self) -> Result<(), Violation> {
         let Life { runtime, control, principal } = self.world.alive()?;
-        let refused = runtime.block_on(control.apply_forma(principal, request(&self.forma))).err();
+        let refused = runtime.block_on(control.formae().apply(principal, request(&self.forma))).err();
         demand("drift is not overwritten unasked", &Some(WireCode::Drifted), &refused.map(|it| it.code))
     }
 
@@ -171,7 +172,7 @@ impl Sequence<'_> {
         const LAW: &str = "what is absorbed or forced can be applied";
         let Life { runtime, control, principal } = self.world.alive()?;
         let begun =
-            runtime.block_on(control.apply_forma(principal, ApplyForma { force, ..request(&self.forma) }));
+            runtime.block_on(control.formae().apply(principal, ApplyForma { force, ..request(&self.forma) }));
         if let Some(operation) = begun.map_err(|error| Violation::new(LAW, told(&error)))?.operation
             && let Ended::Badly(why) = runtime.block_on(self.world.ended(&operation))?
         {

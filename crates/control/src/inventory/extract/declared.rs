@@ -2,16 +2,16 @@
 //!
 //! What such a provider reads is no declaration: it has defaults, and properties that exclude each other.
 
-use super::Material;
+use super::{Extractor, Material};
 use crate::deploy::import::stand_in;
-use crate::{Control, ControlError, Principal};
+use crate::{ControlError, Principal};
 use formwork_engine::ImportQuestion;
 use formwork_forma_model::extract::{Linkable, Linker, Loss, UNMANAGED};
 use formwork_model::{Catalog as _, Json, Label, ProjectId, RowId, Secret, TypeName, target_stack};
 use formwork_plugin::{ImportSource, Imported};
 use std::collections::BTreeMap;
 
-impl Control {
+impl Extractor {
     /// Replaces the properties of those objects by declarations, which refer to others on the same target. An object
     /// that is gone or cannot be read is reported and left out.
     pub(super) async fn declare_found(

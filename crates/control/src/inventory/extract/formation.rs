@@ -2,10 +2,10 @@
 
 use super::output::one_file;
 use super::template::{Names, secret_parameter};
-use super::{ExtractForma, ExtractFormat, ExtractedForma};
+use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor};
 use crate::formation::{FORMATION, FormationRecord, live_link};
 use crate::query::{Query, SearchableRow};
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_forma_model::extract::{Loss, Report};
 use formwork_formation::expression_kind;
 use formwork_model::{Json, Path, ProjectId, Row};
@@ -16,7 +16,7 @@ use serde_json::json;
 /// The most formations of a project that are looked through.
 const MOST: usize = 100_000;
 
-impl Control {
+impl Extractor {
     /// Writes the one formation in which a query finds something, whole. Its name counts as that of a stack.
     pub(super) async fn extract_formation(
         &self,
@@ -31,7 +31,7 @@ impl Control {
                 format!("`{}` is a formation: extract it with the output schema `formation`", one.doc.name)
             }
             [one] => {
-                let view = self.get_formation(p, &one.id).await?;
+                let view = self.formation_views.get(p, &one.id).await?;
                 let declared = one.template(&self.key)?;
                 if let Some((template, reports)) =
                     standalone(&view.template, &declared, view.resolved_parameters.as_ref())

@@ -9,21 +9,29 @@ mod terraform;
 pub use terraform::{ExtractTerraform, TerraformObject};
 
 use crate::access::stacks::stack_request;
+use crate::access::{Authoriser, ProjectRecords};
+use crate::deploy::Deployer;
 use crate::deploy::scopes::{ScopeSource, Scopes};
+use crate::forma::FormaStacks;
 use crate::forma::api_versions::of_row;
 use crate::forma::from_rows::{Rows, by_id};
 use crate::forma::unmanaged::UnmanagedDoc;
+use crate::formation::FormationViews;
 use crate::query::{Query, RESOURCES, Searchable, SearchableRow, truth};
-use crate::{Control, ControlError, Principal, access};
-use formwork_forma_model::Annotations;
+use crate::services::Services;
+use crate::{ControlError, Principal, TypeCatalog, access, blocking};
 use formwork_forma_model::extract::{
     ExtractWriter, Extracted, FoundPolicy, FoundResource, FoundStack, FoundTarget, Loss, Observed, Report,
     SecretsAs, Split, UNMANAGED, from_stored,
 };
 use formwork_forma_model::versions::{Configs, SchemaLocation};
+use formwork_forma_model::{Annotations, Schemas};
 use formwork_model::{
-    DeletionPolicy, Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem, target_stack,
+    DeletionPolicy, InstanceKey, Json, Path, ProjectId, Row, Stored, TargetName, WireCode, name_problem,
+    target_stack,
 };
+use formwork_store_core::Reader;
+use futures_util::future::BoxFuture;
 use output::Output;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,7 +107,43 @@ struct Material {
     reports: Vec<Report>,
 }
 
-impl Control {
+/// Generates formae and templates from the state, from discovered resources and from Terraform state.
+pub struct Extractor {
+    projects: Arc<ProjectRecords>,
+    authoriser: Arc<Authoriser>,
+    formation_views: Arc<FormationViews>,
+    stacks: Arc<FormaStacks>,
+    reader: Arc<dyn Reader>,
+    deployer: Arc<Deployer>,
+    catalog: Arc<TypeCatalog>,
+    schemas: Option<Arc<dyn Schemas>>,
+    writer: Option<Arc<dyn ExtractWriter>>,
+    key: InstanceKey,
+}
+
+impl Extractor {
+    pub(crate) fn new(
+        services: &Services,
+        projects: &Arc<ProjectRecords>,
+        authoriser: &Arc<Authoriser>,
+        formation_views: &Arc<FormationViews>,
+        stacks: &Arc<FormaStacks>,
+        deployer: &Arc<Deployer>,
+    ) -> Self {
+        Self {
+            projects: projects.clone(),
+            authoriser: authoriser.clone(),
+            formation_views: formation_views.clone(),
+            stacks: stacks.clone(),
+            reader: services.reader.clone(),
+            deployer: deployer.clone(),
+            catalog: services.catalog.clone(),
+            schemas: services.schemas.clone(),
+            writer: services.writer.clone(),
+            key: services.key.clone(),
+        }
+    }
+
     /// Writes what exists as a forma, of what the principal may see: resources as they were last applied, and what
     /// discovery found and nobody declares as it was seen. Secrets are never in it. A query that finds none of these
     /// may name a formation, which is written as a template.
@@ -107,30 +151,32 @@ impl Control {
     /// # Errors
     /// `RESOURCE_NOT_FOUND` if the query finds nothing; `VALIDATION_FAILED` for a query that can't be understood, for
     /// targets of one namespace that speak different versions, and for schemas that can't be read.
-    pub async fn extract_forma(
-        &self,
-        p: &Principal,
+    pub fn extract<'a>(
+        &'a self,
+        p: &'a Principal,
         request: ExtractForma,
-    ) -> Result<ExtractedForma, ControlError> {
-        let project = access::project_of(p, request.project_id.as_ref())?;
-        let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
-        request.demand_valid()?;
-        let mut material = Material::default();
-        self.add_managed(p, &project, &query, &mut material).await?;
-        let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
-        if sees_all {
-            self.add_found(&project, &query, &mut material).await?;
-        }
-        if material.resources.is_empty() {
-            return self.extract_formation(p, &project, &query, &request).await;
-        }
-        self.declare_found(p, &project, &mut material).await?;
-        self.add_targets(&project, &mut material).await?;
-        if !sees_all {
-            material.targets.clear();
-        }
-        self.add_policies(&project, &mut material).await?;
-        self.write_extract(request, project, material).await
+    ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
+        Box::pin(async move {
+            let project = access::project_of(p, request.project_id.as_ref())?;
+            let query = Query::maybe(request.query.as_deref(), &RESOURCES)?;
+            request.demand_valid()?;
+            let mut material = Material::default();
+            self.add_managed(p, &project, &query, &mut material).await?;
+            let sees_all = access::may(p, &stack_request("stacks:ListStacks", &project, "*"));
+            if sees_all {
+                self.add_found(&project, &query, &mut material).await?;
+            }
+            if material.resources.is_empty() {
+                return self.extract_formation(p, &project, &query, &request).await;
+            }
+            self.declare_found(p, &project, &mut material).await?;
+            self.add_targets(&project, &mut material).await?;
+            if !sees_all {
+                material.targets.clear();
+            }
+            self.add_policies(&project, &mut material).await?;
+            self.write_extract(request, project, material).await
+        })
     }
 
     async fn write_extract(
@@ -147,9 +193,7 @@ impl Control {
             writer: self.writer()?,
         };
         let reports = std::mem::take(&mut material.reports);
-        let written = tokio::task::spawn_blocking(move || output.of(material)).await;
-        let mut written =
-            written.map_err(|error| ControlError::new(WireCode::InternalError, error.to_string()))??;
+        let mut written = blocking::spawn(move || output.of(material)).await??;
         written.forma.reports.extend(reports);
         Ok(written)
     }
@@ -172,8 +216,8 @@ impl Control {
         query: &Query,
         material: &mut Material,
     ) -> Result<(), ControlError> {
-        let reaped = self.reaped(project).await?;
-        for stack in self.visible_stacks(p, project, query, "stack").await? {
+        let reaped = self.stacks.reaped(project).await?;
+        for stack in self.stacks.visible_stacks(p, project, query, "stack").await? {
             let label: Arc<str> = stack.doc.label.as_str().into();
             let before = material.resources.len();
             let rows = self.reader.rows(&stack.id).await?;
@@ -181,12 +225,13 @@ impl Control {
             for row in &rows {
                 if row.is_live() && !reaped.hides(row) && query.passes(&SearchableRow { stack: &label, row })
                 {
-                    let properties = self.properties_of(project, row, &mut known).await?;
+                    let properties = self.stacks.properties_of(project, row, &mut known).await?;
                     material.resources.extend(managed(&label, row, properties));
                 }
             }
             if material.resources.len() > before {
-                let (outputs, unavailable) = self.declarable_outputs(p, project, stack.doc.outputs).await?;
+                let (outputs, unavailable) =
+                    self.stacks.declarable_outputs(p, project, stack.doc.outputs).await?;
                 material.reports.extend(unavailable.iter().map(|name| output_left_out(&label, name)));
                 material.stacks.push(FoundStack {
                     safeguards: stack.doc.safeguards,
@@ -208,7 +253,7 @@ impl Control {
         material: &mut Material,
     ) -> Result<(), ControlError> {
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Records);
-        for doc in self.found_docs(project).await? {
+        for doc in self.stacks.found_docs(project).await? {
             if query.passes(&doc) && doc.is_unmanaged(project, &mut scopes).await? {
                 material.resources.push(FoundResource {
                     label: doc.label.as_str().into(),
@@ -236,7 +281,7 @@ impl Control {
             let Some(object) = row.current.as_ref().filter(|_| used.contains(&label)) else { continue };
             let at = |key| object.sent.at(&Path::of([key])).unwrap_or_default();
             let namespace: Arc<str> = text(&at("namespace")).into();
-            let declared = self.properties_of(project, &row, &mut Rows::new()).await?;
+            let declared = self.stacks.properties_of(project, &row, &mut Rows::new()).await?;
             material.configs.extend(of_row(&row));
             material.targets.push(FoundTarget {
                 label,
@@ -255,7 +300,7 @@ impl Control {
         let names = references.filter_map(|policy| policy["$ref"].as_str()?.strip_prefix("policy://"));
         let names: BTreeSet<&str> = names.collect();
         if !names.is_empty() {
-            let named = self.named_policies(project).await?;
+            let named = self.stacks.named_policies(project).await?;
             let shared = named.into_iter().filter(|(label, _)| names.contains(label.as_str()));
             material.policies =
                 shared.map(|(label, config)| FoundPolicy { label: label.into(), config }).collect();

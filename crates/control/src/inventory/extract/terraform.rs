@@ -1,11 +1,11 @@
 //! The forma that declares the objects of a Terraform state. Providers only read and plan, and nothing is stored.
 
-use super::{ExtractForma, ExtractFormat, ExtractedForma, Material};
+use super::{ExtractForma, ExtractFormat, ExtractedForma, Extractor, Material};
 use crate::access::stacks::{APPLY, stack_request};
 use crate::deploy::import::{stand_in, target_stand_in};
 use crate::deploy::scopes::{Location, ScopeSource, Scopes};
 use crate::forma::from_rows::expression;
-use crate::{Control, ControlError, Principal, access};
+use crate::{ControlError, Principal, access};
 use formwork_engine::{ImportQuestion, ImportedObject};
 use formwork_forma_model::extract::{
     FoundResource, FoundStack, FoundTarget, Linkable, Linker, Loss, Observed, SecretsAs, Split,
@@ -18,6 +18,7 @@ use formwork_model::{
     name_problem, target_stack,
 };
 use formwork_plugin::{ImportSource, Imported};
+use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -58,36 +59,38 @@ pub struct TerraformObject {
     pub instance: TerraformInstance,
 }
 
-impl Control {
+impl Extractor {
     /// Writes the forma that declares the objects of a Terraform state as they are now. One that no longer exists is
     /// reported and left out.
     ///
     /// # Errors
     /// `FORBIDDEN`; `VALIDATION_FAILED` if an object cannot be read or is managed already, if a target has none of its
     /// objects, or if the stack has other resources.
-    pub async fn extract_terraform(
-        &self,
-        p: &Principal,
+    pub fn extract_terraform<'a>(
+        &'a self,
+        p: &'a Principal,
         request: ExtractTerraform,
-    ) -> Result<ExtractedForma, ControlError> {
-        let project = self.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
-        access::demand(p, &stack_request(APPLY, &project, &request.stack))?;
-        self.demand_project(&project).await?;
-        let options = ExtractForma {
-            project_id: None,
-            query: None,
-            split: Split::None,
-            new_stack: request.stack.clone(),
-            format: ExtractFormat::Pkl,
-            location: SchemaLocation::Local,
-            secrets: SecretsAs::Kept,
-        };
-        options.demand_valid()?;
-        self.demand_importable(&project, &request).await?;
-        let imported = self.import_all(p, &project, &request).await?;
-        self.demand_unmanaged(&project, &request, &imported).await?;
-        let material = material(&project, request, imported);
-        self.write_extract(options, project, material).await
+    ) -> BoxFuture<'a, Result<ExtractedForma, ControlError>> {
+        Box::pin(async move {
+            let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), APPLY).await?;
+            access::demand(p, &stack_request(APPLY, &project, &request.stack))?;
+            self.projects.demand_project(&project).await?;
+            let options = ExtractForma {
+                project_id: None,
+                query: None,
+                split: Split::None,
+                new_stack: request.stack.clone(),
+                format: ExtractFormat::Pkl,
+                location: SchemaLocation::Local,
+                secrets: SecretsAs::Kept,
+            };
+            options.demand_valid()?;
+            self.demand_importable(&project, &request).await?;
+            let imported = self.import_all(p, &project, &request).await?;
+            self.demand_unmanaged(&project, &request, &imported).await?;
+            let material = material(&project, request, imported);
+            self.write_extract(options, project, material).await
+        })
     }
 
     async fn demand_importable(

@@ -74,7 +74,7 @@ impl Scene {
     }
 
     async fn plan(&self, resources: &Json) -> Result<PlannedForma, ControlError> {
-        self.control.plan_forma(&self.admin, &self.request(resources)).await
+        self.control.formae().plan(&self.admin, &self.request(resources)).await
     }
 
     /// The changes of a plan, as `action label`.
@@ -87,14 +87,14 @@ impl Scene {
     }
 
     async fn start(&self, resources: &Json) -> Option<OperationId> {
-        self.control.apply_forma(&self.admin, self.request(resources)).await.unwrap().operation
+        self.control.formae().apply(&self.admin, self.request(resources)).await.unwrap().operation
     }
 
     /// Why an apply failed.
     async fn apply(&self, resources: &Json) -> Option<String> {
         let operation = self.start(resources).await?;
-        self.control.wait(&operation).await.unwrap();
-        self.control.operation_record(&self.admin, &operation).await.unwrap().failure.map(|it| it.message)
+        self.control.operations().wait(&operation).await.unwrap();
+        self.control.operations().record(&self.admin, &operation).await.unwrap().failure.map(|it| it.message)
     }
 
     async fn destroy(&self) {
@@ -106,8 +106,9 @@ impl Scene {
             plan_hash: None,
             origin: Origin::default(),
         };
-        let operation = self.control.destroy_forma(&self.admin, &request).await.unwrap().operation.unwrap();
-        self.control.wait(&operation).await.unwrap();
+        let operation =
+            self.control.formae().destroy(&self.admin, &request).await.unwrap().operation.unwrap();
+        self.control.operations().wait(&operation).await.unwrap();
     }
 
     /// The calls since the last look, sorted.
@@ -227,13 +228,14 @@ async fn private_bytes_survive_failures_and_moves() {
         plan_hash: None,
         origin: Origin::default(),
     };
-    let moving = scene.control.move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
-    scene.control.wait(&moving).await.unwrap();
+    let moving =
+        scene.control.state().move_resource(&scene.admin, &request).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&moving).await.unwrap();
 
     let mut request = scene.request(&json!({ "moved": { "value": "2" }, "b": { "value": "2" } }));
     request.force = true;
-    let operation = scene.control.apply_forma(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.wait(&operation).await.unwrap();
+    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
     let mut writes = scene.writes();
     writes.sort();
     assert_eq!(writes, ["create b", "delete b", "update moved"]);
@@ -246,8 +248,8 @@ async fn a_rollback_deletes_new_and_tainted_objects_with_their_private_bytes() {
     let mut request =
         scene.request(&json!({ "a": {}, "b": {}, "c": { "value": "fails", "key": to("b", "id") } }));
     request.on_failure = formwork_model::OnFailure::RollBack;
-    let operation = scene.control.apply_forma(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.wait(&operation).await.unwrap();
+    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["create b", "create c", "delete c", "delete b"]);
     assert_eq!((scene.slots().await, scene.provider.cloud().objects.len()), (1, 1));
 }
@@ -259,8 +261,8 @@ async fn a_create_first_replacement_keeps_the_private_bytes_of_both_objects() {
     declared["Resources"][0]["ReplaceOrder"] = json!("createFirst");
     let request =
         World::reconciling(formwork_forma_model::wire::from_json(declared, &scene.project).unwrap());
-    let operation = scene.control.apply_forma(&scene.admin, request).await.unwrap().operation.unwrap();
-    scene.control.wait(&operation).await.unwrap();
+    let operation = scene.control.formae().apply(&scene.admin, request).await.unwrap().operation.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
     assert_eq!(scene.writes(), ["create a", "delete a"]);
     assert_eq!((scene.slots().await, scene.provider.cloud().objects.len()), (1, 1));
 }
@@ -352,12 +354,12 @@ async fn a_slow_call_shows_its_status_once_and_is_stopped_by_a_forced_cancel() {
     let scene = Scene::with(&json!({ "a": {} })).await;
     let operation = scene.start(&json!({ "a": {}, "b": { "value": "slow" } })).await.unwrap();
     tokio::time::sleep(Duration::from_secs(60)).await;
-    scene.control.cancel(&scene.admin, &operation, true).await.unwrap();
-    scene.control.wait(&operation).await.unwrap();
+    scene.control.operations().cancel(&scene.admin, &operation, true).await.unwrap();
+    scene.control.operations().wait(&operation).await.unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
 
     let events =
-        format!("{:?}", scene.control.operation_events(&scene.admin, &operation, 0, 100).await.unwrap());
+        format!("{:?}", scene.control.operations().events(&scene.admin, &operation, 0, 100).await.unwrap());
     assert_eq!(events.matches("0 of 2 replicas are ready").count(), 1, "{events}");
     assert!(scene.calls().contains(&"cancel ".to_owned()));
     assert_eq!(scene.provider.cloud().receipts.len(), 1, "the receipt stays while the outcome is unknown");
