@@ -18,10 +18,9 @@ mod ui;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// A plan is very many small values, made and dropped at once: the system's allocator spends as much
-/// time on them as all else takes.
+/// Planning allocates and frees very many small values. With the system's allocator that takes as long as everything else.
 #[global_allocator]
-static ALLOCATOR: formwork_allocator::Allocator = formwork_allocator::Allocator;
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     if let Some(exit) = built_in::serve_if_asked() {

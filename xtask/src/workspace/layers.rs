@@ -10,10 +10,9 @@ const ALLOWED: &[(&str, &str)] = &[
     ("cli", "client agent-runtime server api config plugin-test plugin-scaffold plugin-host forma formation absorb \
         platform engine store provider-install diagnostics files http plugin-kubernetes \
         plugin-local plugin-postgres plugin-terraform plugin-conformance pkl-test pkl-external \
-        pkl-project pkl-format pkl-core pkl-data pkl-parser allocator"),
+        pkl-project pkl-format pkl-core pkl-data pkl-parser"),
     ("client", "agent-runtime telemetry server api config control plugin-host forma formation absorb \
         platform engine store diagnostics files pkl-http http pkl-external pkl-project pkl-core"),
-    ("allocator", ""),
     ("telemetry", "server config control engine http plugin"),
     ("agent-runtime", "server control identity platform store-core iam json-schema http"),
     ("server", "api control forma-model platform engine-core"),
