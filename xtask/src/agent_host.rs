@@ -1,8 +1,8 @@
 //! A Formwork agent on loopback with a project of its own, for the tasks that run deployed AI agents.
 
+use crate::TaskError;
 use crate::k8s_project::file_error;
 use crate::process::Process;
-use crate::{TaskError, output, root};
 use serde_json::{Value, json};
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -71,16 +71,6 @@ impl AgentHost {
         let formation = self.post("/formations", &body)?;
         if formation["status"] == "active" { Ok(formation) } else { Err(failed(name, &formation["error"])) }
     }
-}
-
-/// The `formwork` in a directory, or one that is built with this profile.
-pub(crate) fn binary(directory: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
-    let Some(directory) = directory else {
-        output("cargo", &["build", "--quiet", "--locked", "--profile", profile, "-p", "formwork"])?;
-        return Ok(root().join("target").join(profile).join("formwork"));
-    };
-    let path = Path::new(directory).join("formwork");
-    path.canonicalize().map_err(|source| file_error(&path, source))
 }
 
 /// An address of loopback for a server that is about to start.

@@ -1,20 +1,16 @@
 //! Three servers on one database under load, while servers are killed and the database is restarted.
 
-use crate::{TaskError, output, root};
+use crate::{TaskError, cargo};
 use formwork_blackbox::{Fleet, FleetReport, Stage};
 use formwork_store::testing::NetworkPostgres;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// Plays one run, with release builds unless `--bin` names a directory with `formwork` and `fake-cloud`.
+/// Plays one run. It builds `formwork` and `fake-cloud` unless `--bin` names a directory that has them.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let (fleet, bin) = options(arguments).ok_or(TaskError::Usage)?;
-    if bin.is_none() {
-        let build = "build --quiet --release --locked --workspace --bin formwork --bin fake-cloud";
-        output("cargo", &build.split(' ').collect::<Vec<_>>())?;
-    }
-    let report = play(fleet, &bin.unwrap_or_else(|| root().join("target/release")));
+    let report = play(fleet, &cargo::programs(bin.as_deref(), cargo::FAST, &["formwork", "fake-cloud"])?);
     println!("{}", report.map_err(|source| TaskError::Run { command: "fleet".to_owned(), source })?);
     Ok(())
 }

@@ -1,6 +1,6 @@
 //! A cluster and a Formwork project that uses it, for the tasks that run the K8S plugin.
 
-use crate::{TaskError, output, root};
+use crate::{TaskError, cargo};
 use formwork_rig::{Cluster, close_environment, output_of};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -17,11 +17,7 @@ pub(crate) struct Project {
 impl Project {
     /// Starts a cluster. `bin` is the directory with `formwork`; without one, that is built with a Cargo profile.
     pub(crate) fn new(bin: Option<&str>, profile: &str) -> Result<Self, TaskError> {
-        if bin.is_none() {
-            output("cargo", &["build", "--quiet", "--locked", "--profile", profile, "-p", "formwork"])?;
-        }
-        let binary = bin.map_or_else(|| root().join("target").join(profile), PathBuf::from).join("formwork");
-        let formwork = binary.canonicalize().map_err(|source| file_error(&binary, source))?;
+        let formwork = cargo::formwork(bin, profile)?;
         let home = tempfile::tempdir().map_err(|source| file_error(&std::env::temp_dir(), source))?;
         let project = Self { cluster: Cluster::start(MINOR)?, home, formwork };
         project.run("project init . --include k8s")?;

@@ -37,7 +37,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
             _ => return Err(TaskError::Usage),
         }
     }
-    let project = Project::new(bin, "release")?;
+    let project = Project::new(bin, crate::cargo::FAST)?;
     let mut expected = Vec::new();
     for version in VERSIONS {
         declare(&project, "reference", version)?;

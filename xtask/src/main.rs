@@ -3,6 +3,7 @@
 //! - `cargo xtask docs` writes the documents that are generated from the code, and the code that is generated from
 //!   `plugin.proto`;
 //! - `cargo xtask check` fails if they are out of date, or if the workspace breaks its rules or conventions;
+//! - `cargo xtask test [FILTER…]` runs the tests of `cargo test --workspace`, several programs at a time;
 //! - `cargo xtask quick [REVISION]` formats, lints and tests the crates that differ from a revision (`HEAD`);
 //! - `cargo xtask rig [all | terraform | moto | kubernetes-1.NN…]` installs the providers and servers that tests use;
 //! - `cargo xtask kubernetes-table` writes the K8S plugin's table of kinds and fields from the rig's API servers;
@@ -23,7 +24,7 @@
 //!   Pkl corpus from the official binary, or compares with it; `corpus hashes <packages>` prints what the
 //!   metadata of its packages hash to;
 //! - `cargo xtask blackbox [--sequences N] [--seed FIRST] [--jobs N] [--shrink] [--keep-going] [--show]` plays random
-//!   sequences of commands, kills and failures against release builds;
+//!   sequences of commands, kills and failures against the binary;
 //! - `cargo xtask fleet [--clients N] [--seconds N] [--bin DIRECTORY]` applies through three servers on one database, while
 //!   servers are killed and the database is restarted;
 //! - `cargo xtask pg-sweep [--kills N] [--seed N] [--bin DIRECTORY]` kills applies and destroys of POSTGRES resources, and
@@ -43,6 +44,7 @@ mod agent_host;
 mod bench;
 mod blackbox;
 mod bridge_sweep;
+mod cargo;
 mod conventions;
 mod dist;
 mod docs;
@@ -60,6 +62,7 @@ mod quick;
 mod rig;
 mod semver;
 mod smoke_model;
+mod test;
 mod webapp;
 mod wire;
 mod work_sweep;
@@ -82,6 +85,8 @@ enum TaskError {
     Workspace(Vec<String>),
     #[error("the repository breaks its conventions:\n{}", .0.join("\n"))]
     Conventions(Vec<String>),
+    #[error("tests failed in: {}", .0.join(", "))]
+    Tests(Vec<String>),
     #[error("`{0}` is not installed: run `cargo install --locked {0}`")]
     NoTool(&'static str),
     #[error(transparent)]
@@ -93,7 +98,7 @@ enum TaskError {
     #[error(transparent)]
     Corpus(#[from] pkl_corpus::CommandError),
     #[error(
-        "usage: cargo xtask docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
+        "usage: cargo xtask test [FILTER…] | docs | check | quick | rig [PART…] | kubernetes-table | dist [--bin PATH] [--out DIR] | bench [pkl | providers | kubernetes | agents] [--write] | bench pkl-growth --bin DIR | bench pkl-compare BEFORE AFTER | smoke-model --model FILE | webapp [--migrate] | blackbox | fleet | pg-sweep | bridge-sweep | k8s-sweep | work-sweep | metamorphic | corpus bless | corpus check | mutants | semver"
     )]
     Usage,
 }
@@ -107,6 +112,7 @@ fn main() -> ExitCode {
         ["dist", rest @ ..] => dist::run(rest),
         ["rig", rest @ ..] => rig::run(rest),
         ["kubernetes-table"] => kubernetes_table::run(),
+        ["test", rest @ ..] => test::run(rest),
         ["quick", rest @ ..] => quick::run(rest),
         ["bench"] => bench::run(false),
         ["bench", "files", rest @ ..] => bench::files::run(rest),
@@ -145,7 +151,7 @@ fn main() -> ExitCode {
 /// Builds the generator with the deliberate bugs, which nothing else turns on, and lets it look for them.
 fn mutants(arguments: &[&str]) -> Result<(), TaskError> {
     let mut command =
-        vec!["run", "--quiet", "--release", "-p", "pkl-gen", "--features", "mutants", "mutants"];
+        vec!["run", "--quiet", "--profile", cargo::FAST, "-p", "pkl-gen", "--features", "mutants", "mutants"];
     command.extend(arguments);
     output("cargo", &command).map(|report| print!("{report}"))
 }
@@ -159,7 +165,9 @@ fn root() -> std::path::PathBuf {
 /// Runs a command in the workspace and gives its stdout.
 fn output(program: &str, arguments: &[&str]) -> Result<String, TaskError> {
     let command = || format!("{program} {}", arguments.join(" "));
-    let ran = std::process::Command::new(program).args(arguments).current_dir(root()).output();
+    let mut child =
+        if program == "cargo" { cargo::command(&[]) } else { std::process::Command::new(program) };
+    let ran = child.args(arguments).current_dir(root()).output();
     let ran = ran.map_err(|source| TaskError::Run { command: command(), source })?;
     if !ran.status.success() {
         return Err(TaskError::Failed {

@@ -1,24 +1,13 @@
 //! Random formae against the laws that hold whatever they declare, as many as one has patience for.
 
-use crate::{TaskError, root};
-use std::process::{Command, Stdio};
+use crate::{TaskError, cargo};
+use std::process::Stdio;
 
 /// Builds and runs the test of `formwork-metamorphic`: `--formas N`, `--seed FIRST` and `--jobs N` are its variables.
 /// With `--refactorings N`, only the law over refactorings runs.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
-    let mut command = Command::new("cargo");
-    command.args([
-        "test",
-        "--quiet",
-        "--release",
-        "--locked",
-        "-p",
-        "formwork-metamorphic",
-        "--test",
-        "it",
-        "--",
-    ]);
-    command.arg("--nocapture").current_dir(root()).stdin(Stdio::null());
+    let mut command = cargo::command(&["test", "--quiet", "--locked", "--profile", cargo::FAST]);
+    command.args(["-p", "formwork-metamorphic", "--test", "it", "--", "--nocapture"]).stdin(Stdio::null());
     let mut rest = arguments;
     while let [name, value, more @ ..] = rest {
         let variable = match *name {

@@ -2,7 +2,7 @@
 //! more with no flag, must succeed and leave the catalog as a run without a kill does.
 
 use crate::process::kill_after_progress;
-use crate::{TaskError, output, root};
+use crate::{TaskError, cargo, root};
 use formwork_store::testing::TestPostgres;
 use std::fs;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
@@ -27,7 +27,7 @@ const TOO_SLOW: Duration = Duration::from_secs(45);
 struct Options {
     kills: u64,
     seed: u64,
-    /// The directory with `formwork` and `postgres`; release builds are made if there is none.
+    /// The directory with `formwork` and `postgres`; they are built if there is none.
     bin: Option<PathBuf>,
 }
 
@@ -40,11 +40,7 @@ struct Sweep {
 /// Runs the sweep.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let Options { kills, seed, bin } = options(arguments).ok_or(TaskError::Usage)?;
-    if bin.is_none() {
-        let build = "build --quiet --release --locked --workspace --bin formwork --bin postgres";
-        output("cargo", &build.split(' ').collect::<Vec<_>>())?;
-    }
-    let bin = bin.unwrap_or_else(|| root().join("target/release"));
+    let bin = cargo::programs(bin.as_deref(), cargo::FAST, &["formwork", "postgres"])?;
     let swept = Sweep::new(&bin).and_then(|sweep| sweep.run(kills, seed));
     swept.map_err(|source| TaskError::Run { command: "pg-sweep".to_owned(), source })
 }

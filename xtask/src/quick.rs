@@ -1,10 +1,9 @@
 //! The check to run after each edit: formatting, lints and tests of the crates that changed. `.ci/run` is the full one.
 
 use crate::workspace::{self, Member};
-use crate::{TaskError, output, root};
+use crate::{TaskError, cargo, output, root};
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::process::Command;
 
 /// Checks the crates with files that differ from a revision, `HEAD` by default.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
@@ -22,11 +21,11 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         return Ok(());
     }
     let selection: Vec<&str> = packages.into_iter().flat_map(|name| ["--package", name]).collect();
-    cargo(&["fmt", "--all", "--check"])?;
-    cargo(
+    cargo::run(&["fmt", "--all", "--check"])?;
+    cargo::run(
         &[&["clippy", "--quiet", "--all-targets"], selection.as_slice(), &["--", "-D", "warnings"]].concat(),
     )?;
-    cargo(&[&["test", "--quiet"], selection.as_slice()].concat())
+    cargo::run(&[&["test", "--quiet"], selection.as_slice()].concat())
 }
 
 /// The members that contain any of `files`, which are relative to `root`.
@@ -39,16 +38,6 @@ fn owners<'m, 'f>(
         .filter_map(|file| members.iter().find(|member| root.join(file).starts_with(member.directory())))
         .map(Member::name)
         .collect()
-}
-
-fn cargo(arguments: &[&str]) -> Result<(), TaskError> {
-    let command = format!("cargo {}", arguments.join(" "));
-    eprintln!("xtask: {command}");
-    match Command::new("cargo").args(arguments).current_dir(root()).status() {
-        Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(TaskError::Failed { command, stderr: status.to_string() }),
-        Err(source) => Err(TaskError::Run { command, source }),
-    }
 }
 
 #[cfg(test)]

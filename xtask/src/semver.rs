@@ -1,7 +1,7 @@
 //! Checks the Rust API that users build on against the released one, with `cargo semver-checks`.
 
-use crate::{TaskError, root};
-use std::process::{Command, Stdio};
+use crate::{TaskError, cargo};
+use std::process::Stdio;
 
 /// The commit of the release.
 const RELEASE: &str = "e2f077e5";
@@ -21,12 +21,12 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     if crate::output("cargo", &["semver-checks", "--version"]).is_err() {
         return Err(TaskError::NoTool("cargo-semver-checks"));
     }
-    let mut command = Command::new("cargo");
+    let mut command = cargo::command(&[]);
     // Below 1.0 the version numbers would allow any change, so the kind of release is given.
     command.args(["semver-checks", "--baseline-rev", RELEASE, "--release-type", "minor"]);
     command.args(STABLE.iter().flat_map(|name| ["--package", name])).args(arguments);
     let shown = || "cargo semver-checks".to_owned();
-    let status = command.current_dir(root()).stdin(Stdio::null()).status();
+    let status = command.stdin(Stdio::null()).status();
     match status.map_err(|source| TaskError::Run { command: shown(), source })? {
         status if status.success() => Ok(()),
         status => Err(TaskError::Failed { command: shown(), stderr: status.to_string() }),

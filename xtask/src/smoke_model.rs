@@ -3,7 +3,7 @@
 //! A small model does not decide to call a tool, so the second question is asked with a step rule that forces the
 //! call. The model still has to find the ticket's number in the question.
 
-use crate::agent_host::{AgentHost, binary, failed, free_address, start_server, text};
+use crate::agent_host::{AgentHost, failed, free_address, start_server, text};
 use crate::k8s_project::file_error;
 use crate::process::Process;
 use crate::{TaskError, root};
@@ -32,7 +32,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         }
     }
     let model = model.ok_or_else(|| failed("smoke-model", "name a GGUF file with `--model FILE`"))?;
-    let formwork = binary(bin, "quick")?;
+    let formwork = crate::cargo::formwork(bin, "quick")?;
     let mut options = vec!["-c", "2048", "-n", "64", "-np", "1"];
     options.extend(template.into_iter().flat_map(|file| ["--chat-template-file", file]));
     let (_model, model_address) = llama(server, model, &options)?;

@@ -3,7 +3,7 @@
 //! same idempotency key.
 
 use crate::process::Process;
-use crate::{TaskError, output, root};
+use crate::{TaskError, cargo};
 use formwork_scripted_provider::{Provider, Reply, Seen};
 use formwork_store::testing::TestPostgres;
 use serde_json::{Value, json};
@@ -28,7 +28,7 @@ const PATIENCE: Duration = Duration::from_secs(300);
 struct Options {
     kills: u64,
     seed: u64,
-    /// The directory with `formwork`; a release build is made if there is none.
+    /// The directory with `formwork`; it is built if there is none.
     bin: Option<PathBuf>,
 }
 
@@ -43,10 +43,7 @@ struct Sweep {
 /// Runs the sweep.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let Options { kills, seed, bin } = options(arguments).ok_or(TaskError::Usage)?;
-    if bin.is_none() {
-        output("cargo", &["build", "--quiet", "--release", "--locked", "--bin", "formwork"])?;
-    }
-    let bin = bin.unwrap_or_else(|| root().join("target/release"));
+    let bin = cargo::programs(bin.as_deref(), cargo::FAST, &["formwork"])?;
     let swept = Sweep::new(&bin).and_then(|sweep| sweep.run(kills, seed));
     swept.map_err(|source| TaskError::Run { command: "work-sweep".to_owned(), source })
 }

@@ -2,7 +2,7 @@
 
 use super::{insert_between, seconds};
 use crate::TaskError;
-use crate::agent_host::{AgentHost, binary, failed, text};
+use crate::agent_host::{AgentHost, failed, text};
 use formwork_test_server::{Response, Server};
 use serde_json::{Map, Value, json};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -76,7 +76,7 @@ impl Bench {
             });
             Response::json(completion.to_string())
         });
-        let host = AgentHost::start(&binary(bin, "dist")?, &[])?;
+        let host = AgentHost::start(&crate::cargo::formwork(bin, "dist")?, &[])?;
         let template = json!({
             "resources": {
                 "Provider": { "type": "ai_provider", "properties": {

@@ -3,7 +3,7 @@
 use super::providers::Pair;
 use super::{insert_between, seconds};
 use crate::TaskError;
-use crate::webapp::world::{binary, expect, file_error};
+use crate::webapp::world::{expect, file_error};
 use formwork_rig::{Terraform, close_environment};
 use std::fmt::Write as _;
 use std::path::Path;
@@ -101,7 +101,7 @@ impl Site {
 /// Measures and prints the figures; `--write` puts them into the document.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let super::providers::Options { bin, count, write } = super::providers::Options::parse(arguments)?;
-    let (binary, terraform) = (binary(bin, "dist")?, Terraform::locate()?);
+    let (binary, terraform) = (crate::cargo::formwork(bin, "dist")?, Terraform::locate()?);
     let (mut pairs, mut larger) = (WORK.map(|_| Pair::default()), WORK.map(|_| Vec::new()));
     for run in 1..=RUNS {
         eprintln!("xtask: run {run} of {RUNS}");

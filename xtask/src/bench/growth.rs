@@ -3,7 +3,7 @@
 use super::providers::peak_memory;
 use super::{home, insert_between, run_in};
 use crate::TaskError;
-use crate::webapp::world::{binary, file_error};
+use crate::webapp::world::file_error;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
@@ -80,7 +80,7 @@ pub(crate) fn run(mut arguments: &[&str]) -> Result<(), TaskError> {
         }
         arguments = &arguments[2..];
     }
-    let binary = binary(bin, "dist")?;
+    let binary = crate::cargo::formwork(bin, "dist")?;
     let mut report = "| work | measure | result |\n|---|---|---|\n".to_owned();
     if files > 0 && changes > 0 {
         small_changes(&mut report, &binary, files, changes)?;

@@ -3,7 +3,7 @@
 use super::{insert_between, millis, seconds};
 use crate::TaskError;
 use crate::process::Process;
-use crate::webapp::world::{World, binary, expect};
+use crate::webapp::world::{World, expect};
 use std::fmt::Write as _;
 use std::process::Command;
 use std::time::Duration;
@@ -107,7 +107,7 @@ impl<'a> Options<'a> {
 /// Measures and prints the figures; `--write` puts them into the document.
 pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     let Options { bin, count, write } = Options::parse(arguments)?;
-    let binary = binary(bin, "dist")?;
+    let binary = crate::cargo::formwork(bin, "dist")?;
     // Each tool has an account of its own, since the application's names are fixed.
     let (ours, theirs) = (World::new(&binary)?, World::new(&binary)?);
     eprintln!("xtask: creating the web application twice");

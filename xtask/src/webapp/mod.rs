@@ -6,7 +6,7 @@ pub(crate) mod world;
 use crate::TaskError;
 use serde_json::Value;
 use std::collections::BTreeSet;
-use world::{Ran, World, binary, expect};
+use world::{Ran, World, expect};
 
 /// The number of managed resources.
 const RESOURCES: usize = 39;
@@ -24,7 +24,7 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
         ["--migrate", "--bin", bin] | ["--bin", bin, "--migrate"] => (true, Some(*bin)),
         _ => return Err(TaskError::Usage),
     };
-    let world = World::new(&binary(bin, "release")?)?;
+    let world = World::new(&crate::cargo::formwork(bin, crate::cargo::FAST)?)?;
     let empty = objects(&world)?;
     let project = if migrates { migrate(&world)? } else { live(&world)? };
     passed("destroy", &expect(0, &mut world.formwork(project, "destroy --yes"))?);

@@ -1,6 +1,6 @@
 //! A home directory in which `formwork` and `tofu` run the web application against an emulator of its own.
 
-use crate::{TaskError, output, root};
+use crate::{TaskError, root};
 use formwork_rig::{Moto, Terraform, close_environment};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -8,15 +8,6 @@ use std::time::{Duration, Instant};
 
 /// The end of a failed command's output that is shown, in lines.
 const SHOWN_LINES: usize = 60;
-
-/// The `formwork` in a directory; without one, a build of this profile.
-pub(crate) fn binary(directory: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
-    if directory.is_none() {
-        output("cargo", &["build", "--quiet", "--locked", "--profile", profile, "-p", "formwork"])?;
-    }
-    let path = directory.map_or_else(|| root().join("target").join(profile), PathBuf::from).join("formwork");
-    path.canonicalize().map_err(file_error(&path))
-}
 
 pub(crate) fn file_error(path: &Path) -> impl FnOnce(std::io::Error) -> TaskError + use<> {
     let path = path.display().to_string();

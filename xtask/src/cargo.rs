@@ -1,0 +1,58 @@
+//! Runs Cargo from a task.
+
+use crate::{TaskError, root};
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The profile of sweeps and trials.
+pub(crate) const FAST: &str = "fast";
+
+/// `cargo ARGUMENTS` in the workspace's root.
+pub(crate) fn command(arguments: &[&str]) -> Command {
+    let mut command = Command::new("cargo");
+    command.args(arguments).current_dir(root());
+    // `cargo xtask` describes this package in the environment. Some build scripts (ring's) watch those variables, so
+    // a Cargo that inherited them would rebuild most of the workspace.
+    let describes_package =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(describes_package)) {
+        command.env_remove(name);
+    }
+    command
+}
+
+/// Runs `cargo ARGUMENTS` with this process's stdout and stderr.
+pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
+    let shown = format!("cargo {}", arguments.join(" "));
+    eprintln!("xtask: {shown}");
+    match command(arguments).status() {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(TaskError::Failed { command: shown, stderr: status.to_string() }),
+        Err(source) => Err(TaskError::Run { command: shown, source }),
+    }
+}
+
+/// The directory that has `programs`: the one that the user gave, or else that of a build with `profile`.
+pub(crate) fn programs(given: Option<&Path>, profile: &str, programs: &[&str]) -> Result<PathBuf, TaskError> {
+    let directory = if let Some(given) = given {
+        given.to_owned()
+    } else {
+        let mut build = vec!["build", "--quiet", "--locked", "--profile", profile];
+        // The default member alone has only the product's features.
+        if programs != ["formwork"] {
+            build.push("--workspace");
+        }
+        build.extend(programs.iter().flat_map(|program| ["--bin", *program]));
+        run(&build)?;
+        root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into())).join(profile)
+    };
+    directory
+        .canonicalize()
+        .map_err(|source| TaskError::File { path: directory.display().to_string(), source })
+}
+
+/// The `formwork` binary in the directory that the user gave, or else that of a build with `profile`.
+pub(crate) fn formwork(given: Option<&str>, profile: &str) -> Result<PathBuf, TaskError> {
+    let path = programs(given.map(Path::new), profile, &["formwork"])?.join("formwork");
+    path.canonicalize().map_err(|source| TaskError::File { path: path.display().to_string(), source })
+}
