@@ -40,6 +40,7 @@ use crate::ResourcePlugin;
 use crate::wire::pb::plugin_server::PluginServer;
 use crate::wire::{LARGEST_MESSAGE, PROTOCOL, variable};
 use formwork_model::Secret;
+use futures_util::future::BoxFuture;
 use service::Service;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -167,13 +168,24 @@ pub async fn serve_with(
     options: ServeOptions,
     plugin: impl ResourcePlugin,
 ) -> Result<(), ServeError> {
-    let Launch { socket, token } = Launch::from_environment()?;
-    let (stop, orphaned) = stop::told_to_stop(options.finish_within)?;
-    let plugin: Arc<dyn ResourcePlugin> = Arc::new(plugin);
-    let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
-    plugin.shut_down().await;
-    orphaned.end();
-    served
+    serve_shared(about, options, Arc::new(plugin)).await
+}
+
+/// Neither generic nor `async`, so that the gRPC server is compiled once, here, and not in each plugin.
+#[inline(never)]
+fn serve_shared(
+    about: About,
+    options: ServeOptions,
+    plugin: Arc<dyn ResourcePlugin>,
+) -> BoxFuture<'static, Result<(), ServeError>> {
+    Box::pin(async move {
+        let Launch { socket, token } = Launch::from_environment()?;
+        let (stop, orphaned) = stop::told_to_stop(options.finish_within)?;
+        let served = serve_until(stop, &socket, Service::new(Arc::clone(&plugin), about, token)).await;
+        plugin.shut_down().await;
+        orphaned.end();
+        served
+    })
 }
 
 /// Answers calls until it is told to stop and they are over, or have had their time.
@@ -216,6 +228,10 @@ pub fn run(about: About, plugin: impl ResourcePlugin) -> ExitCode {
 
 /// [`run`] with options.
 pub fn run_with(about: About, options: ServeOptions, plugin: impl ResourcePlugin) -> ExitCode {
+    run_shared(about, options, Arc::new(plugin))
+}
+
+fn run_shared(about: About, options: ServeOptions, plugin: Arc<dyn ResourcePlugin>) -> ExitCode {
     let lines = tracing_subscriber::fmt().without_time().with_ansi(false).with_writer(std::io::stderr);
     // Standard error is closed once the host is gone, and reporting that on standard error would panic.
     let lines = lines.log_internal_errors(false);
@@ -224,7 +240,7 @@ pub fn run_with(about: About, options: ServeOptions, plugin: impl ResourcePlugin
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let served = match runtime {
         Ok(runtime) => {
-            let served = runtime.block_on(serve_with(about, options, plugin));
+            let served = runtime.block_on(serve_shared(about, options, plugin));
             // What still runs was told to stop and had its time.
             runtime.shutdown_background();
             served
