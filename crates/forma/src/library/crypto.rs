@@ -47,8 +47,9 @@ fn rsa_key(call: &Call) -> Result<PrivateKey, CallError> {
 
 macro_rules! elliptic {
     ($curve:ident) => {{
-        use $curve::elliptic_curve::Generate;
-        let private = $curve::SecretKey::generate_from_rng(&mut UnwrapErr(SysRng));
+        use $curve::elliptic_curve::rand_core::OsRng;
+        use $curve::pkcs8::{EncodePublicKey as _, LineEnding};
+        let private = $curve::SecretKey::random(&mut OsRng);
         let public = private.public_key();
         (pem(private.to_sec1_pem(LineEnding::LF))?, failed(public.to_public_key_pem(LineEnding::LF))?)
     }};
@@ -85,6 +86,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 
     use super::*;
+    use p256::pkcs8::DecodePublicKey as _;
     use rsa::pkcs1::{DecodeRsaPrivateKey, DecodeRsaPublicKey};
     use rsa::pkcs8::{DecodePrivateKey, DecodePublicKey};
 
