@@ -8,6 +8,7 @@ use formwork_model::{InstanceKey, OwnerId, Secret, Timestamp};
 use formwork_platform::Platform;
 use formwork_server::{Extensions, ServerOptions, Shutdown};
 use formwork_store_core::{Clock as _, Reader, Store, SystemClock};
+use futures_util::future::BoxFuture;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, watch};
@@ -159,20 +160,26 @@ impl Runtime {
     }
 
     /// Waits until no task of [`spawn`](Self::spawn) is running.
-    pub async fn idle(&self) {
-        // The sender lives in `self`, so the channel cannot close.
-        let _ = self.tasks.subscribe().wait_for(|count| *count == 0).await;
+    pub fn idle(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            // The sender lives in `self`, so the channel cannot close.
+            let _ = self.tasks.subscribe().wait_for(|count| *count == 0).await;
+        })
     }
 
     /// The background work of an agent process. It never returns.
-    pub async fn serve(&self) {
-        tokio::join!(jobs::serve(self), generation::serve(self));
-        std::future::pending::<()>().await;
+    pub fn serve(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            tokio::join!(jobs::serve(self), generation::serve(self));
+            std::future::pending::<()>().await;
+        })
     }
 
     /// Tells all work to stop, and waits up to `grace` for it.
-    pub async fn stop(&self, grace: Duration) {
-        self.stopping.trigger();
-        let _ = tokio::time::timeout(grace, self.idle()).await;
+    pub fn stop(&self, grace: Duration) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.stopping.trigger();
+            let _ = tokio::time::timeout(grace, self.idle()).await;
+        })
     }
 }

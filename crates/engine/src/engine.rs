@@ -22,6 +22,7 @@ use formwork_model::{
 use formwork_plugin::{CallContext, Scope};
 use formwork_secret::random_bytes;
 use formwork_store_core::{Begin, Begun, LeaseHolder, OpenOperation, Store, StoreError, TakenOver};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -50,17 +51,22 @@ impl Engine {
     ///
     /// # Errors
     /// [`BeginError`]. Nothing is stored in that case.
-    pub async fn begin(self: &Arc<Self>, request: BeginRequest) -> Result<OperationHandle, BeginError> {
-        if self.shared.is_stopping() {
-            return Err(BeginError::ShuttingDown);
-        }
-        let run_permit = RunPermit::take(&self.shared, request.id.clone())
-            .map_err(|running| BeginError::TooMany { running })?;
-        // Use a separate task, so that a cancelled caller cannot leave a stored operation without a driver.
-        let begun = tokio::spawn(begin(Arc::clone(&self.shared), run_permit, request)).await;
-        begun.unwrap_or_else(|error| match error.try_into_panic() {
-            Ok(panic) => std::panic::resume_unwind(panic),
-            Err(_) => Err(BeginError::ShuttingDown),
+    pub fn begin(
+        self: &Arc<Self>,
+        request: BeginRequest,
+    ) -> BoxFuture<'_, Result<OperationHandle, BeginError>> {
+        Box::pin(async move {
+            if self.shared.is_stopping() {
+                return Err(BeginError::ShuttingDown);
+            }
+            let run_permit = RunPermit::take(&self.shared, request.id.clone())
+                .map_err(|running| BeginError::TooMany { running })?;
+            // Use a separate task, so that a cancelled caller cannot leave a stored operation without a driver.
+            let begun = tokio::spawn(begin(Arc::clone(&self.shared), run_permit, request)).await;
+            begun.unwrap_or_else(|error| match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                Err(_) => Err(BeginError::ShuttingDown),
+            })
         })
     }
 
@@ -71,25 +77,27 @@ impl Engine {
     /// # Errors
     /// [`StoreError`] if the operations cannot be listed or the store fails midway. Operations that were already
     /// taken over keep running.
-    pub async fn recover(
-        self: &Arc<Self>,
-        is_dead: &(dyn Fn(&OwnerId) -> bool + Send + Sync),
-    ) -> Result<Vec<OperationHandle>, StoreError> {
-        let mut recovered = Vec::new();
-        for OpenOperation { id, holder, .. } in self.shared.store.reader().open_operations().await? {
-            if self.shared.has_permit(&id) || self.shared.is_stopping() {
-                continue;
-            }
-            let dead = match &holder {
-                Some(holder) if holder.owner == self.shared.options.owner || is_dead(&holder.owner) => {
-                    Some(&holder.owner)
+    pub fn recover<'a>(
+        self: &'a Arc<Self>,
+        is_dead: &'a (dyn Fn(&OwnerId) -> bool + Send + Sync),
+    ) -> BoxFuture<'a, Result<Vec<OperationHandle>, StoreError>> {
+        Box::pin(async move {
+            let mut recovered = Vec::new();
+            for OpenOperation { id, holder, .. } in self.shared.store.reader().open_operations().await? {
+                if self.shared.has_permit(&id) || self.shared.is_stopping() {
+                    continue;
                 }
-                Some(LeaseHolder { expires_at, .. }) if *expires_at > self.shared.clock.now() => continue,
-                Some(_) | None => None,
-            };
-            recovered.extend(self.recover_one(&id, dead).await?);
-        }
-        Ok(recovered)
+                let dead = match &holder {
+                    Some(holder) if holder.owner == self.shared.options.owner || is_dead(&holder.owner) => {
+                        Some(&holder.owner)
+                    }
+                    Some(LeaseHolder { expires_at, .. }) if *expires_at > self.shared.clock.now() => continue,
+                    Some(_) | None => None,
+                };
+                recovered.extend(self.recover_one(&id, dead).await?);
+            }
+            Ok(recovered)
+        })
     }
 
     async fn recover_one(
@@ -151,83 +159,87 @@ impl Engine {
 
     /// Reads the rows' objects, in parallel and within the rate and time limits. Rows without an object and types
     /// that cannot be read are skipped. A missing plugin or a failed read gives [`Observation::Failed`].
-    pub async fn observe(&self, request: ObserveRequest) -> BTreeMap<RowId, Observation> {
-        self.observer().observe_current(request).await
+    pub fn observe(&self, request: ObserveRequest) -> BoxFuture<'_, BTreeMap<RowId, Observation>> {
+        Box::pin(async move { self.observer().observe_current(request).await })
     }
 
     /// Like [`observe`](Self::observe), but also collects the reads' private bytes in `fresh`, for a plan.
-    pub async fn observe_into(
-        &self,
+    pub fn observe_into<'a>(
+        &'a self,
         request: ObserveRequest,
-        fresh: &Arc<crate::FreshPrivate>,
-    ) -> BTreeMap<RowId, Observation> {
-        Observer { fresh: Some(Arc::clone(fresh)), ..self.observer() }.observe_current(request).await
+        fresh: &'a Arc<crate::FreshPrivate>,
+    ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
+        Box::pin(async move {
+            Observer { fresh: Some(Arc::clone(fresh)), ..self.observer() }.observe_current(request).await
+        })
     }
 
     /// Asks providers the planner's questions, in parallel and within the rate and time limits. Nothing is changed
     /// or stored.
-    pub async fn ask(
-        &self,
-        request: crate::AskRequest<'_>,
-    ) -> Vec<(formwork_planner::QuestionKey, formwork_planner::Opinion)> {
-        self.observer().ask(request).await
+    pub fn ask<'a>(
+        &'a self,
+        request: crate::AskRequest<'a>,
+    ) -> BoxFuture<'a, Vec<(formwork_planner::QuestionKey, formwork_planner::Opinion)>> {
+        Box::pin(async move { self.observer().ask(request).await })
     }
 
     /// Reads the rows' objects at `endpoint` instead of at their own targets. The reads' private bytes are
     /// collected in `fresh`.
-    pub async fn observe_at(
-        &self,
+    pub fn observe_at<'a>(
+        &'a self,
         mut request: ObserveRequest,
-        endpoint: &Endpoint,
+        endpoint: &'a Endpoint,
         fresh: Option<Arc<crate::FreshPrivate>>,
-    ) -> BTreeMap<RowId, Observation> {
-        let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
-        for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
-            object.target = target.clone();
-        }
-        request.targets = vec![endpoint.row.clone()];
-        Observer { fresh, ..self.observer() }.observe(request, &endpoint.secrets).await
+    ) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
+        Box::pin(async move {
+            let target = TargetRev { name: endpoint.row.label.as_str().into(), revision: 0 };
+            for object in request.rows.iter_mut().filter_map(|row| row.current.as_mut()) {
+                object.target = target.clone();
+            }
+            request.targets = vec![endpoint.row.clone()];
+            Observer { fresh, ..self.observer() }.observe(request, &endpoint.secrets).await
+        })
     }
 
     /// The scope of a target; empty if its plugin reports none or is not installed.
     ///
     /// # Errors
     /// The target cannot be reached, or a secret in its configuration is not available.
-    pub async fn scope(
-        &self,
-        project: &ProjectId,
-        actor: &ActorId,
-        target: &Endpoint,
-    ) -> Result<Scope, Failure> {
-        self.observer().scope(project, actor, target).await
+    pub fn scope<'a>(
+        &'a self,
+        project: &'a ProjectId,
+        actor: &'a ActorId,
+        target: &'a Endpoint,
+    ) -> BoxFuture<'a, Result<Scope, Failure>> {
+        Box::pin(async move { self.observer().scope(project, actor, target).await })
     }
 
     /// Asks plugins about the steps that change their objects. Returns the reviews that have a warning or a rejection.
-    pub async fn review(
-        &self,
-        request: crate::ReviewPlan<'_>,
-    ) -> BTreeMap<formwork_model::StepId, formwork_plugin::Review> {
-        self.observer().review(request).await
+    pub fn review<'a>(
+        &'a self,
+        request: crate::ReviewPlan<'a>,
+    ) -> BoxFuture<'a, BTreeMap<formwork_model::StepId, formwork_plugin::Review>> {
+        Box::pin(async move { self.observer().review(request).await })
     }
 
     /// Confirms that objects are unchanged by listing them, if their plugins list properties. The result has only
     /// the unchanged rows; use [`observe`](Self::observe) for the others.
-    pub async fn confirm(&self, request: &ObserveRequest) -> BTreeMap<RowId, Observation> {
-        self.observer().confirm(request).await
+    pub fn confirm<'a>(&'a self, request: &'a ObserveRequest) -> BoxFuture<'a, BTreeMap<RowId, Observation>> {
+        Box::pin(async move { self.observer().confirm(request).await })
     }
 
     /// Asks the plugins of the rows' types to import an object for each. Nothing is changed or stored.
-    pub async fn import(
+    pub fn import(
         &self,
         request: ObserveRequest,
         questions: BTreeMap<RowId, crate::ImportQuestion>,
-    ) -> crate::ImportAnswers {
-        self.observer().import(request, questions).await
+    ) -> BoxFuture<'_, crate::ImportAnswers> {
+        Box::pin(async move { self.observer().import(request, questions).await })
     }
 
     /// Finds the unmanaged objects at a target. Nothing is changed or stored.
-    pub async fn discover(&self, request: DiscoverRequest) -> Discoveries {
-        self.observer().discover(request).await
+    pub fn discover(&self, request: DiscoverRequest) -> BoxFuture<'_, Discoveries> {
+        Box::pin(async move { self.observer().discover(request).await })
     }
 
     /// Stops starting calls, waits up to `grace` for those in flight, and leaves unfinished operations to the next

@@ -4,6 +4,7 @@ use crate::error::Cause;
 use crate::settings::{Server, SslMode};
 use crate::{ConnectError, Settings, Tls, TlsOptions, passfile};
 use formwork_secret::{Secret, random_bytes};
+use futures_util::future::BoxFuture;
 use std::net::{IpAddr, SocketAddr};
 use tokio::task::JoinHandle;
 use tokio_postgres::config::SslMode as Negotiate;
@@ -31,18 +32,20 @@ pub struct Connected {
 ///
 /// # Errors
 /// [`ConnectError`], which never has a password.
-pub async fn connect(settings: &Settings) -> Result<Connected, ConnectError> {
-    let mut dialer = Dialer { settings, attempts: Vec::new(), note: None, is_rejected: false };
-    for server in ordered(settings, settings.servers.iter().collect()) {
-        if let Some(connected) = dialer.server(server).await {
-            return Ok(connected);
+pub fn connect(settings: &Settings) -> BoxFuture<'_, Result<Connected, ConnectError>> {
+    Box::pin(async move {
+        let mut dialer = Dialer { settings, attempts: Vec::new(), note: None, is_rejected: false };
+        for server in ordered(settings, settings.servers.iter().collect()) {
+            if let Some(connected) = dialer.server(server).await {
+                return Ok(connected);
+            }
+            if dialer.is_rejected {
+                break;
+            }
         }
-        if dialer.is_rejected {
-            break;
-        }
-    }
-    let Dialer { attempts, note, .. } = dialer;
-    Err(ConnectError { user: settings.user.clone(), database: settings.database.clone(), attempts, note })
+        let Dialer { attempts, note, .. } = dialer;
+        Err(ConnectError { user: settings.user.clone(), database: settings.database.clone(), attempts, note })
+    })
 }
 
 fn ordered<T>(settings: &Settings, mut items: Vec<T>) -> Vec<T> {

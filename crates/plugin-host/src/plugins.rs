@@ -20,6 +20,7 @@ use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use formwork_model::{Catalog, ConfigKey, ConfigShape, Kind, TypeName, TypeRules};
 use formwork_plugin::wire::{Announcement, variable};
 use formwork_plugin::{LabelConfig, PluginType, RateLimitConfig, ResourcePlugin};
+use futures_util::future::BoxFuture;
 use futures_util::stream::{self, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -82,30 +83,38 @@ impl Plugins {
 
     /// Loads the installed plugins. Only new or changed plugins are started, to ask which types they serve. A
     /// broken plugin does not fail the load; its types report the fault.
-    pub async fn load(options: HostOptions) -> Arc<Self> {
-        let options = Arc::new(options);
-        let found = installed::find(&options.directories);
-        let mut plugins = load_all(found, &options).await;
-        let mut scratch = Vec::new();
-        let mut found = Vec::new();
-        let mut built_in = Vec::new();
-        for it in options.built_in.plugins.iter().filter(|it| !plugins.iter().any(|plugin| plugin.hides(it)))
-        {
-            match Generated::new(it, &options) {
-                Some(generated) => built_in.push(load_generated(generated, &options).await),
-                None => found.push(options.built_in.find(it, &options.sockets, &mut scratch)),
+    pub fn load(options: HostOptions) -> BoxFuture<'static, Arc<Self>> {
+        Box::pin(async move {
+            let options = Arc::new(options);
+            let found = installed::find(&options.directories);
+            let mut plugins = load_all(found, &options).await;
+            let mut scratch = Vec::new();
+            let mut found = Vec::new();
+            let mut built_in = Vec::new();
+            for it in
+                options.built_in.plugins.iter().filter(|it| !plugins.iter().any(|plugin| plugin.hides(it)))
+            {
+                match Generated::new(it, &options) {
+                    Some(generated) => built_in.push(load_generated(generated, &options).await),
+                    None => found.push(options.built_in.find(it, &options.sockets, &mut scratch)),
+                }
             }
-        }
-        built_in.extend(load_all(found, &options).await);
-        plugins.extend(built_in.into_iter().map(|plugin| Plugin { built_in: true, ..plugin }));
-        plugins.sort_by(|left, right| left.name.cmp(&right.name));
-        for plugin in &plugins {
-            for fault in &plugin.faults {
-                tracing::warn!(plugin = plugin.name, "{fault}");
+            built_in.extend(load_all(found, &options).await);
+            plugins.extend(built_in.into_iter().map(|plugin| Plugin { built_in: true, ..plugin }));
+            plugins.sort_by(|left, right| left.name.cmp(&right.name));
+            for plugin in &plugins {
+                for fault in &plugin.faults {
+                    tracing::warn!(plugin = plugin.name, "{fault}");
+                }
             }
-        }
-        let types = by_name(&mut plugins);
-        Arc::new(Self { installed: plugins, types, packages: options.packages.clone(), _scratch: scratch })
+            let types = by_name(&mut plugins);
+            Arc::new(Self {
+                installed: plugins,
+                types,
+                packages: options.packages.clone(),
+                _scratch: scratch,
+            })
+        })
     }
 
     /// The source of the packages that their schemas depend on.

@@ -9,6 +9,7 @@ use formwork_model::{Catalog, TypeName};
 use formwork_plugin::ResourcePlugin;
 use formwork_plugin_conformance::conformance::{Listener, Report};
 use formwork_plugin_conformance::lifecycle::{Scenario, ScenarioReport, run_into};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
@@ -64,13 +65,15 @@ impl Trial {
     ///
     /// # Errors
     /// [`BenchError`] if there is nothing to deploy scenarios with.
-    pub async fn run(&self, limit: Duration) -> Result<TrialReport, BenchError> {
-        let mut report = TrialReport { untried: self.untried(), ..TrialReport::default() };
-        match tokio::time::timeout(limit, self.run_into(limit, &mut report)).await {
-            Ok(run) => run?,
-            Err(_) => report.overdue = Some(limit),
-        }
-        Ok(report)
+    pub fn run(&self, limit: Duration) -> BoxFuture<'_, Result<TrialReport, BenchError>> {
+        Box::pin(async move {
+            let mut report = TrialReport { untried: self.untried(), ..TrialReport::default() };
+            match tokio::time::timeout(limit, self.run_into(limit, &mut report)).await {
+                Ok(run) => run?,
+                Err(_) => report.overdue = Some(limit),
+            }
+            Ok(report)
+        })
     }
 
     async fn run_into(&self, limit: Duration, report: &mut TrialReport) -> Result<(), BenchError> {

@@ -5,6 +5,7 @@ use crate::signature::Signer;
 use crate::web::{self, Web};
 use crate::{Address, InstallError, archive, mirror, registry};
 use formwork_http::Url;
+use futures_util::future::BoxFuture;
 use semver::Version;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -121,44 +122,51 @@ impl Found {
     ///
     /// # Errors
     /// [`InstallError`]. The directory may then hold unverified files, and the caller must remove it.
-    pub async fn fetch(&self, web: &Web, trust: &Trust, directory: &Path) -> Result<Package, InstallError> {
-        let unpacking = |source: io::Error| self.unusable(source.to_string());
-        let (files, of_archive, download) = match &self.location {
-            Location::Program(path) => (self.copy_program(path, directory)?, None, None),
-            Location::Directory(path) => {
-                (archive::copy_directory(path, directory).map_err(unpacking)?, None, None)
+    pub fn fetch<'a>(
+        &'a self,
+        web: &'a Web,
+        trust: &'a Trust,
+        directory: &'a Path,
+    ) -> BoxFuture<'a, Result<Package, InstallError>> {
+        Box::pin(async move {
+            let unpacking = |source: io::Error| self.unusable(source.to_string());
+            let (files, of_archive, download) = match &self.location {
+                Location::Program(path) => (self.copy_program(path, directory)?, None, None),
+                Location::Directory(path) => {
+                    (archive::copy_directory(path, directory).map_err(unpacking)?, None, None)
+                }
+                Location::Archive(path) => {
+                    let file = File::open(path).map_err(InstallError::io("read", path))?;
+                    let sum = hash::sha256(&file).map_err(InstallError::io("read", path))?;
+                    let size = file.metadata().map_err(InstallError::io("read", path))?.len();
+                    let files = archive::unzip(BufReader::new(file), size, directory).map_err(unpacking)?;
+                    (files, Some(format!("{OF_ARCHIVE}{sum}")), None)
+                }
+                Location::Mirror(url) => self.unpack(mirror::download(web, url).await?, directory)?,
+                Location::Registry(url) => {
+                    self.unpack(registry::download(web, self, url, trust).await?, directory)?
+                }
+            };
+            let mut package = self.hash(files, directory)?;
+            if let Some(Download { published, signed, .. }) = download {
+                self.check_published(&published, OF_FILES, &package.hash)?;
+                if let Some(Signed { signer, hashes }) = signed {
+                    package.hashes.extend(hashes);
+                    package.signed_by = Some(signer.fingerprint);
+                    package.is_key_expired = signer.is_expired;
+                }
             }
-            Location::Archive(path) => {
-                let file = File::open(path).map_err(InstallError::io("read", path))?;
-                let sum = hash::sha256(&file).map_err(InstallError::io("read", path))?;
-                let size = file.metadata().map_err(InstallError::io("read", path))?.len();
-                let files = archive::unzip(BufReader::new(file), size, directory).map_err(unpacking)?;
-                (files, Some(format!("{OF_ARCHIVE}{sum}")), None)
+            if let Some((lock, hashes)) = &trust.locked
+                && !hashes.iter().any(|it| *it == package.hash || Some(it) == of_archive.as_ref())
+            {
+                let (provider, lock) = (self.to_string(), lock.clone());
+                return Err(InstallError::NotLocked { provider, found: package.hash, lock });
             }
-            Location::Mirror(url) => self.unpack(mirror::download(web, url).await?, directory)?,
-            Location::Registry(url) => {
-                self.unpack(registry::download(web, self, url, trust).await?, directory)?
-            }
-        };
-        let mut package = self.hash(files, directory)?;
-        if let Some(Download { published, signed, .. }) = download {
-            self.check_published(&published, OF_FILES, &package.hash)?;
-            if let Some(Signed { signer, hashes }) = signed {
-                package.hashes.extend(hashes);
-                package.signed_by = Some(signer.fingerprint);
-                package.is_key_expired = signer.is_expired;
-            }
-        }
-        if let Some((lock, hashes)) = &trust.locked
-            && !hashes.iter().any(|it| *it == package.hash || Some(it) == of_archive.as_ref())
-        {
-            let (provider, lock) = (self.to_string(), lock.clone());
-            return Err(InstallError::NotLocked { provider, found: package.hash, lock });
-        }
-        package.hashes.extend(of_archive.clone());
-        package.archive_hash = of_archive;
-        make_executable(&directory.join(&package.program))?;
-        Ok(package)
+            package.hashes.extend(of_archive.clone());
+            package.archive_hash = of_archive;
+            make_executable(&directory.join(&package.program))?;
+            Ok(package)
+        })
     }
 
     fn copy_program(&self, path: &Path, directory: &Path) -> Result<archive::Files, InstallError> {

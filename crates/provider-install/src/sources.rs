@@ -3,6 +3,7 @@
 use crate::web::{self, Web};
 use crate::{Address, Constraint, Found, InstallError, directory, mirror, registry};
 use formwork_http::Url;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::fmt;
 use std::path::PathBuf;
@@ -27,26 +28,30 @@ impl Sources {
     ///
     /// # Errors
     /// [`InstallError::NotFound`], or a source cannot be read.
-    pub async fn find(
-        &self,
-        web: &Web,
-        address: &Address,
-        constraint: &Constraint,
-    ) -> Result<Found, InstallError> {
-        let mut available = BTreeSet::new();
-        for source in &self.0 {
-            let mut versions = source.versions(web, address).await?;
-            available.extend(versions.iter().map(|found| found.version.clone()));
-            versions.retain(|found| constraint.accepts(&found.version));
-            // Of equal versions this is the first, which has the default host.
-            if let Some(found) = versions.into_iter().min_by(|left, right| right.version.cmp(&left.version)) {
-                return Ok(found);
+    pub fn find<'a>(
+        &'a self,
+        web: &'a Web,
+        address: &'a Address,
+        constraint: &'a Constraint,
+    ) -> BoxFuture<'a, Result<Found, InstallError>> {
+        Box::pin(async move {
+            let mut available = BTreeSet::new();
+            for source in &self.0 {
+                let mut versions = source.versions(web, address).await?;
+                available.extend(versions.iter().map(|found| found.version.clone()));
+                versions.retain(|found| constraint.accepts(&found.version));
+                // Of equal versions this is the first, which has the default host.
+                if let Some(found) =
+                    versions.into_iter().min_by(|left, right| right.version.cmp(&left.version))
+                {
+                    return Ok(found);
+                }
             }
-        }
-        Err(InstallError::NotFound {
-            wanted: format!("{address} {constraint}").trim_end().to_owned(),
-            searched: self.0.iter().map(|source| format!("`{source}`")).collect(),
-            available: available.iter().map(ToString::to_string).collect(),
+            Err(InstallError::NotFound {
+                wanted: format!("{address} {constraint}").trim_end().to_owned(),
+                searched: self.0.iter().map(|source| format!("`{source}`")).collect(),
+                available: available.iter().map(ToString::to_string).collect(),
+            })
         })
     }
 }

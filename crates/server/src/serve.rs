@@ -5,6 +5,7 @@ use crate::protocol_errors::{Turn, Worded};
 use crate::{ServerOptions, Shutdown, Tls, router};
 use axum::Router;
 use formwork_control::Control;
+use futures_util::future::BoxFuture;
 use hyper::server::conn::http1;
 use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
@@ -183,38 +184,45 @@ pub async fn run(control: Arc<Control>, listeners: Listeners, options: ServerOpt
 
 /// Serves a router until the signal is given. Then no connection is accepted any more, those that
 /// are idle close, and those in flight may finish within `grace`.
-pub async fn serve(listeners: Listeners, router: Router, shutdown: Shutdown, grace: Duration) {
-    let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    let serving = Serving { router, shutdown, grace, places };
-    let mut accepting = JoinSet::new();
-    for (listener, path) in listeners.unix {
-        let serving = serving.clone();
-        accepting.spawn(async move {
-            let accept = || async { listener.accept().await.map(|(stream, _)| (stream, Peer::Owner)) };
-            // First of all nobody finds it any more: a client shall not wait for an answer.
-            let close = || drop(std::fs::remove_file(path));
-            serving.accept(accept, Serving::connection, close).await;
-        });
-    }
-    for (listener, tls) in listeners.tcp {
-        let serving = serving.clone();
-        accepting.spawn(async move {
-            let accept = || async {
-                let (stream, address) = listener.accept().await?;
-                // Events are small and each must leave at once.
-                stream.set_nodelay(true)?;
-                Ok((stream, Peer::Address(address.ip())))
-            };
-            let Some(tls) = tls else { return serving.accept(accept, Serving::connection, || {}).await };
-            let secured =
-                |serving: Serving, stream, peer, place| serving.secured(tls.clone(), stream, peer, place);
-            tokio::select! {
-                () = serving.accept(accept, secured, || {}) => {}
-                () = tls.keep_current() => {}
-            }
-        });
-    }
-    while accepting.join_next().await.is_some() {}
+pub fn serve(
+    listeners: Listeners,
+    router: Router,
+    shutdown: Shutdown,
+    grace: Duration,
+) -> BoxFuture<'static, ()> {
+    Box::pin(async move {
+        let places = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+        let serving = Serving { router, shutdown, grace, places };
+        let mut accepting = JoinSet::new();
+        for (listener, path) in listeners.unix {
+            let serving = serving.clone();
+            accepting.spawn(async move {
+                let accept = || async { listener.accept().await.map(|(stream, _)| (stream, Peer::Owner)) };
+                // First of all nobody finds it any more: a client shall not wait for an answer.
+                let close = || drop(std::fs::remove_file(path));
+                serving.accept(accept, Serving::connection, close).await;
+            });
+        }
+        for (listener, tls) in listeners.tcp {
+            let serving = serving.clone();
+            accepting.spawn(async move {
+                let accept = || async {
+                    let (stream, address) = listener.accept().await?;
+                    // Events are small and each must leave at once.
+                    stream.set_nodelay(true)?;
+                    Ok((stream, Peer::Address(address.ip())))
+                };
+                let Some(tls) = tls else { return serving.accept(accept, Serving::connection, || {}).await };
+                let secured =
+                    |serving: Serving, stream, peer, place| serving.secured(tls.clone(), stream, peer, place);
+                tokio::select! {
+                    () = serving.accept(accept, secured, || {}) => {}
+                    () = tls.keep_current() => {}
+                }
+            });
+        }
+        while accepting.join_next().await.is_some() {}
+    })
 }
 
 #[derive(Clone)]

@@ -10,6 +10,7 @@ use crate::{
 };
 use formwork_model::{Json, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, DomainJob};
+use futures_util::future::BoxFuture;
 use serde_json::Map;
 use std::sync::Arc;
 
@@ -18,43 +19,45 @@ impl Platform {
     ///
     /// # Errors
     /// [`PlatformError`].
-    pub async fn rest_act(
-        &self,
-        caller: &Caller,
-        type_name: &TypeName,
-        projects: Option<&[ProjectId]>,
-        id: &str,
-        action: &RestAction,
+    pub fn rest_act<'a>(
+        &'a self,
+        caller: &'a Caller,
+        type_name: &'a TypeName,
+        projects: Option<&'a [ProjectId]>,
+        id: &'a str,
+        action: &'a RestAction,
         body: Json,
-    ) -> Result<Json, PlatformError> {
-        let entry = served(type_name)?;
-        let body = members(action.takes, body)?;
-        let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-        let (Caller { actor, kind: actor_kind }, operation) = (caller.clone(), action.operation);
-        let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
-        let job: DomainJob = Box::new(move |tx| {
-            let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-            let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-            if let Some(companion) = &companion {
-                companion.found(&object)?;
-            }
-            let act = Act {
-                operation,
-                entry: &job_entry,
-                key: &key,
-                object,
-                actor: &actor,
-                actor_kind,
-                body: &body,
-            };
-            let answer = job_entry.kind().act(tx, act)?;
-            // An action answers what it likes, so what it did to the object is looked at.
-            if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {
-                companion.changed(&object)?;
-            }
-            Ok(answer)
-        });
-        self.rest_run(&entry, None, job).await
+    ) -> BoxFuture<'a, Result<Json, PlatformError>> {
+        Box::pin(async move {
+            let entry = served(type_name)?;
+            let body = members(action.takes, body)?;
+            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
+            let (Caller { actor, kind: actor_kind }, operation) = (caller.clone(), action.operation);
+            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let job: DomainJob = Box::new(move |tx| {
+                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
+                let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
+                if let Some(companion) = &companion {
+                    companion.found(&object)?;
+                }
+                let act = Act {
+                    operation,
+                    entry: &job_entry,
+                    key: &key,
+                    object,
+                    actor: &actor,
+                    actor_kind,
+                    body: &body,
+                };
+                let answer = job_entry.kind().act(tx, act)?;
+                // An action answers what it likes, so what it did to the object is looked at.
+                if let (Some(companion), Some(object)) = (&companion, tx.get(&id)?) {
+                    companion.changed(&object)?;
+                }
+                Ok(answer)
+            });
+            self.rest_run(&entry, None, job).await
+        })
     }
 }
 

@@ -12,6 +12,7 @@ use crate::{
 use formwork_model::{ActorId, ClientToken, Json, NativeId, ProjectId, TypeName, WireCode};
 use formwork_secret::Secret;
 use formwork_store_core::{DomainError, DomainJob, StoredObject};
+use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -69,51 +70,53 @@ impl Platform {
     ///
     /// # Errors
     /// [`PlatformError`].
-    pub async fn rest_create(
-        &self,
-        caller: &Caller,
-        type_name: &TypeName,
-        project: Option<&ProjectId>,
+    pub fn rest_create<'a>(
+        &'a self,
+        caller: &'a Caller,
+        type_name: &'a TypeName,
+        project: Option<&'a ProjectId>,
         body: Json,
         idempotency: Option<ClientToken>,
-    ) -> Result<Made, PlatformError> {
-        let entry = served(type_name)?;
-        let home = home(&entry, project)?;
-        let properties = body::of_create(&entry, home.as_ref(), body)?;
-        let given = Given {
-            properties: Secret::new(properties),
-            secret_paths: Vec::new(),
-            kept_paths: Vec::new(),
-            completeness: Completeness::Whole,
-            actor: caller.actor.clone(),
-        };
-        let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
-        let (key, job_entry) = (self.key.clone(), Arc::clone(&entry));
-        // What is told once goes past the job's outcome, which is stored under the token.
-        let told = Arc::new(OnceLock::<Revealed>::new());
-        let tell = Arc::clone(&told);
-        let job: DomainJob = Box::new(move |tx| {
-            let existing = match &home {
-                Some(project) => job_entry.kind().existing(tx, project, given.properties.expose())?,
-                None => None,
+    ) -> BoxFuture<'a, Result<Made, PlatformError>> {
+        Box::pin(async move {
+            let entry = served(type_name)?;
+            let home = home(&entry, project)?;
+            let properties = body::of_create(&entry, home.as_ref(), body)?;
+            let given = Given {
+                properties: Secret::new(properties),
+                secret_paths: Vec::new(),
+                kept_paths: Vec::new(),
+                completeness: Completeness::Whole,
+                actor: caller.actor.clone(),
             };
-            if let Some(object) = existing {
-                return Ok(json!(Made { shown: representation(&job_entry, &object)?, existed: true }));
+            let token = idempotency.map(|token| self.rest_token(token, &entry, home.as_ref()));
+            let (key, job_entry) = (self.key.clone(), Arc::clone(&entry));
+            // What is told once goes past the job's outcome, which is stored under the token.
+            let told = Arc::new(OnceLock::<Revealed>::new());
+            let tell = Arc::clone(&told);
+            let job: DomainJob = Box::new(move |tx| {
+                let existing = match &home {
+                    Some(project) => job_entry.kind().existing(tx, project, given.properties.expose())?,
+                    None => None,
+                };
+                if let Some(object) = existing {
+                    return Ok(json!(Made { shown: representation(&job_entry, &object)?, existed: true }));
+                }
+                let id = new_id(job_entry.definition().id_prefix);
+                let made = draft::create(tx, &job_entry, &key, &id, home.as_ref(), &given)?;
+                tell.get_or_init(|| made.revealed);
+                Ok(json!(Made { shown: representation(&job_entry, &made.object)?, existed: false }))
+            });
+            let answer = self.rest_run(&entry, token, job).await?;
+            // This is either this call's result, or the stored result of an earlier call of this function with the same
+            // token.
+            let mut made = Made::deserialize(answer)
+                .map_err(|error| PlatformError::from(DomainError::Fault(Box::new(error))))?;
+            for (name, secret) in told.get().into_iter().flatten() {
+                made.shown[*name] = json!(secret.expose());
             }
-            let id = new_id(job_entry.definition().id_prefix);
-            let made = draft::create(tx, &job_entry, &key, &id, home.as_ref(), &given)?;
-            tell.get_or_init(|| made.revealed);
-            Ok(json!(Made { shown: representation(&job_entry, &made.object)?, existed: false }))
-        });
-        let answer = self.rest_run(&entry, token, job).await?;
-        // This is either this call's result, or the stored result of an earlier call of this function with the same
-        // token.
-        let mut made = Made::deserialize(answer)
-            .map_err(|error| PlatformError::from(DomainError::Fault(Box::new(error))))?;
-        for (name, secret) in told.get().into_iter().flatten() {
-            made.shown[*name] = json!(secret.expose());
-        }
-        Ok(made)
+            Ok(made)
+        })
     }
 
     /// One object, if it is in one of these projects (`None`: in any).
@@ -138,70 +141,74 @@ impl Platform {
     ///
     /// # Errors
     /// [`PlatformError`].
-    pub async fn rest_update(
-        &self,
-        caller: &Caller,
-        type_name: &TypeName,
-        projects: Option<&[ProjectId]>,
-        id: &str,
+    pub fn rest_update<'a>(
+        &'a self,
+        caller: &'a Caller,
+        type_name: &'a TypeName,
+        projects: Option<&'a [ProjectId]>,
+        id: &'a str,
         body: Json,
         expected_version: Option<u64>,
-    ) -> Result<Json, PlatformError> {
-        let entry = served(type_name)?;
-        let (properties, cleared) = body::of_update(&entry, body)?;
-        let given = Given {
-            properties: Secret::new(properties),
-            secret_paths: Vec::new(),
-            kept_paths: Vec::new(),
-            completeness: Completeness::Partial,
-            actor: caller.actor.clone(),
-        };
-        let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-        let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
-        let job: DomainJob = Box::new(move |tx| {
-            let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-            let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
-            if let Some(companion) = &companion {
-                companion.found(&object)?;
-            }
-            if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
-                return Err(DomainError::VersionConflict { id, expected, found: object.version });
-            }
-            let object = draft::update_without(tx, &job_entry, &key, object, &given, &cleared)?;
-            if let Some(companion) = &companion {
-                companion.changed(&object)?;
-            }
-            representation(&job_entry, &object)
-        });
-        self.rest_run(&entry, None, job).await
+    ) -> BoxFuture<'a, Result<Json, PlatformError>> {
+        Box::pin(async move {
+            let entry = served(type_name)?;
+            let (properties, cleared) = body::of_update(&entry, body)?;
+            let given = Given {
+                properties: Secret::new(properties),
+                secret_paths: Vec::new(),
+                kept_paths: Vec::new(),
+                completeness: Completeness::Partial,
+                actor: caller.actor.clone(),
+            };
+            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
+            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let job: DomainJob = Box::new(move |tx| {
+                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
+                let object = found.ok_or_else(|| DomainError::NotFound { id: id.clone() })?;
+                if let Some(companion) = &companion {
+                    companion.found(&object)?;
+                }
+                if let Some(expected) = expected_version.filter(|expected| *expected != object.version) {
+                    return Err(DomainError::VersionConflict { id, expected, found: object.version });
+                }
+                let object = draft::update_without(tx, &job_entry, &key, object, &given, &cleared)?;
+                if let Some(companion) = &companion {
+                    companion.changed(&object)?;
+                }
+                representation(&job_entry, &object)
+            });
+            self.rest_run(&entry, None, job).await
+        })
     }
 
     /// Deletes an object. `force` overrides what the type's routes document as overridable.
     ///
     /// # Errors
     /// [`PlatformError`].
-    pub async fn rest_delete(
-        &self,
-        _caller: &Caller,
-        type_name: &TypeName,
-        projects: Option<&[ProjectId]>,
-        id: &str,
+    pub fn rest_delete<'a>(
+        &'a self,
+        _caller: &'a Caller,
+        type_name: &'a TypeName,
+        projects: Option<&'a [ProjectId]>,
+        id: &'a str,
         force: bool,
-    ) -> Result<(), PlatformError> {
-        let entry = served(type_name)?;
-        let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
-        let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
-        let job: DomainJob = Box::new(move |tx| {
-            let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
-            let object = found.ok_or(DomainError::NotFound { id })?;
-            if let Some(companion) = &companion {
-                companion.found(&object)?;
-                companion.along(&deletion::along(tx, &object, force)?)?;
-            }
-            deletion::delete(tx, &key, &object, force)?;
-            Ok(Json::Null)
-        });
-        self.rest_run(&entry, None, job).await.map(drop)
+    ) -> BoxFuture<'a, Result<(), PlatformError>> {
+        Box::pin(async move {
+            let entry = served(type_name)?;
+            let (key, id, projects) = (self.key.clone(), id.to_owned(), projects.map(<[_]>::to_vec));
+            let (job_entry, companion) = (Arc::clone(&entry), self.companion.clone());
+            let job: DomainJob = Box::new(move |tx| {
+                let found = tx.get(&id)?.filter(|object| is_visible(object, &job_entry, projects.as_deref()));
+                let object = found.ok_or(DomainError::NotFound { id })?;
+                if let Some(companion) = &companion {
+                    companion.found(&object)?;
+                    companion.along(&deletion::along(tx, &object, force)?)?;
+                }
+                deletion::delete(tx, &key, &object, force)?;
+                Ok(Json::Null)
+            });
+            self.rest_run(&entry, None, job).await.map(drop)
+        })
     }
 
     /// What would go along if these objects of a project were deleted without force, each with the

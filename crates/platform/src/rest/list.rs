@@ -6,6 +6,7 @@ use crate::{
 };
 use formwork_model::{Json, Kind, ProjectId, TypeName, WireCode};
 use formwork_store_core::{DomainError, Link, ListQuery, Page, Reader, StoreError, StoredObject};
+use futures_util::future::BoxFuture;
 use serde_json::json;
 
 const DEFAULT_LIMIT: usize = 50;
@@ -52,40 +53,42 @@ impl Platform {
     ///
     /// # Errors
     /// [`PlatformError`].
-    pub async fn rest_list_where(
-        &self,
+    pub fn rest_list_where<'a>(
+        &'a self,
         query: RestList,
-        may_see: Option<MaySee<'_>>,
-    ) -> Result<Page<Json>, PlatformError> {
-        let entry = served(&query.type_name)?;
-        let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
-        if !(1..=MOST).contains(&limit) {
-            let message = format!("`limit` must be between 1 and {MOST}");
-            return Err(Refusal::new(WireCode::ValidationFailed, message).into());
-        }
-        let (projects, linked, tests) = narrowed(&entry, &query)?;
-        let projects = projects.filter(|_| !entry.is_global());
-        if projects.as_ref().is_some_and(Vec::is_empty) {
-            return Ok(Page { items: Vec::new(), total: 0 });
-        }
-        let of_store = ListQuery {
-            type_name: entry.name().to_owned(),
-            projects: projects.unwrap_or_default(),
-            linked,
-            limit,
-            offset: query.offset,
-        };
-        if !entry.kind().newest_first() {
-            return self.page_of(&entry, of_store, &tests, may_see).await;
-        }
-        // The store counts from the oldest.
-        let first = ListQuery { limit: 1, offset: 0, ..of_store.clone() };
-        let end = self.page_of(&entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
-        let offset = end.saturating_sub(limit);
-        let mut page = self.page_of(&entry, ListQuery { offset, ..of_store }, &tests, may_see).await?;
-        page.items.truncate(end - offset);
-        page.items.reverse();
-        Ok(page)
+        may_see: Option<MaySee<'a>>,
+    ) -> BoxFuture<'a, Result<Page<Json>, PlatformError>> {
+        Box::pin(async move {
+            let entry = served(&query.type_name)?;
+            let limit = query.limit.unwrap_or(DEFAULT_LIMIT);
+            if !(1..=MOST).contains(&limit) {
+                let message = format!("`limit` must be between 1 and {MOST}");
+                return Err(Refusal::new(WireCode::ValidationFailed, message).into());
+            }
+            let (projects, linked, tests) = narrowed(&entry, &query)?;
+            let projects = projects.filter(|_| !entry.is_global());
+            if projects.as_ref().is_some_and(Vec::is_empty) {
+                return Ok(Page { items: Vec::new(), total: 0 });
+            }
+            let of_store = ListQuery {
+                type_name: entry.name().to_owned(),
+                projects: projects.unwrap_or_default(),
+                linked,
+                limit,
+                offset: query.offset,
+            };
+            if !entry.kind().newest_first() {
+                return self.page_of(&entry, of_store, &tests, may_see).await;
+            }
+            // The store counts from the oldest.
+            let first = ListQuery { limit: 1, offset: 0, ..of_store.clone() };
+            let end = self.page_of(&entry, first, &tests, may_see).await?.total.saturating_sub(query.offset);
+            let offset = end.saturating_sub(limit);
+            let mut page = self.page_of(&entry, ListQuery { offset, ..of_store }, &tests, may_see).await?;
+            page.items.truncate(end - offset);
+            page.items.reverse();
+            Ok(page)
+        })
     }
 
     /// A page of the items that name an item of this project, oldest first, or in the order of the tree

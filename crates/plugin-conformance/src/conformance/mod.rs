@@ -17,6 +17,7 @@ pub use report::{Contract, Finding, Report, Verdict};
 use checks::Life;
 use formwork_model::{Json, TypeName};
 use formwork_plugin::ResourcePlugin;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -183,5 +184,16 @@ pub async fn run(plugin: &dyn ResourcePlugin, cases: &[Case]) -> Report {
 /// Tries one type out. What is found stands in the report as soon as it is found, so that it is there also if nobody
 /// waits for the end.
 pub async fn run_one(plugin: &dyn ResourcePlugin, case: &Case, report: &mut Report) {
-    Life::new(plugin, case, report).live().await;
+    run_one_boxed(plugin, case, report).await;
+}
+
+/// Compiled here, and not again in each crate that awaits it.
+fn run_one_boxed<'a>(
+    plugin: &'a dyn ResourcePlugin,
+    case: &'a Case,
+    report: &'a mut Report,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        Life::new(plugin, case, report).live().await;
+    })
 }

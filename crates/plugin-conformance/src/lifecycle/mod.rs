@@ -13,6 +13,7 @@ pub use report::{Phase, PhaseFinding, ScenarioReport};
 
 use async_trait::async_trait;
 use formwork_model::{Json, NativeId, TypeName};
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 
 /// A template, and what it becomes.
@@ -108,5 +109,16 @@ pub async fn run(deployer: &dyn Deployer, scenario: &Scenario) -> ScenarioReport
 
 /// The same, with each phase in the report as soon as it is over, so that it is there also if nobody waits for the end.
 pub async fn run_into(deployer: &dyn Deployer, scenario: &Scenario, report: &mut ScenarioReport) {
-    phases::Course::new(deployer, scenario, report).run().await;
+    run_into_boxed(deployer, scenario, report).await;
+}
+
+/// Compiled here, and not again in each crate that awaits it.
+fn run_into_boxed<'a>(
+    deployer: &'a dyn Deployer,
+    scenario: &'a Scenario,
+    report: &'a mut ScenarioReport,
+) -> BoxFuture<'a, ()> {
+    Box::pin(async move {
+        phases::Course::new(deployer, scenario, report).run().await;
+    })
 }
