@@ -52,7 +52,7 @@ async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, Comma
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
     let mut said = false;
-    // A command that serves itself just now hands over as soon as it is done.
+    // A command with an embedded server may hold the data directory. Wait for it to finish.
     let host = loop {
         if let Some(host) = Host::resident(&context(), &settings, listen.clone()).await? {
             break host;
@@ -93,7 +93,7 @@ fn holder(settings: &Settings) -> Result<Option<Holder>, CommandError> {
 }
 
 fn status(settings: &Settings, output: &FormaOutput) -> Result<Exit, CommandError> {
-    // People get the same document as programs.
+    // Human and machine output are the same document.
     let print = |document| machine::print(&document, output.output_schema);
     let Some(holder) = holder(settings)? else {
         print(json!({ "running": false }))?;

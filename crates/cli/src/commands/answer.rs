@@ -1,4 +1,4 @@
-//! Sends a request about a forma, prints the answer, and finds the exit code.
+//! Helpers that send a request, print the response and choose the exit code.
 
 use crate::args::{Consumer, FormaOutput};
 use crate::error::CommandError;
@@ -11,7 +11,7 @@ use formwork_model::{SourceFile, SourceMap};
 use serde_json::Value;
 use std::sync::Arc;
 
-/// Sends a request. What is wrong with it is drawn in its sources.
+/// Sends a request without a timeout. Errors are shown with excerpts from `drawn`.
 pub(super) async fn asked(
     session: &Session,
     method: HttpMethod,
@@ -24,7 +24,7 @@ pub(super) async fn asked(
     answered(client.request(method, path, query, body).await, drawn)
 }
 
-/// The body of an answer; a refusal is drawn in the files.
+/// Returns the body of a response. Errors are shown with excerpts from `drawn`.
 pub(super) fn answered(
     answer: Result<formwork_api::Answer, ClientError>,
     drawn: &Arc<SourceMap>,
@@ -32,7 +32,7 @@ pub(super) fn answered(
     Ok(answer.map_err(|error| refusal(error, drawn))?.body.unwrap_or_default())
 }
 
-/// Converts the error of a request, whose locations are in these files.
+/// Converts a request's error, whose source locations refer to the files in `drawn`.
 pub(super) fn refusal(error: ClientError, drawn: &Arc<SourceMap>) -> CommandError {
     match error {
         ClientError::Api(error) => CommandError::Refused { error, map: Arc::clone(drawn) },
@@ -40,13 +40,13 @@ pub(super) fn refusal(error: ClientError, drawn: &Arc<SourceMap>) -> CommandErro
     }
 }
 
-/// A query as the source of what is wrong with it.
+/// Wraps a query as a source file, so that errors can point into it.
 pub(super) fn in_query(query: &str) -> Arc<SourceMap> {
     Arc::new(SourceMap { files: vec![SourceFile::new("query", query)], ..SourceMap::default() })
 }
 
-/// Like [`told`], but a person's output is made from the decoded response. A program gets the response
-/// unchanged, with the members that this version does not know.
+/// Like [`print_output`], but decodes the response for human output. Machine output is the unchanged response,
+/// including members that this version does not know.
 pub(super) fn told_as<T: serde::de::DeserializeOwned>(
     output: &FormaOutput,
     response: &Value,
@@ -58,7 +58,7 @@ pub(super) fn told_as<T: serde::de::DeserializeOwned>(
     }
 }
 
-/// One document on stdout for a program, or whatever a person reads.
+/// Prints `document` for machine output, or calls `person` for human output.
 pub(super) fn told(
     output: &FormaOutput,
     document: &Value,
@@ -70,7 +70,7 @@ pub(super) fn told(
     }
 }
 
-/// How a command ends whose operation ended so.
+/// The exit code for a finished operation. `failure` is its error code.
 pub(super) fn ended(session: &Session, succeeded: bool, failure: Option<&str>) -> Exit {
     match (succeeded, failure) {
         (true, _) => Exit::Done,

@@ -12,7 +12,7 @@ use formwork_diagnostics::clean;
 use formwork_model::Severity;
 use serde_json::{Value, json};
 
-/// The query of a page.
+/// The query parameters for pagination.
 pub(crate) fn page_query(page: &Page) -> Vec<(String, String)> {
     let limit = page.limit.map(|limit| ("limit".to_owned(), limit.to_string()));
     let offset = page.offset.map(|offset| ("offset".to_owned(), offset.to_string()));
@@ -24,7 +24,7 @@ pub(crate) fn borrowed(query: &[(String, String)]) -> Vec<(&str, &str)> {
     query.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect()
 }
 
-/// Sends a request and prints its answer.
+/// Sends a request and prints the response.
 pub(crate) async fn show(
     session: &Session,
     method: HttpMethod,
@@ -40,7 +40,7 @@ pub(crate) async fn show(
     Ok(Exit::Done)
 }
 
-/// Prints what a validation found, in the template that it speaks of if there is one.
+/// Prints a validation result. Errors and warnings quote `source`, if it is given.
 pub(crate) fn validated(validation: &Value, source: Option<&SourceText>) -> Result<Exit, CommandError> {
     json::print(validation)?;
     let Validation { valid, errors, warnings, left_out } = decode(validation)?;

@@ -12,14 +12,14 @@ use formwork_client::error::FileError;
 use serde_json::{Value, json};
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 
-/// The longest line that is read, in bytes.
+/// The size limit of an input line, in bytes.
 const LONGEST_LINE: u64 = 1 << 20;
 
 pub(crate) async fn run(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
     converse(session, arguments).await.map_err(for_people)
 }
 
-/// The server's refusal as a sentence: the platform's other commands print it as JSON.
+/// Makes a server error print as a sentence. The platform's other commands print it as JSON.
 fn for_people(error: CommandError) -> CommandError {
     match error {
         CommandError::Api { error, .. } => CommandError::Refused { error, map: std::sync::Arc::default() },
@@ -50,7 +50,7 @@ async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandEr
             continue;
         }
         match talk.turn(&line).await {
-            // A person can try again, and keeps the conversation so far.
+            // An interactive user can retry without losing the conversation.
             Err(error) if talk.is_interactive => ui::error::print(&for_people(error)),
             other => other?,
         }
@@ -89,7 +89,7 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
     }
 }
 
-/// The conversation so far. Only this process keeps it.
+/// The conversation so far. It is held only in this process.
 struct Talk {
     client: Client,
     path: String,
@@ -115,7 +115,7 @@ impl Talk {
         Ok((!line.is_empty()).then(|| String::from_utf8_lossy(&line).trim().to_owned()))
     }
 
-    /// Sends a message and shows the answer. A turn that fails is not kept.
+    /// Sends a message and prints the reply. A failed turn is not added to the history.
     async fn turn(&mut self, message: &str) -> Result<(), CommandError> {
         let mut messages = self.messages.clone();
         messages.push(json!({ "role": "user", "content": message }));
@@ -139,6 +139,7 @@ impl Talk {
                     generation = last.take();
                 }
             }
+            // A generation pauses when it calls client tools. Sending their results resumes it.
             let Some(calls) = generation["required_action"]["tool_calls"].as_array() else { return Ok(()) };
             let id = generation["id"].as_str().unwrap_or_default();
             path = format!("{}/{}/tool-outputs", self.path, Client::segment(id));
@@ -146,7 +147,7 @@ impl Talk {
         }
     }
 
-    /// Asks the user for the results of client tools, a line for each.
+    /// Prompts for the results of client tools, one line each.
     async fn outputs(
         &self,
         calls: &[Value],

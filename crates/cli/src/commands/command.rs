@@ -1,4 +1,4 @@
-//! Commands: how far they are, which there are, and stopping them.
+//! `command status`, `command list`, `status command` and `cancel`.
 
 use super::answer::{asked, ended, in_query, told, told_as};
 use super::deploy::follow;
@@ -39,13 +39,13 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
     Ok(ended(session, command.state == "Success", command.error.as_ref().map(|error| error.code.as_str())))
 }
 
-/// One command with the state of each resource, as a list of one.
+/// Fetches a command with the state of each resource. The response is a one-element list.
 async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     let path = format!("/commands/{}/status", Client::segment(id));
     asked(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
-/// The command in a list of one.
+/// Decodes the command in a one-element list.
 fn only(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
     let command = decode::<CommandStatuses>(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
@@ -56,7 +56,7 @@ pub(super) async fn print_detailed(session: &Session, id: &str) -> Result<(), Co
     Ok(shown::print_one(&only(&fetch(session, id).await?)?, Layout::Detailed)?)
 }
 
-/// The caller's last command.
+/// The id of the caller's most recent command.
 async fn last(session: &Session, project: Option<&str>) -> Result<String, CommandError> {
     let mut parameters = vec![("query", "client:me"), ("max_results", "1")];
     parameters.extend(project.map(|project| ("project_id", project)));
@@ -146,7 +146,7 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
     Ok(Exit::Done)
 }
 
-/// Whether the person knows what is given up.
+/// Asks the user to confirm a forced cancel, which skips the rollback.
 fn agreed() -> Result<bool, CommandError> {
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return Err(CommandError::Argument(

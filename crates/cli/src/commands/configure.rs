@@ -14,10 +14,10 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The most bytes of a token on standard input.
+/// The size limit of a token on standard input, in bytes.
 const MAX_TOKEN: u64 = 64 << 10;
 
-/// Writes a profile; what the file says of others stays. The token is never shown.
+/// Writes one profile and preserves the others. The token is never printed.
 pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, CommandError> {
     let environment = Environment::from_process();
     let profile = global.profile.as_deref().unwrap_or("default");
@@ -53,14 +53,14 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     Ok(Exit::Done)
 }
 
-/// The absolute path of a file of certificate authorities, which must be usable.
+/// Checks that a CA certificate file is usable, and returns its absolute path.
 fn authorities(path: &Path) -> Result<String, CommandError> {
     formwork_http::Roots::read_one(path).map_err(SessionError::Authorities)?;
     let absolute = std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
     absolute.ok_or_else(|| CommandError::Argument("the path of `--ca-cert` must be valid UTF-8".to_owned()))
 }
 
-/// The file, where it really is: a link to it stays one.
+/// The configuration file's path with symlinks resolved, so that writing does not replace a symlink.
 fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
     let path = Profiles::files(environment)
         .into_iter()
@@ -69,7 +69,7 @@ fn file(environment: &Environment) -> Result<PathBuf, CommandError> {
     Ok(fs::canonicalize(&path).unwrap_or(path))
 }
 
-/// The token of the flag, of the environment, or of standard input.
+/// Returns the flag's token. For `-`, reads it from the environment, or else from standard input.
 fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandError> {
     let token = if flag != "-" {
         flag.to_owned()
@@ -88,7 +88,7 @@ fn token_of(flag: &str, environment: &Environment) -> Result<String, CommandErro
     Ok(token.to_owned())
 }
 
-/// The profiles that are there, checked: a file that commands could not read is not written over.
+/// Reads and validates the existing profiles, so that an invalid file is never overwritten.
 fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
     let text = match text::read(path) {
         Ok(text) => text,
@@ -98,12 +98,12 @@ fn read(path: &Path) -> Result<Map<String, Value>, CommandError> {
     Profiles::default().add(path, &text)?;
     match serde_json::from_str(&text) {
         Ok(Value::Object(profiles)) => Ok(profiles),
-        // `add` has refused any other.
+        // `add` has already rejected anything but an object.
         _ => Ok(Map::new()),
     }
 }
 
-/// Replaces the file in one step, readable by its owner alone.
+/// Replaces the file atomically. Only its owner can read it.
 fn write(path: &Path, profiles: &Value) -> Result<(), CommandError> {
     let failed = |action, path: &Path| {
         let path = path.to_owned();
@@ -114,7 +114,7 @@ fn write(path: &Path, profiles: &Value) -> Result<(), CommandError> {
     let text = format!("{profiles:#}\n");
     formwork_files::write(path, text.as_bytes(), Mode::Private, Flush::Contents)
         .map_err(failed("write", path))?;
-    // The name is durable when its directory is; where that can't be asked for, it comes by itself.
+    // Syncing the directory makes the rename durable. If that fails, the system still flushes it later.
     let _ = formwork_files::flush_name(path);
     Ok(())
 }

@@ -1,4 +1,4 @@
-//! Deploys and teardowns: begin, follow, answer.
+//! Deploys and deletes formations: starts the operation, follows it and prints the result.
 
 use super::formation::path;
 use super::request::{Body, json_flag, parameter_bag, required_template, template};
@@ -110,13 +110,13 @@ async fn deployed(
     })
 }
 
-/// Stands in for the error of a failure that has none.
+/// The placeholder for a failure that recorded no error.
 fn unknown_error() -> ErrorDetail {
     ErrorDetail { code: "UNKNOWN".to_owned(), message: "no reason was recorded".to_owned(), meta: None }
 }
 
-/// The flags that trying again takes. A failed update leaves the stored template as it was, and the
-/// values of parameters are never stored, so both have to be given once more.
+/// The flags that a retry needs. A failed update leaves the stored template unchanged, and parameter values are never
+/// stored, so both must be passed again.
 fn given_again(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
     let mut flags = match template.file() {
         Some(file) if file.as_os_str() != "-" => {
@@ -133,12 +133,12 @@ fn given_again(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
     flags
 }
 
-/// What `--adopt` and `--discard` say, by logical id; `None` if they say nothing.
+/// The `--adopt` and `--discard` decisions by logical id; `None` if there are none.
 fn outcomes(decisions: &Decisions) -> Result<Option<Value>, CommandError> {
     unknown_outcomes(&decisions.adopt, &decisions.discard, "LOGICAL_ID=PHYSICAL_ID")
 }
 
-/// The values of `--adopt` and `--discard` as the API takes them. `usage` is what the help calls a value of `--adopt`.
+/// Converts `--adopt` and `--discard` to the API's format. `usage` is the help's placeholder for a value of `--adopt`.
 pub(super) fn unknown_outcomes(
     adopt: &[String],
     discard: &[String],
@@ -163,6 +163,7 @@ pub(super) fn unknown_outcomes(
 
 pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Result<Exit, CommandError> {
     let client = session.client().clone().with_timeout(None);
+    // Only validates the flags: this route takes them as query parameters.
     outcomes(&arguments.decisions)?;
     let (adopt, discard) = (arguments.decisions.adopt.join(","), arguments.decisions.discard.join(","));
     let mut query = DO_NOT_WAIT.to_vec();
@@ -187,7 +188,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
         json::print(&json!(DeleteResult { success: true, error: operation.error }))?;
         return Ok(Exit::Done);
     }
-    // As the route that waits answers a teardown that could not finish.
+    // Report a failed delete with the same error as the blocking route.
     let body = operation.error.unwrap_or_else(unknown_error);
     let canceled = body.code == "CANCELED" && session.was_interrupted();
     let refused = CommandError::Api { error: Box::new(ApiError { status: 409, body }), source_text: None };
@@ -198,7 +199,7 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     Err(refused)
 }
 
-/// Follows an operation that was begun elsewhere.
+/// Follows an operation that was started elsewhere.
 pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<Exit, CommandError> {
     if let Some(exit) = follow(session, operation.get(), None).await? {
         return Ok(exit);
@@ -209,7 +210,7 @@ pub(crate) async fn watch(session: &Session, operation: &OperationId) -> Result<
     Ok(if decode::<Outcome>(&payload)?.failed() { Exit::Failed } else { Exit::Done })
 }
 
-/// Shows an operation's events until it ends. An exit code: the person left before that.
+/// Shows an operation's events until it ends. Returns an exit code only if the user interrupts and leaves earlier.
 pub(super) async fn follow(
     session: &Session,
     operation: &str,
@@ -225,10 +226,11 @@ pub(super) async fn follow(
     {
         progress.expect_steps(&plan.steps);
     }
-    // Asked once, as long as the operation is there to be asked about.
+    // Created outside the loop, so that one future watches the whole operation.
     let mut given_up = std::pin::pin!(session.given_up(operation));
     loop {
-        // It outlives the ticks: dropped at each, a connection that takes longer than a tick would never open.
+        // This future must outlive the ticks. If each tick dropped it, a connection slower than a tick would never
+        // open.
         let mut coming = std::pin::pin!(stream.next());
         let item = loop {
             tokio::select! {

@@ -1,4 +1,4 @@
-//! `explain`: a page per error code, compiled in; the same pages are the reference of the docs.
+//! `explain`: prints the page of an error code. The pages are compiled in from the reference documentation.
 
 mod agent_errors;
 mod pages;
@@ -28,7 +28,7 @@ fn page(code: &str) -> Option<String> {
     embedded.map(str::to_owned).or_else(|| agent_errors::page(code))
 }
 
-/// All codes: of diagnostics, of the wire, of the registry, of providers, of the agent runtime.
+/// All diagnostic, wire, registered, provider and agent runtime codes.
 pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
     let diagnostics = DiagnosticCode::ALL.iter().map(|code| code.as_str());
     let wire = WireCode::ALL.iter().map(|code| code.as_str());
@@ -37,7 +37,7 @@ pub(crate) fn codes() -> impl Iterator<Item = &'static str> {
     diagnostics.chain(wire).chain(registered).chain(providers).chain(agent_errors::codes())
 }
 
-/// The title of a page: what stands after the code in its first line.
+/// A page's title: the text after the code on its first line.
 fn title(page: &str) -> &str {
     let line = page.lines().next().unwrap_or_default();
     line.split_once(": ").map_or(line, |(_, title)| title)

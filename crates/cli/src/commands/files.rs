@@ -1,4 +1,4 @@
-//! The bytes of files, price lists, and graphs to be checked: one request each.
+//! File uploads and downloads, price lists and orchestration validation: one request each.
 
 use super::basics::{borrowed, page_query, show, validated};
 use super::request::{Body, json_flag};
@@ -37,7 +37,7 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
     show(session, HttpMethod::Post, "/files/upload/base64", &[], Some(&body)).await
 }
 
-/// Writes the bytes, and says where: on standard output there is nothing but the bytes.
+/// Downloads to a file and prints its details, or writes only the content to standard output.
 pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Result<Exit, CommandError> {
     let path = format!("/files/{}/download/base64", Client::segment(arguments.get()));
     let answer = session.client().request(HttpMethod::Get, &path, &[], None).await?;
@@ -64,7 +64,7 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
     Ok(Exit::Done)
 }
 
-/// Opens a file that has an end: a pipe may never have one, and even to open it may wait for ever.
+/// Opens a regular file. A pipe is rejected: it may never end, and even opening it may block forever.
 fn regular(path: &Path) -> Result<File, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
     if !std::fs::metadata(path).map_err(unread)?.is_file() {
@@ -73,7 +73,7 @@ fn regular(path: &Path) -> Result<File, CommandError> {
     File::open(path).map_err(unread)
 }
 
-/// Writes a file anew. One that is there already is kept, unless it may be overwritten.
+/// Writes a file. Fails if a regular file exists at the path, unless `overwrite` is set.
 fn put(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), CommandError> {
     let is_device = std::fs::metadata(path).is_ok_and(|found| !found.is_file());
     let mut options = OpenOptions::new();
@@ -104,7 +104,7 @@ pub(crate) async fn set_prices(
     show(session, HttpMethod::Put, &path, &[], Some(&body)).await
 }
 
-/// Checks a graph without making one.
+/// Validates an orchestration's graph without creating it.
 pub(crate) async fn validate_orchestration(
     session: &Session,
     arguments: &ValidateOrchestration,

@@ -12,7 +12,7 @@ use formwork_api::{Client, HttpMethod};
 use formwork_model::Severity;
 use serde_json::Value;
 
-/// Validates; an invalid template is an answer, not a failure of the command, but for its exit code.
+/// Validates a template. An invalid one prints a normal result rather than an error, but sets the exit code.
 pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -> Result<Exit, CommandError> {
     let source = required_template(&arguments.template)?;
     let parameters = parameter_bag(&arguments.parameters, Some(&source))?;
@@ -25,6 +25,7 @@ pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -
 
 pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result<Exit, CommandError> {
     let source = template(&arguments.template)?;
+    // Without a stored template to fall back on, fail with the usual error for a missing one.
     if source.is_none() && arguments.formation_id.is_none() {
         required_template(&arguments.template)?;
     }
@@ -43,7 +44,7 @@ pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result
     let mut planned =
         answer.map_err(|error| CommandError::from(error).in_source(source.clone()))?.body.unwrap_or_default();
     if session.keeps_nothing() {
-        // A hash is of one instance: there is none yet, and this one's would approve nothing.
+        // A plan hash is valid only for its instance. This one is temporary, so its hash could never be applied.
         planned["plan_hash"] = Value::Null;
     }
     json::print(&planned)?;
@@ -74,7 +75,7 @@ pub(crate) async fn events(session: &Session, arguments: &FormationEvents) -> Re
     show(session, HttpMethod::Get, &path, &borrowed(&page_query(&arguments.page)), None).await
 }
 
-/// A formation's path.
+/// The API path of a formation.
 pub(crate) fn path(formation: &FormationId) -> String {
     format!("/formations/{}", Client::segment(formation.get()))
 }

@@ -8,7 +8,7 @@ use formwork_api::{FormaStack, HttpMethod, Page};
 use serde::Deserialize;
 use serde_json::Value;
 
-/// The members of a formation that commands look at.
+/// The members of a formation that commands use.
 #[derive(Debug, Deserialize)]
 pub(super) struct Found {
     pub(super) id: String,
@@ -20,7 +20,7 @@ pub(super) struct Found {
     pub(super) resolved_parameters: Value,
 }
 
-/// The formation with this name in a project, or else in the default one.
+/// Finds a formation by name in `project`, or in the default project if none is given.
 ///
 /// # Errors
 /// The request fails.
@@ -52,7 +52,7 @@ pub(super) async fn require(
     })
 }
 
-/// Replaces the name of a formation in a command with its id. Anything else stays, for the server to reject.
+/// Replaces a formation's name in a command with its id. An unknown name is left for the server to reject.
 ///
 /// # Errors
 /// The server cannot be reached.
@@ -81,7 +81,7 @@ pub(super) async fn resolve(session: &Session, command: &mut Static) -> Result<(
     Ok(())
 }
 
-/// `drift NAME` means the stack if there is one, unless `--file` is a template.
+/// Resolves `drift NAME`. A stack wins over a formation of the same name, unless `--file` is a template.
 async fn resolve_drift(session: &Session, drift: &mut Drift) -> Result<(), CommandError> {
     let project = drift.project_id.as_deref();
     let is_forma = drift.file.as_ref().map(|file| file.extension().is_some_and(|it| it == "pkl"));
@@ -116,7 +116,8 @@ async fn has_stack(session: &Session, name: &str, project: Option<&str>) -> Resu
     }
 }
 
-/// The id of the formation that a text names. An id costs no request, and so needs no permission to list.
+/// Looks up a formation's id by name. Returns `None` without a request if `text` is already an id, so using ids needs
+/// no permission to list.
 async fn id_of(session: &Session, text: &str, project: Option<&str>) -> Result<Option<String>, CommandError> {
     if is_id(text) {
         return Ok(None);

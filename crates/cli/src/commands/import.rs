@@ -1,4 +1,4 @@
-//! `import`: formae from the files of other tools.
+//! `import`: generates formae from other tools' files.
 
 use super::kubernetes;
 use crate::args::{Global, Import};

@@ -1,4 +1,4 @@
-//! Whether a file is a forma or a template.
+//! Detects whether a file is a forma or a template.
 
 use crate::error::CommandError;
 use formwork_client::files::{self, extension};
@@ -17,8 +17,8 @@ pub(super) enum Language {
 }
 
 impl Language {
-    /// The language of a file; `-` is a template on standard input. JSON is told apart by its top-level keys. If
-    /// they do not decide, it is a template only if the command names a formation.
+    /// Detects a file's language; `-` is a template on standard input. JSON is classified by its top-level keys. If
+    /// they are inconclusive, it is a template only if the command names a formation.
     pub(super) fn of(file: &Path, names_formation: bool) -> Self {
         let otherwise = if names_formation { Self::Template } else { Self::Forma };
         match extension(file).as_deref() {

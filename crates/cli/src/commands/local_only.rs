@@ -1,11 +1,11 @@
-//! The commands that act on this machine even when a server is configured, and could be taken to act on the server.
+//! A notice for commands that act on this machine even when a server is configured, which users may not expect.
 
 use crate::args::{Agent, Command, Plugin, Provider, Static};
 use crate::context::context;
 use crate::ui::say;
 use formwork_client::session::remote::Remote;
 
-/// Says so before such a command runs.
+/// Prints the notice if the command is local and a server is configured.
 pub(super) fn note(command: &Command) {
     let Command::Static(command) = command else { return };
     let advice = match command {

@@ -1,4 +1,4 @@
-//! One module per command or family of commands. A command is a few requests and what is printed.
+//! One module per command or family of commands. Most commands send a few requests and print the result.
 
 mod admin;
 mod agent;
@@ -46,7 +46,7 @@ use formwork_client::session::{Need, telemetry};
 /// Runs a command.
 ///
 /// # Errors
-/// What the command fails with; it is printed by the caller.
+/// The command's error, which the caller prints.
 pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     style::choose(invocation.global.color);
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
@@ -57,6 +57,7 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
 
 fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
     let Invocation { global, command } = invocation;
+    // These commands need no async runtime, so they run before one is built.
     let command = match command {
         Command::Static(Static::Completions(arguments)) => return completions::run(&arguments),
         Command::Static(Static::Configure(arguments)) => return configure::run(&global, &arguments),
@@ -98,13 +99,13 @@ fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
             }
         }
     });
-    // Blocking work that nobody waits for any more must not keep the process.
+    // Abandoned blocking tasks must not keep the process alive.
     runtime.shutdown_background();
     finish_telemetry(!matches!(outcome, Ok(Exit::Done | Exit::Changes)));
     outcome
 }
 
-/// A checking command needs no threads; one that may run deploys does.
+/// Builds the async runtime. Commands that only validate run on one thread; all others get worker threads.
 fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     let mut builder = match need(command) {
         Need::Nothing => tokio::runtime::Builder::new_current_thread(),
@@ -113,14 +114,14 @@ fn runtime(command: &Command) -> Result<tokio::runtime::Runtime, CommandError> {
     builder.enable_all().build().map_err(CommandError::Runtime)
 }
 
-/// What a command needs of its session.
+/// The access that a command needs from its session.
 fn need(command: &Command) -> Need {
     use crate::args::ResourceAction as Resource;
     match command {
         Command::Static(
             Static::ValidateFormation(_) | Static::ValidateOrchestration(_) | Static::FormationSchema,
         ) => Need::Nothing,
-        // What a forma refers to may be stored; a template refers to nothing outside.
+        // A forma may refer to stored resources; a template is self-contained.
         Command::Static(Static::Graph(arguments)) => {
             if arguments.forma().is_some() {
                 Need::Read
@@ -159,7 +160,7 @@ fn need(command: &Command) -> Need {
             | Static::GetUser(_)
             | Static::ListAuditEntries(_),
         ) => Need::Read,
-        // The instance's key, which seals the plan, is made with the store.
+        // A saved plan is encrypted with the instance key, which is created with the store.
         Command::Static(Static::Apply(arguments)) if arguments.plan_out.is_some() => Need::Write,
         Command::Static(Static::Apply(arguments)) if arguments.simulate => Need::Read,
         Command::Static(Static::Destroy(arguments)) if arguments.simulate => Need::Read,

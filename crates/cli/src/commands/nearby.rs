@@ -1,19 +1,19 @@
-//! Paths between directories, for what is written into files that are moved and shared together with what they name.
+//! Relative paths, for files that are moved or shared together with the paths that they refer to.
 
 use std::fs;
 use std::io;
 use std::path::{Component, Path, PathBuf};
 
-/// The way from a directory to something, both of which are there: relative if they have more in common than the root of
-/// the file system.
+/// The path from the directory `from` to `to`, both of which must exist. It is relative unless they share only the file
+/// system's root.
 ///
 /// # Errors
-/// One of them can't be looked at.
+/// Either path cannot be resolved.
 pub(super) fn way(from: &Path, to: &Path) -> io::Result<PathBuf> {
     Ok(between(&fs::canonicalize(from)?, &fs::canonicalize(to)?))
 }
 
-/// The same of two absolute paths without links, `.` and `..`.
+/// Like [`path_from`], for two canonical paths.
 fn between(from: &Path, to: &Path) -> PathBuf {
     let common = from.components().zip(to.components()).take_while(|(one, other)| one == other).count();
     if common <= 1 {

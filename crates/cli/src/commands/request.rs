@@ -1,4 +1,4 @@
-//! From flags to request bodies.
+//! Builds request bodies from flags.
 
 use crate::args::{ParameterArgs, TemplateArgs};
 use crate::error::{CommandError, SourceText};
@@ -15,12 +15,12 @@ use serde_json::{Map, Value};
 use std::fs::File;
 use std::io;
 
-/// The most bytes of a template; the server has the same bound.
+/// The size limit of a template, in bytes. The server has the same limit.
 const MAX_TEMPLATE: u64 = 16 << 20;
-/// The most bytes of an env file.
+/// The size limit of an env file, in bytes.
 const MAX_ENV_FILE: u64 = 1 << 20;
 
-/// The template of the flags, with its text to draw places in.
+/// Reads the template that the flags name, if any, and warns about numbers that lose digits.
 ///
 /// # Errors
 /// The file can't be read, or is empty.
@@ -58,28 +58,28 @@ fn read_template(arguments: &TemplateArgs) -> Result<Option<SourceText>, Command
     Ok(Some(SourceText { name, text }))
 }
 
-/// The template, which this command can't do without.
+/// Like [`template`], but the template is required.
 ///
 /// # Errors
-/// As [`template`], and where there is none.
+/// The same as [`template`], or no template was given.
 pub(crate) fn required_template(arguments: &TemplateArgs) -> Result<SourceText, CommandError> {
     template(arguments)?.ok_or_else(|| {
         CommandError::Argument("no template was given: pass `--template-file` or `--template`".to_owned())
     })
 }
 
-/// Why a file is no template, also one that a request can't carry (not UTF-8, or with U+0000): the same
-/// diagnostic, with its place, that the server would give if it could be shown the bytes.
+/// The error for a file that cannot be parsed as a template, including one that a request cannot carry (not UTF-8, or
+/// with U+0000). It has the diagnostic and location that the server would report for these bytes.
 pub(super) fn unreadable(name: &str, bytes: &[u8]) -> CommandError {
     let parsed = formwork_formation::parse(name, bytes, &formwork_formation::Limits::default());
-    // A credential may stand in the line that is drawn.
+    // The quoted line may contain a credential, so mask it.
     let text = String::from_utf8_lossy(bytes);
     let drawn = drawable(text.trim_start_matches('\u{feff}'), &*Platform::catalog()).into_owned();
     let map = Box::new(SourceMap { files: vec![SourceFile::new(name, drawn)], ..SourceMap::default() });
     CommandError::Encoding { diagnostics: parsed.err().unwrap_or_default(), map }
 }
 
-/// The parameters of the flags; `None` if none were given.
+/// Resolves the parameter flags; `None` if none were given.
 ///
 /// # Errors
 /// A parameter or the env file can't be used.
@@ -105,10 +105,10 @@ pub(crate) fn parameter_bag(
     Ok(resolved)
 }
 
-/// A flag whose text is JSON.
+/// Parses a flag's value as JSON.
 ///
 /// # Errors
-/// It is not JSON; the message has the place, not the text.
+/// The value is not JSON. The message gives the position, but does not quote the value.
 pub(crate) fn json_flag(flag: &str, text: &str) -> Result<Value, CommandError> {
     json::parse(text.as_bytes(), json::REQUEST_DEPTH)
         .map_err(|error| CommandError::Argument(format!("`{flag}` is not JSON: {}", json_problem(&error))))

@@ -1,4 +1,4 @@
-//! What a formation's deploys applied, and what changed from one to another.
+//! Lists, shows and compares a formation's revisions.
 
 use super::basics::{borrowed, page_query, show, show_at};
 use super::formation::path;
@@ -22,7 +22,7 @@ pub(crate) async fn get(session: &Session, arguments: &FormationRevision) -> Res
     show_at(session, &revision(&arguments.formation, arguments.revision)).await
 }
 
-/// Prints a unified diff of two masked templates; nothing where they are the same.
+/// Prints a unified diff of two masked templates, or nothing if they are equal.
 pub(crate) async fn diff(
     session: &Session,
     arguments: &DiffFormationRevisions,

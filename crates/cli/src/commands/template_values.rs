@@ -8,8 +8,8 @@ use formwork_client::forma::Variables;
 use formwork_formation::Limits;
 use serde_json::{Map, Value};
 
-/// The parameters of a template from its files, `-p` and `--parameter`, in rising priority. `None` if none of them
-/// is given.
+/// Merges a template's parameters from variable files, `-p` and `--parameter`; later ones take precedence. Returns
+/// `None` if none of them is given.
 ///
 /// # Errors
 /// A file cannot be read, or a parameter is malformed.
@@ -39,7 +39,7 @@ pub(super) fn template_parameters(
     Ok(Some(all))
 }
 
-/// A template as data; null if it is not well formed, which the server reports.
+/// Parses a template. Returns null if it is malformed, which the server reports.
 pub(super) fn template_value(template: &SourceText) -> Value {
     let parsed = formwork_formation::parse(&template.name, template.text.as_bytes(), &Limits::default());
     parsed.map(|document| document.value).unwrap_or_default()

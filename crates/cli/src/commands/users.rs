@@ -1,4 +1,4 @@
-//! Users, logins, the audit: one request each.
+//! Users, logins and the audit log: one request each.
 
 use super::basics::{borrowed, page_query, show};
 use crate::args::{AttachUserPolicies, CreateUser, Credentials, ListAuditEntries, Role};
@@ -9,7 +9,7 @@ use formwork_api::{Client, HttpMethod};
 use serde_json::{Value, json};
 use std::io;
 
-/// The most bytes of a password on standard input.
+/// The size limit of a password on standard input, in bytes.
 const MAX_PASSWORD: u64 = 64 << 10;
 
 pub(crate) async fn bootstrap(session: &Session, arguments: &Credentials) -> Result<Exit, CommandError> {
@@ -50,7 +50,7 @@ fn body(arguments: &Credentials) -> Result<Value, CommandError> {
     Ok(json!({ "username": arguments.username, "password": password }))
 }
 
-/// The password of standard input, without the line break at its end.
+/// Reads a password from standard input, without its trailing newline.
 fn from_stdin() -> Result<String, CommandError> {
     let text = formwork_diagnostics::text::read_from(io::stdin().lock(), MAX_PASSWORD).map_err(|error| {
         CommandError::Argument(format!("cannot read the password from standard input: {error}"))

@@ -52,7 +52,7 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
     Ok(())
 }
 
-/// Says where the key of a backup is. This machine may lack it, or may have missed a rotation.
+/// Describes where a backup's key is. This machine may lack the key, or may have missed a rotation.
 fn key_note(settings: &Settings, needed: Option<&str>) -> String {
     let own = keys::configured(settings).ok().flatten().map(|key| key.id().to_string());
     let place = keys::place(settings);
@@ -67,7 +67,8 @@ fn key_note(settings: &Settings, needed: Option<&str>) -> String {
     }
 }
 
-/// Whether a path is free, or has an empty file or an earlier backup. A slip must not overwrite the ledger or its key.
+/// Whether a path is unused, or holds an empty file or an earlier backup. A typo must not overwrite the ledger or its
+/// key.
 fn may_replace(path: &Path) -> bool {
     let Ok(found) = path.metadata() else { return true };
     // Checked first, since opening a named pipe would block.
@@ -86,7 +87,7 @@ pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
     Ok(())
 }
 
-/// Returns whether the backup has operations that were running.
+/// Restores a backup into an empty ledger. Returns whether the backup has operations that were running.
 pub(super) fn restore(
     settings: &Settings,
     path: &Path,
@@ -95,6 +96,7 @@ pub(super) fn restore(
     let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
     let unreadable = OperatorError::file("read", path);
     let mut file = rereadable(path).map_err(&unreadable)?;
+    // Check the backup, the ledger and the key before writing anything.
     let header = admin::verify(&file).map_err(&failed)?.header;
     file.rewind().map_err(unreadable)?;
     match open(settings, Access::Read).and_then(|mut ledger| ledger.require_empty()) {
@@ -113,7 +115,7 @@ pub(super) fn restore(
     Ok(!restored.unfinished.is_empty())
 }
 
-/// The backup as a file that can be read twice. What comes from a pipe is copied to a temporary file.
+/// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.
 fn rereadable(path: &Path) -> io::Result<File> {
     let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
         Box::new(io::stdin())
@@ -129,7 +131,7 @@ fn rereadable(path: &Path) -> io::Result<File> {
     copy.rewind().map(|()| copy)
 }
 
-/// Checks that the key of a backup is at hand, and returns it if the data directory does not have it yet.
+/// Checks that the backup's key is available. Returns the key if it must be written to the data directory.
 fn key_to_install(
     settings: &Settings,
     id: String,

@@ -1,4 +1,4 @@
-//! What only an operator does. All but one of these commands work on the ledger itself, and not through a server.
+//! Operator commands. All but `purge-secret-outputs` work without a server, directly on the ledger or a backup.
 
 mod backup;
 mod prune;
@@ -27,7 +27,7 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
         Admin::Restore { file, key_file } => {
             let settings = local_settings(global)?;
             if blocking(move || backup::restore(&settings, &file, key_file.as_deref())).await? {
-                // Connecting recovers the operations, which settles them by reading.
+                // Connecting starts recovery, which settles the unfinished operations by reading their resources.
                 Session::connect(global, Need::Write).await?.leave().await;
                 print(
                     "Running operations were settled by reading, and not continued. Plan again to see what is left.",
@@ -53,13 +53,13 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
 }
 
 async fn purge_secret_outputs(session: &Session, dry_run: bool) -> Result<Exit, CommandError> {
-    // What cannot be read as a no must not purge.
+    // An invalid value is an error, so that a mistyped dry run does not purge.
     let told = Environment::from_process().flag(name::PURGE_DRY_RUN)?;
     let query = [("dry_run", if dry_run || told { "true" } else { "false" })];
     show(session, HttpMethod::Post, "/formations/purge-secret-outputs", &query, None).await
 }
 
-/// Runs work on a ledger, whose database client must not run on a thread of the runtime.
+/// Runs ledger work on its own thread, because the blocking database client must not run on a runtime thread.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, OperatorError> + Send + 'static,
 ) -> Result<T, OperatorError> {
@@ -71,7 +71,8 @@ async fn blocking<T: Send + 'static>(
     })
 }
 
-/// The settings of this machine's ledger. With a remote server configured, the user means another one.
+/// The settings of this machine's ledger. Fails if a remote server is configured, since the user probably means that
+/// server's ledger.
 fn local_settings(global: &Global) -> Result<Settings, CommandError> {
     let environment = Environment::from_process();
     let request = ConnectionRequest { profile: global.profile.as_deref() };
@@ -90,7 +91,7 @@ fn open(settings: &Settings, access: Access) -> Result<Ledger, AdminError> {
     }
 }
 
-/// The ledger's place, without any password.
+/// The ledger's location for messages, without any password.
 fn place(settings: &Settings) -> String {
     match &settings.database {
         Database::Sqlite(path) => format!("`{}`", path.display()),
@@ -98,7 +99,7 @@ fn place(settings: &Settings) -> String {
     }
 }
 
-/// Takes the data directory, or returns the process that has it.
+/// Locks the data directory, or returns the process that holds the lock.
 fn try_lock(settings: &Settings) -> Result<Result<DataLock, Option<Holder>>, SessionError> {
     settings.data_dir.prepare()?;
     let path = settings.data_dir.agent_lock();
@@ -110,7 +111,7 @@ fn lock(settings: &Settings) -> Result<DataLock, OperatorError> {
     try_lock(settings)?.map_err(|holder| OperatorError::InUse { pid: holder.map(|holder| holder.pid) })
 }
 
-/// A number with its noun.
+/// Formats a count with its noun in the singular or plural.
 fn counted(count: impl TryInto<u64>, noun: &str) -> String {
     match count.try_into().unwrap_or(u64::MAX) {
         1 => format!("1 {noun}"),

@@ -27,6 +27,7 @@ pub(super) fn prune(settings: &Settings, arguments: &PruneHistory) -> Result<(),
     if dry_run || pruned == Pruned::default() {
         return Ok(());
     }
+    // Only a vacuum shrinks the SQLite file, and it needs the ledger to itself.
     match try_lock(settings)? {
         Ok(_lock) => SqliteStore::vacuum(path).map_err(|error| failed(error.into()))?,
         Err(_) => print("The ledger is in use, so its file keeps its size; new records reuse the space."),

@@ -1,7 +1,7 @@
 //! `admin rotate-key`.
 //!
-//! The new key is on disk before the ledger uses it, and takes the old key's place only afterwards. So wherever the
-//! command is killed, one of the two files has the ledger's key, and the next start finds out which.
+//! The new key is written to disk before the ledger uses it, and replaces the old key only afterwards. If the command
+//! is killed at any point, one of the two files holds the ledger's key, and the next start detects which.
 
 use super::{counted, lock, open, place, print};
 use crate::context::context;
@@ -54,7 +54,7 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
             "The new key is in `{current}`.\nEarlier backups need the old key, now in `{retired}`; move it off this machine."
         )
     };
-    // Free pages still hold the values as the old key encrypted them.
+    // Free pages still hold values encrypted with the old key.
     if let Database::Sqlite(path) = &settings.database
         && let Err(error) = SqliteStore::vacuum(path)
     {

@@ -1,4 +1,4 @@
-//! `drift --absorb`: plan, edit, plan the edited source, ask, write.
+//! `drift --absorb`: plans, edits the source in memory, plans again, asks for confirmation and writes the edits.
 
 use super::source::Source;
 use crate::args::Drift;
@@ -24,7 +24,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     shown::print(&absorbed);
     let is_edited = !absorbed.files.is_empty();
     if is_edited {
-        // Source that can't be planned is not written.
+        // Plan the edited source first, so that edits which break it are never written.
         planned = source.plan(session, arguments, Some(&absorbed)).await?;
         if !agreed(arguments)? {
             say(format_args!("drift: nothing was written"));
@@ -55,7 +55,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     })
 }
 
-/// The drift that a plan would write over, in the stacks that are asked for.
+/// The drift that a plan would overwrite in the selected stacks.
 fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Drifted>, CommandError> {
     let plan: PlanResult = decode(planned)?;
     let resource = |change: PlanChange| {
@@ -83,7 +83,7 @@ fn agreed(arguments: &Drift) -> Result<bool, CommandError> {
     Ok(arguments.yes || answers_yes("Write these edits?")?)
 }
 
-/// Writes each file at once, and none if one is read-only or was changed while the person thought about it.
+/// Writes each file atomically. Writes none if any is read-only or has changed since it was read.
 fn write(files: &[(PathBuf, &EditedFile)]) -> Result<(), CommandError> {
     let encode = |path: &PathBuf, file: &EditedFile| {
         if fs::metadata(path)?.permissions().readonly() {

@@ -1,4 +1,4 @@
-//! What was changed out of band: shown, or written into the source.
+//! `drift`: reports out-of-band changes, or writes them into the source.
 
 mod absorb;
 mod source;
@@ -36,7 +36,7 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
 }
 
-/// The answer for a program. On a terminal it would only bury the same in words.
+/// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report.
 fn answer(document: &Value) -> std::io::Result<()> {
     if std::io::stdout().is_terminal() { Ok(()) } else { json::print(document) }
 }
@@ -61,6 +61,7 @@ fn locate(report: &DriftReport, json: &mut Value, source: &Source) {
         };
         put(json, None);
         for (change, json) in resource.changes.iter().zip(items(json, "changes")) {
+            // Convert the JSON pointer to a property name.
             let name = change.path.replacen('/', "", 1).replace("~1", "/").replace("~0", "~");
             put(json, Some(&name));
         }

@@ -1,4 +1,4 @@
-//! The source that drift is held against: a forma, or a formation's template.
+//! The source that drift is compared with: a forma, or a formation's template.
 
 use crate::args::{self, Drift, TemplateArgs};
 use crate::commands::request::{Body, required_template, unreadable};
@@ -26,7 +26,7 @@ enum Language {
 }
 
 impl Source {
-    /// The source that the arguments name, if they do.
+    /// Loads the source that the arguments name, if any.
     pub(super) fn of(arguments: &Drift) -> Result<Option<Self>, CommandError> {
         let named = arguments.file.clone().or_else(|| arguments.absorb.then(|| args::DEFAULT_FORMA.into()));
         let Some(file) = named else { return Ok(None) };
@@ -48,7 +48,7 @@ impl Source {
         Ok(Some(Self { file, language }))
     }
 
-    /// Where a resource, by stack, type and label, or a property of it is declared.
+    /// The source location of a resource, or of one of its properties.
     pub(super) fn place(
         &self,
         [stack, type_name, label]: [&str; 3],
@@ -65,13 +65,13 @@ impl Source {
         }
     }
 
-    /// Whether it declares resources in a stack; a formation's has no name.
+    /// Whether the source declares resources in a stack. Always true for a template, whose stack has no name.
     pub(super) fn has_stack(&self, stack: Option<&str>) -> bool {
         let Language::Forma(_, evaluated) = &self.language else { return true };
         evaluated.forma.resources.iter().any(|it| Some(&*it.stack) == stack)
     }
 
-    /// The template, if it is one.
+    /// The source's text, if it is a template.
     pub(super) fn template(&self) -> Option<&SourceText> {
         if let Language::Template(text, _) = &self.language { Some(text) } else { None }
     }
@@ -85,7 +85,7 @@ impl Source {
         }
     }
 
-    /// Its plan as it is, or with what was just absorbed.
+    /// Plans the source, with the edits in `absorbed` if given.
     pub(super) async fn plan(
         &self,
         session: &Session,
@@ -103,7 +103,7 @@ impl Source {
         }
     }
 
-    /// The file that places call so.
+    /// The path of the file that source locations call `name`.
     pub(super) fn path(&self, name: &str) -> PathBuf {
         match self.language {
             Language::Forma(..) => name.into(),
@@ -111,7 +111,7 @@ impl Source {
         }
     }
 
-    /// The command that applies it.
+    /// The command line that applies the source.
     pub(super) fn applying(&self, arguments: &Drift) -> String {
         let (program, file) = (args::program(), shell_word(&self.file.display().to_string()));
         match arguments.formation() {

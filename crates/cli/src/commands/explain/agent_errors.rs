@@ -1,4 +1,4 @@
-//! The codes of the agent runtime. Their pages are made from the rows of one table in the reference.
+//! The agent runtime's error codes. Their pages are generated from a table in the reference documentation.
 
 const TABLE: &str =
     include_str!(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/agent-errors.md"));

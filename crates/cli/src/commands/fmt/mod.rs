@@ -15,7 +15,7 @@ use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// Directories that hold other people's files, like those whose names begin with a dot.
+/// Directories of third-party or generated files. They are skipped, like hidden directories.
 const SKIPPED: [&str; 2] = ["node_modules", "target"];
 
 pub(super) fn run(arguments: &Fmt) -> Result<Exit, CommandError> {
@@ -100,6 +100,7 @@ fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
     if formatted == text {
         return Ok(false);
     }
+    // The YAML formatter works on lines, so check that it preserved the value.
     if parse(&formatted) != Some(value) {
         say(format_args!("warning: `{}` is left as it is: formatting would change a value", clean(&name)));
         return Ok(false);

@@ -1,5 +1,5 @@
-//! The layout of YAML: two spaces for each level, no trailing spaces, at most one blank line in a row. Comments, quotes
-//! and the order of keys stay.
+//! Formats YAML: two spaces per level, no trailing spaces, at most one blank line in a row. Comments, quotes and key
+//! order are preserved.
 //!
 //! It works on lines, not on a syntax tree. The caller must check that the result has the same value.
 
@@ -32,6 +32,7 @@ pub(super) fn format(text: &str) -> String {
             continue;
         }
         let blanks = std::mem::take(&mut blank_lines);
+        // Inside a block scalar, whitespace is content: only the common indentation changes.
         if let Some(Block { parent, first }) = &mut block
             && indent >= first.unwrap_or(parent.old + 1)
         {
@@ -70,6 +71,7 @@ fn write_line(
     levels.push(level);
     formatted.push_str(&" ".repeat(level.new));
     let (mut rest, mut dash) = (content, level);
+    // Each `- ` opens a level at the column of its item.
     while let Some(item) = rest.strip_prefix("- ").map(|item| item.trim_start_matches(' ')) {
         (dash, level) = (level, Level { old: level.old + rest.len() - item.len(), new: level.new + 2 });
         levels.push(level);

@@ -1,4 +1,4 @@
-//! `extract`: what exists, as a forma.
+//! `extract`: generates a forma from existing resources.
 
 use super::word;
 use crate::args::{ExtractAs, FormaExtract};
@@ -61,15 +61,15 @@ pub(super) fn is_unsafe(report: &ExtractReport) -> bool {
     matches!(report.loss.as_str(), "would-replace" | "would-delete" | "invalid")
 }
 
-/// A choice is called in the API as it is on the command line.
+/// The command-line name of a choice, which the API uses too.
 fn name_of(choice: &impl ValueEnum) -> Option<String> {
     choice.to_possible_value().map(|value| value.get_name().to_owned())
 }
 
-/// Where an extract goes.
+/// The directory or file that an extract is written to.
 pub(crate) struct Destination<'a> {
     directory: &'a Path,
-    /// The main file, if it is named.
+    /// The main file, if the user named one.
     file: Option<&'a Path>,
     format: ExtractAs,
 }
@@ -106,7 +106,7 @@ impl<'a> Destination<'a> {
         Ok(Self { directory: directory.unwrap_or(Path::new(".")), file: Some(path), format })
     }
 
-    /// Writes the files, and answers what a person is told of it.
+    /// Writes the files, and returns the message for the user.
     pub(crate) async fn write(
         &self,
         written: &ExtractedForma,
@@ -118,7 +118,7 @@ impl<'a> Destination<'a> {
         if let (Some(main), Some(named)) = (paths.first_mut(), self.file) {
             named.clone_into(main);
         }
-        // What would be in the way is seen before anything is written.
+        // Check for existing files before writing anything.
         if let Some(path) = paths.iter().find(|path| !overwrite && path.symlink_metadata().is_ok()) {
             return Err(CommandError::Exists { path: path.clone() });
         }
@@ -137,7 +137,7 @@ impl<'a> Destination<'a> {
         Ok(format!("wrote {files} into {}\n{next}", self.directory.display()))
     }
 
-    /// Makes a project of a directory that is none, and answers the command that it still needs.
+    /// Makes the directory a project if it is not one. Returns the command that the user must still run, if any.
     async fn make_project(&self, written: &ExtractedForma) -> Result<Option<String>, CommandError> {
         if is_project(self.directory) {
             let has = pkl::dependencies(self.directory)?;
@@ -157,7 +157,7 @@ impl<'a> Destination<'a> {
         made.map(|()| None)
     }
 
-    /// The command that plans what was written.
+    /// The command line that plans the extracted code.
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
         let (command, flag) = match self.format {
             ExtractAs::Pkl => (format!("formwork apply {} --mode reconcile --simulate", word(main)), " -p "),
@@ -172,7 +172,7 @@ impl<'a> Destination<'a> {
     }
 }
 
-/// What files of a format end in, the usual first.
+/// The file extensions of a format, the usual one first.
 fn endings(format: ExtractAs) -> &'static [&'static str] {
     match format {
         ExtractAs::Pkl => &["pkl"],
@@ -185,11 +185,11 @@ fn has_ending(path: &Path, format: ExtractAs) -> bool {
     path.extension().is_some_and(|own| endings(format).iter().any(|ending| own == *ending))
 }
 
-/// A path that stays within a directory: another server's answer is not to be trusted.
+/// Checks that a path stays inside the destination directory. It comes from a server, so it is untrusted.
 fn within(path: &str, format: ExtractAs) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(path);
     let is_within = path.components().all(|part| matches!(part, Component::Normal(_)));
-    // Other tools act on JSON and YAML that lies in certain directories.
+    // Other tools act on JSON and YAML files in certain directories, so only Pkl may go in a subdirectory.
     let is_expected = format == ExtractAs::Pkl || path.components().count() == 1;
     if is_within && is_expected && has_ending(&path, format) {
         return Ok(path);

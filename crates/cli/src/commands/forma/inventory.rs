@@ -1,4 +1,4 @@
-//! What formae made.
+//! `inventory`, `discover` and `sync`.
 
 use crate::args::{FormaDiscover, FormaSync, Inventory};
 use crate::commands::answer::{asked, in_query, told, told_as};
@@ -46,7 +46,7 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     Ok(Exit::Done)
 }
 
-/// Looks at what there is.
+/// Refreshes the stored state from the live resources, and reports drift.
 pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exit, CommandError> {
     let of = &arguments.of;
     let request = Synchronize { project_id: of.project_id.clone(), query: of.query.clone() };

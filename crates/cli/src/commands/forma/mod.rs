@@ -59,7 +59,7 @@ fn evaluated(
     Ok(forma::load(&context(), &FormaInput { file, var_files: &files.paths, properties, command, mode })?)
 }
 
-/// The plan of reconciling a forma.
+/// Plans a forma in reconcile mode.
 pub(super) async fn planned(
     session: &Session,
     evaluated: &Evaluated,
@@ -81,7 +81,7 @@ pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
     let document = wire::masked(&forma);
     let schema = match arguments.output.output_consumer {
         Consumer::Machine => arguments.output.output_schema,
-        // What a person reads best of what is nested.
+        // YAML is the most readable format for nested data.
         Consumer::Human => Machine::Yaml,
     };
     print(&document, schema)?;
@@ -129,7 +129,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         plan_out: arguments.plan_out.is_some(),
         ..request(FormaCommandKind::Apply, arguments.project_id.as_deref())
     };
-    // The request has its own copy, and they may be large.
+    // The request has its own copy of the resources, which may be large, so free this one.
     forma.resources = Vec::new();
     let work = Work {
         verb: "apply",
@@ -154,7 +154,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
                 (arguments.on_dependents() == OnDependents::Cascade, " --on-dependents cascade"),
             ];
             again.extend(flags.into_iter().filter_map(|(given, flag)| given.then_some(flag)));
-            // Not `--replace`: what has been replaced already would be replaced once more.
+            // Omit `--replace`, or a retry would replace the same resources again.
             again.extend(arguments.only.iter().map(|it| format!(" --only {}", shell_word(it))));
             again + &in_project(arguments.project_id.as_ref())
         }),
@@ -162,7 +162,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     work.run(session, request, drawn).await
 }
 
-/// Carries out what was planned before, and shows it first: a file says nothing to most people.
+/// Applies a saved plan. The plan is shown first, since the file is not readable by people.
 async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> Result<Exit, CommandError> {
     let text = plan_file::read(file)?;
     if let Some(saved) = template_plan::SavedPlan::parse(&text, file)? {
@@ -186,7 +186,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         source: Source::default(),
         take_over: arguments.take_over,
         confirm: None,
-        // A plan that was carried out in part is outdated.
+        // A partly applied plan is outdated, so suggest saving a new one.
         again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), word(file))),
     };
     work.run(session, request, Arc::default()).await
@@ -251,8 +251,8 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
-/// What to run again. What properties were given may be secret, so it is not repeated, and without it the command is
-/// another one.
+/// The retry command to suggest. `None` if properties or variable files were given: their values may be secret and
+/// cannot be printed, and the command would be wrong without them.
 fn again((files, property): (&VarFiles, &[Assignment]), command: impl FnOnce() -> String) -> Option<String> {
     (files.paths.is_empty() && property.is_empty()).then(command)
 }
@@ -265,7 +265,7 @@ pub(super) fn in_project(project: Option<&String>) -> String {
     project.map_or_else(String::new, |id| format!(" --project-id {}", shell_word(id)))
 }
 
-/// The graph of a forma.
+/// Prints a forma's dependency graph.
 pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> Result<Exit, CommandError> {
     let Evaluated { forma, drawn } =
         evaluated(file, (&arguments.var_files, &arguments.property), "eval", "none")?;

@@ -19,9 +19,9 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
     let stacks = asked(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
     let mut stacks: Vec<StackOutputs> = decode(&stacks)?;
     let here = if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
-    // In a project, another project's stack must be named.
+    // Inside a project, other projects' stacks are considered only with `--stack`.
     stacks.retain(|it| here.is_none() || it.source_project.is_none() || it.source_project == here);
-    // Formations are looked at only if no stack of a forma fits.
+    // Formations are searched only if no forma's stack matches.
     let chosen = match choose(stacks, arguments)? {
         Some(chosen) => Some(chosen),
         None => choose(formations(session, &project).await?, arguments)?,
@@ -38,7 +38,7 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
         return Err(CommandError::Nothing(why));
     };
     told(&arguments.scope.output, value, || match value {
-        // A script gets the exact value; a terminal gets nothing that it would act on.
+        // Scripts get the exact value. A terminal gets it without control sequences.
         Value::String(value) if std::io::stdout().is_terminal() => {
             json::print_text(&(text::lines(value) + "\n"))
         }
@@ -81,7 +81,7 @@ fn unknown(name: &str, stack: &StackOutputs) -> String {
     clean(&format!("there is no output `{name}`{known}"))
 }
 
-/// The stack that was named, or else the only one that has the output, or any outputs.
+/// Chooses the named stack, or else the only one with the requested output, or else the only one with any outputs.
 fn choose(
     mut stacks: Vec<StackOutputs>,
     arguments: &ShowOutput,
@@ -112,7 +112,7 @@ async fn formations(session: &Session, project: &[(&str, &str)]) -> Result<Vec<S
         let offset = all.len().to_string();
         let query = [project, &[("limit", "100"), ("offset", offset.as_str())]].concat();
         let page = match asked(session, HttpMethod::Get, "/formations", &query, None, &Arc::default()).await {
-            // The caller may list stacks only.
+            // The caller may have permission to list stacks but not formations.
             Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
             page => page?,
         };

@@ -1,7 +1,7 @@
-//! The resources of a large forma, kept out of memory while the server works on its own copy.
+//! Moves a large forma's resources to disk while the server works on its own copy.
 //!
-//! A request may have to be sent again, after a confirmation or a refusal. The resources may hold secrets, so they are
-//! encrypted under a key that only this process has, in a file that has no name.
+//! A request may have to be sent again after a confirmation or a rejection. The resources may hold secrets, so they are
+//! stored in an unnamed file, encrypted with a key that only this process has.
 
 use formwork_model::{InstanceKey, Sealed, read_stored, string_bytes};
 use serde_json::Value;
@@ -11,7 +11,7 @@ use std::io::{self, BufRead as _, BufReader, BufWriter, Seek as _, Write as _};
 /// The member of a forma that is parked.
 const RESOURCES: &str = "Resources";
 
-/// The bytes of strings from which parking is worth its cost.
+/// The total size of strings, in bytes, at which parking becomes worthwhile.
 const LARGE: usize = 8 << 20;
 
 /// Resources in a temporary file, one on each line.
@@ -37,7 +37,7 @@ impl Parked {
         Ok(Self { file: file.into_inner().map_err(io::IntoInnerError::into_error)?, key })
     }
 
-    /// Puts the resources into a forma that they were taken from.
+    /// Restores the resources to the forma that they were taken from.
     pub(super) fn put_back(&self, forma: &mut Value) -> io::Result<()> {
         (&self.file).rewind()?;
         let read = |line: io::Result<String>| {

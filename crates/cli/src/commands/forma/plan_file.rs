@@ -1,4 +1,4 @@
-//! Plans in files: only their owner may read them, and there is never half of one.
+//! Saved plan files. They are written atomically, and only their owner can read them.
 
 use crate::error::CommandError;
 use formwork_client::files::read_text;
@@ -6,13 +6,13 @@ use formwork_files::{Flush, Mode};
 use std::fs;
 use std::path::Path;
 
-/// The largest file; the server takes no larger request.
+/// The size limit of a plan file, in bytes. It equals the server's request limit.
 const LIMIT: u64 = 64 << 20;
 
 /// Room for the other members of the request that carries a plan, in bytes.
 const ENVELOPE: usize = 4 << 10;
 
-/// Writes a plan in place of what was there, unless it is too large to be applied.
+/// Writes a plan, replacing any existing file. Fails if the plan is too large to apply.
 pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
     let sent = serde_json::json!(text).to_string().len() + ENVELOPE;
     if sent as u64 > LIMIT {
@@ -25,10 +25,10 @@ pub(super) fn write(path: &Path, text: &str) -> Result<(), CommandError> {
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 
-/// Reads a plan. What it is worth is the server's to say.
+/// Reads a plan file without validating it; the server does that.
 pub(super) fn read(path: &Path) -> Result<String, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
-    // A pipe may never end, and even to open one may wait for ever.
+    // A pipe may never end, and even opening it may block forever.
     if !fs::metadata(path).map_err(unread)?.is_file() {
         return Err(CommandError::NoFile { path: path.to_owned() });
     }

@@ -117,7 +117,7 @@ fn listed(entries: Vec<StateEntry>) -> String {
     table::of(columns, entries.into_iter().map(row), "no resources")
 }
 
-/// One resource in full.
+/// Formats all details of one resource.
 fn described(entry: &StateEntry) -> String {
     let mut text = String::new();
     let fields = [
@@ -136,6 +136,7 @@ fn described(entry: &StateEntry) -> String {
         [("properties", applied, &Value::Null), ("from the provider", attributes, applied)]
     {
         let members = values.as_object().into_iter().flatten();
+        // Omit the attributes that only repeat an applied property.
         let members = members.filter(|(name, value)| known.get(*name) != Some(*value));
         let members: Vec<_> =
             members.map(|(name, value)| (literal::name(name), with_secrets(value))).collect();
@@ -151,7 +152,7 @@ fn described(entry: &StateEntry) -> String {
     text
 }
 
-/// A masked value in the notation of plans.
+/// Converts a value to the notation of plans, with masks shown as secrets.
 fn with_secrets(value: &Value) -> Value {
     fn unmask(value: &mut Value) {
         match value {

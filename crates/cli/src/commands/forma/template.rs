@@ -1,5 +1,5 @@
-//! `plan`, `apply` and `destroy` for a template. The formation routes are made to answer like those of a forma, so
-//! that [`Work`] shows, asks and follows in the same way for both.
+//! `plan`, `apply` and `destroy` for a template. Responses of the formation routes are converted to a forma's format,
+//! so that [`Work`] shows, confirms and follows both in the same way.
 
 use super::in_project;
 use super::template_plan::{self, SavedPlan};
@@ -181,7 +181,7 @@ pub(super) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 }
 
 impl FormationChange {
-    /// Plans the change, or starts the plan with the request's hash. The answer has the shape of a forma's.
+    /// Plans the change, or starts the plan with the request's hash. The response has the same format as a forma's.
     pub(super) async fn submit(
         &self,
         session: &Session,
@@ -216,7 +216,7 @@ impl FormationChange {
                 Ok(template_plan::of_deletion(plan, &self.name))
             }
             Action::ApplySaved(saved) => {
-                // Only the server that has the plan can apply it: find out before the question.
+                // Only the server that stores the plan can apply it. Check that before asking for confirmation.
                 asked(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
                 Ok(saved.answer.clone())
             }
@@ -227,7 +227,7 @@ impl FormationChange {
                     .with("save", save.then_some(true));
                 let mut plan = post("strict", body.build()).await?;
                 if session.keeps_nothing() {
-                    // A hash belongs to a data directory, and there is none yet.
+                    // A plan hash is valid only for its data directory, and none exists yet.
                     plan["plan_hash"] = Value::Null;
                 }
                 let mut answer = template_plan::of_deploy(plan, &self.name, deploy);
@@ -323,13 +323,13 @@ pub(super) fn read(file: &Path) -> Result<SourceText, CommandError> {
     required_template(&TemplateArgs { template_file: Some(file.into()), ..TemplateArgs::default() })
 }
 
-/// A template as errors quote it, with its credentials hidden.
+/// The source map from which errors quote a template, with its credentials masked.
 pub(super) fn drawn(template: &SourceText) -> Arc<SourceMap> {
     let text = formwork_formation::drawable(&template.text, &*Platform::catalog()).into_owned();
     Arc::new(SourceMap { files: vec![SourceFile::new(template.name.as_str(), text)], ..SourceMap::default() })
 }
 
-/// An error whose locations name the template's file, which the server does not know.
+/// Adds the template's file name, which the server does not know, to an error's locations.
 pub(super) fn in_file(mut error: CommandError, file: &str) -> CommandError {
     if let CommandError::Refused { error, .. } = &mut error
         && let Some(meta) = &mut error.body.meta
@@ -353,7 +353,7 @@ fn reject_forma_flags(flags: &[(&str, bool)]) -> Result<(), CommandError> {
     Err(CommandError::Argument(format!("`{flag}` works only with a forma, not with a template")))
 }
 
-/// Rejects the flags of templates on a command for a forma, where they would do nothing.
+/// Rejects template-only flags on a command for a forma, where they would have no effect.
 pub(super) fn reject_template_flags(
     name: Option<&String>,
     flags: &args::ParameterArgs,

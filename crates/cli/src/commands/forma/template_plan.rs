@@ -1,4 +1,4 @@
-//! A formation's plan in the shape of a forma's, and the file that it is saved in.
+//! Converts a formation's plan to a forma's format, and saves it in a file.
 
 use super::template::Deploy;
 use crate::commands::template_values;
@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use std::path::Path;
 
-/// The member that tells a template's plan file from a forma's.
+/// The member that distinguishes a template's plan file from a forma's. Its value is the checksum.
 const MARK: &str = "formwork_template_plan";
 
-/// A saved plan of a template. The server keeps the plan with its secrets; the file has its hash and what people see.
+/// A template's saved plan. The server stores the plan with its secrets; the file holds only its hash and the part that
+/// is displayed.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct SavedPlan {
     /// The formation's name.
@@ -26,7 +27,7 @@ pub(super) struct SavedPlan {
 }
 
 impl SavedPlan {
-    /// The text of its file.
+    /// Serialises the plan for its file.
     pub(super) fn to_text(&self) -> String {
         let content = json!(self);
         format!("{:#}\n", json!({ MARK: checksum(&content), "content": content }))
@@ -35,7 +36,7 @@ impl SavedPlan {
     /// Reads the text of a plan file; `None` if it is not a template's.
     ///
     /// # Errors
-    /// It was edited or damaged.
+    /// The file was edited or damaged.
     pub(super) fn parse(text: &str, path: &Path) -> Result<Option<Self>, CommandError> {
         if !text.trim_start_matches(|it: char| it == '{' || it == '"' || it.is_whitespace()).starts_with(MARK)
         {
@@ -59,7 +60,7 @@ fn checksum(content: &Value) -> String {
     sha256_hex(content.to_string().as_bytes())
 }
 
-/// The answer for the plan of a deploy.
+/// Converts the plan of a deploy to a forma's response.
 pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
     let file = deploy.template.name.as_str();
     locate_details(&mut plan, "warnings", file);
@@ -74,13 +75,14 @@ pub(super) fn of_deploy(mut plan: Value, name: &str, deploy: &Deploy) -> Value {
     let mut settings = differences("output", &old["outputs"], &new["outputs"]);
     settings.extend(differences("metadata", &old["metadata"], &new["metadata"]));
     if !changes_resources(&plan) {
-        // Such a parameter may still change an output.
+        // A parameter that changes no resource may still change an output.
         settings.extend(changed_parameters(deploy, &new));
     }
     answer(plan, name, settings)
 }
 
-/// The answer for the plan of a deletion. The formation is a change of its own, so that deleting an empty one asks too.
+/// Converts the plan of a deletion to a forma's response. The formation itself counts as a change, so that deleting an
+/// empty one also asks for confirmation.
 pub(super) fn of_deletion(plan: Value, name: &str) -> Value {
     let mut formation = setting("formation", name, Some(&Value::from(name)), None);
     formation["effect"] = "deletes the formation and its outputs".into();
@@ -128,7 +130,7 @@ fn differences(kind: &str, old: &Value, new: &Value) -> Vec<Value> {
     differing.map(|name| setting(kind, &name, old.get(&name), new.get(&name))).collect()
 }
 
-/// The parameters that get another value than at the last deploy, except secret ones.
+/// The non-secret parameters whose values differ from the last deploy.
 fn changed_parameters(deploy: &Deploy, template: &Value) -> Vec<Value> {
     let stored = deploy.existing.as_ref().and_then(|existing| existing.resolved_parameters.as_object());
     let changed = |(name, old): (&String, &Value)| {

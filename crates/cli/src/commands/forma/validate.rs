@@ -1,4 +1,4 @@
-//! `validate`: every check of a forma or a template that needs no provider.
+//! `validate`: runs the checks on a forma or a template that need no provider.
 
 use super::evaluated;
 use super::template::{self, reject_template_flags};

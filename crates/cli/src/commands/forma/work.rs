@@ -1,4 +1,4 @@
-//! The way of a forma, a plan or a query from what would be done to its end.
+//! The flow shared by commands that change resources: plan, show, confirm, start and follow.
 
 use super::parked::Parked;
 use super::plan_file;
@@ -21,13 +21,13 @@ use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Where a request goes.
+/// The API route that receives a request.
 pub(super) enum Route {
-    /// To `/commands`, as it is.
+    /// `/commands`, with the request unchanged.
     Commands,
-    /// To a path below `/state`. Of the request only `simulate` and `plan_hash` are used.
+    /// A path under `/state`. Only the request's `simulate` and `plan_hash` are used.
     State(StateEdit),
-    /// To the routes of formations. Of the request only `simulate`, `plan_out` and `plan_hash` are used.
+    /// The formation routes. Only the request's `simulate`, `plan_out` and `plan_hash` are used.
     Formation(FormationChange),
 }
 
@@ -39,7 +39,7 @@ pub(super) enum StateEdit {
 }
 
 impl StateEdit {
-    /// Its path and its body, with the request's `simulate` and `plan_hash`.
+    /// Returns the edit's path and body, with the request's `simulate` and `plan_hash`.
     fn into_request(self, request: &FormaCommand) -> (&'static str, Value) {
         let approval = (request.simulate, request.plan_hash.clone());
         match self {
@@ -55,12 +55,12 @@ impl StateEdit {
     }
 }
 
-/// What is asked of the server, shown to the person, and done.
+/// The options for planning, confirming and running one request.
 pub(super) struct Work<'a> {
     pub(super) verb: &'static str,
     pub(super) question: &'static str,
     pub(super) simulate: bool,
-    /// Where the plan is written to.
+    /// The file to save the plan to.
     pub(super) plan_out: Option<&'a Path>,
     pub(super) yes: bool,
     pub(super) route: Route,
@@ -73,7 +73,7 @@ pub(super) struct Work<'a> {
     pub(super) source: Source,
     pub(super) take_over: bool,
     pub(super) confirm: Option<&'a formwork_forma::Description>,
-    /// What to run after a failure; none: the same command.
+    /// The command to suggest after a failure; `None` suggests repeating the same one.
     pub(super) again: Option<String>,
 }
 
@@ -85,7 +85,7 @@ impl Work<'_> {
         drawn: Arc<SourceMap>,
     ) -> Result<Exit, CommandError> {
         if let (Some(forma), Some(file)) = (&mut request.forma, &self.source.file) {
-            // Within the forma, where an older server ignores it.
+            // Sent inside the forma, where an older server ignores it.
             forma["SourceFile"] = file.as_str().into();
         }
         let parked =
@@ -127,9 +127,10 @@ impl Work<'_> {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
-        // The plan that was shown, or none.
+        // The hash makes the server reject any plan but the one that was shown.
         request.simulate = false;
         request.plan_hash = planned.plan.plan_hash;
+        // The plan may be large, so free it before the operation runs.
         drop((planned.plan.changes, response));
         let begun = self.submit(session, &request, parked, &drawn).await?;
         self.finish(session, &request, begun).await
@@ -137,7 +138,7 @@ impl Work<'_> {
 
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
     ///
-    /// Returns `None` if the agent is too old for the request. It has done nothing then.
+    /// Returns `None` if the agent is too old for the request, in which case it has changed nothing.
     async fn start_at_once(
         &self,
         session: &Session,
@@ -158,8 +159,8 @@ impl Work<'_> {
         if refusal.known_meta().unknown_fields.is_some() {
             return Ok(None);
         }
-        // A refusal has no plan, and the user needs it to see the drift or the dependents. Only a request that is
-        // invalid in itself cannot be planned at all.
+        // A rejection carries no plan, so fetch one to show the drift or the dependents. Only an invalid request cannot
+        // be planned at all.
         let has_decisions = !self.decisions.adopt.is_empty() || !self.decisions.discard.is_empty();
         if refusal.code != WireCode::ValidationFailed.as_str() || has_decisions {
             self.show(request, &decode(&self.submit(session, request, parked, drawn).await?)?, drawn)?;
@@ -167,7 +168,7 @@ impl Work<'_> {
         answer.map(Some)
     }
 
-    /// Reads an answer. Its changes may be large, so they are moved out of it unless it is to be printed.
+    /// Decodes a response. Its changes may be large, so they are moved out of it unless machine output needs them.
     fn result_of(&self, answer: &mut Value) -> Result<FormaResult, CommandError> {
         let changes = answer.pointer_mut("/plan/changes").and_then(Value::as_array_mut);
         let changes = changes.filter(|_| !self.is_machine()).map(std::mem::take);
@@ -281,7 +282,7 @@ impl Work<'_> {
         self.again.as_deref().map_or(Next::Same, next)
     }
 
-    /// Whether the person agrees.
+    /// Asks for confirmation, unless `--yes` was passed.
     fn agreed(&self) -> Result<bool, CommandError> {
         if self.yes {
             return Ok(true);
@@ -292,7 +293,7 @@ impl Work<'_> {
                 self.verb
             )));
         }
-        // What its author wants to be agreed to is asked for by itself.
+        // A description that the forma's author marked for confirmation gets its own prompt.
         let confirms = self.confirm.is_some_and(|description| description.confirm);
         Ok((!confirms || answers_yes("Do you accept the description above?")?) && answers_yes(self.question)?)
     }
@@ -302,7 +303,8 @@ fn has_only(request: &FormaCommand) -> bool {
     request.forma.as_ref().is_some_and(|forma| forma["Selection"]["Only"].get(0).is_some())
 }
 
-/// An older agent ignores `--only` and would apply everything. A current one answers with a warning about it.
+/// Fails if the agent ignored `--only`, as an older one does: it would apply everything. A current agent acknowledges
+/// the flag with a warning.
 fn demand_only_was_read(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
     if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
         return Err(CommandError::Agent(
@@ -312,12 +314,12 @@ fn demand_only_was_read(request: &FormaCommand, planned: &FormaResult) -> Result
     Ok(())
 }
 
-/// Whether there is a person to ask.
+/// Whether the user can be prompted: stdin and stderr are both terminals.
 pub(in crate::commands) fn is_attended() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Whether the person at the terminal says yes.
+/// Asks a yes/no question on the terminal. The default is no.
 pub(in crate::commands) fn answers_yes(question: &str) -> Result<bool, CommandError> {
     let mut stderr = std::io::stderr();
     write!(stderr, "\n{question} [y/N] ")?;

@@ -9,9 +9,9 @@ use formwork_plugin_kubernetes::schema;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The files that are read in a directory.
+/// The extensions of the files that are read from a directory.
 const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
-/// How many mistakes an error lists.
+/// The maximum number of problems that an error lists.
 const MOST_MISTAKES: usize = 50;
 
 /// The minor version that the arguments select.
@@ -25,7 +25,7 @@ pub(super) fn minor(input: &ManifestFiles) -> Result<u32, CommandError> {
     })
 }
 
-/// The objects of all files, in order. There is at least one.
+/// Reads the objects of all files, in order. Fails if there are none.
 pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError> {
     let mut paths = Vec::new();
     for path in &input.files {
@@ -58,7 +58,7 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
     Ok(objects)
 }
 
-/// Adds the manifests in a directory, by name. Hidden entries and links to directories are skipped.
+/// Adds the manifests in a directory, sorted by name. Hidden entries and links to directories are skipped.
 fn add_directory(paths: &mut Vec<PathBuf>, directory: &Path, recursive: bool) -> Result<(), CommandError> {
     let entries = fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let mut entries = entries.map_err(|source| CommandError::Read { path: directory.to_owned(), source })?;
@@ -75,7 +75,7 @@ fn add_directory(paths: &mut Vec<PathBuf>, directory: &Path, recursive: bool) ->
     Ok(())
 }
 
-/// The error for mistakes in manifests.
+/// The error that lists problems in manifests.
 pub(super) fn rejected(mistakes: &[Problem]) -> CommandError {
     let mut lines: Vec<String> = mistakes.iter().take(MOST_MISTAKES).map(ToString::to_string).collect();
     if mistakes.len() > MOST_MISTAKES {

@@ -42,7 +42,7 @@ pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> 
     Ok(Exit::Done)
 }
 
-/// Whether a path is taken by anything but a module that this command wrote.
+/// Whether a path holds anything other than a module that this command wrote.
 fn is_foreign(path: &Path) -> bool {
     let is_ours =
         || formwork_diagnostics::text::read(path).is_ok_and(|it| it.starts_with(crd::HEADER.trim_end()));

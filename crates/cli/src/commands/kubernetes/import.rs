@@ -1,4 +1,5 @@
-//! `import manifests`: a forma from Kubernetes manifests, written by the writer of extracts. No cluster is contacted.
+//! `import manifests`: generates a forma from Kubernetes manifests, with the same writer as `extract`. No cluster is
+//! contacted.
 
 use super::files;
 use crate::args::ImportManifests;
@@ -87,7 +88,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
     Ok(Exit::Done)
 }
 
-/// Rejects a file for secrets that `--var-file` would not read as JSON, or that is in the way.
+/// Rejects a secrets file that `--var-file` would not read as JSON, or that exists and may not be overwritten.
 fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
     let Some(path) = &arguments.secrets_file else { return Ok(()) };
     if path.extension().is_none_or(|ending| ending != "json") {
@@ -97,13 +98,13 @@ fn check_secrets_file(arguments: &ImportManifests) -> Result<(), CommandError> {
     if is_taken { Err(CommandError::Exists { path: path.clone() }) } else { Ok(()) }
 }
 
-/// Writes a file that only its owner can read, whatever was at its path before.
+/// Writes a file that only its owner can read, regardless of the permissions of the file that it replaces.
 fn write_private(path: &Path, values: &Json) -> Result<(), CommandError> {
     formwork_files::write(path, format!("{values:#}\n").as_bytes(), Mode::Private, Flush::Nothing)
         .map_err(|source| CommandError::Write { path: path.to_owned(), source })
 }
 
-/// Projects share targets by label, so the label has the stack's name in it.
+/// Builds the forma's target. Projects share targets by label, so the label includes the stack's name.
 fn target(stack: &str, minor: u32, context: Option<&str>) -> FoundTarget {
     let mut auth = json!({ "Type": "Kubeconfig" });
     if let Some(context) = context {
@@ -120,7 +121,7 @@ fn target(stack: &str, minor: u32, context: Option<&str>) -> FoundTarget {
     }
 }
 
-/// The forma, and the names of the packages that it imports.
+/// Generates the forma, and returns it with the names of the packages that it imports.
 fn write(
     plugins: &Plugins,
     mut resources: Vec<FoundResource>,

@@ -1,4 +1,4 @@
-//! `pkl download-package`: packages into the cache.
+//! `pkl download-package`: downloads packages into the cache.
 
 use super::evaluator;
 use crate::args::PklDownload;
@@ -6,7 +6,7 @@ use crate::error::PklError;
 use pkl_project::{PackageError, PackageId, PackageUri, Packages, Sha256};
 use std::collections::HashSet;
 
-/// How many packages may be downloaded at once.
+/// The maximum number of packages that one command downloads.
 const MOST_PACKAGES: usize = 10_000;
 
 pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
     }
 }
 
-/// Downloads each package once, with each checksum that is expected of it.
+/// Downloads each package once per expected checksum.
 struct Downloads<'a> {
     packages: &'a Packages,
     transitive: bool,
@@ -44,7 +44,7 @@ struct Downloads<'a> {
 }
 
 impl Downloads<'_> {
-    /// Downloads a package, and what it depends on.
+    /// Downloads a package, and its dependencies if `transitive` is set.
     fn download(&mut self, first: PackageUri) -> Result<(), PklError> {
         let mut pending = vec![first];
         while let Some(PackageUri { id, checksum }) = pending.pop() {
@@ -73,7 +73,7 @@ mod tests {
     use pkl_project::{MemoryContents, Mirror, Mirrored, Offline};
     use std::sync::Arc;
 
-    /// Has every package, and none depends on another.
+    /// A mirror that has every package, none with dependencies.
     struct All;
 
     impl Mirror for All {

@@ -1,4 +1,4 @@
-//! `pkl eval`: what modules put out.
+//! `pkl eval`: evaluates modules and writes their output.
 
 use super::evaluator;
 use super::files::Files;
@@ -28,7 +28,7 @@ pub(super) fn run(arguments: &PklEval) -> Result<(), PklError> {
     Ok(())
 }
 
-/// One output for each module.
+/// Writes one output for each module.
 fn write_outputs(
     arguments: &PklEval,
     host: &Host,
@@ -51,7 +51,7 @@ fn write_outputs(
     Ok(())
 }
 
-/// Many files for each module.
+/// Writes each module's `output.files`.
 fn write_files(host: &Host, modules: &[Module], mut files: Files, timings: &Timings) -> Result<(), PklError> {
     for module in modules {
         let rendered = evaluated(host, module, timings, |session| {

@@ -1,4 +1,4 @@
-//! The files of `output.files`: written into one directory, and nowhere else.
+//! Writes a module's `output.files`, confined to one directory.
 
 use super::output::write_stdout;
 use crate::error::PklError;
@@ -21,10 +21,10 @@ impl Files {
         Self { directory: normal(directory), written: BTreeMap::new() }
     }
 
-    /// Writes the files of a module in their order. All of their places are checked before one is written.
+    /// Writes a module's files in order. All paths are checked before any file is written.
     ///
     /// # Errors
-    /// One of them can't be written, or not there.
+    /// A file's path is not allowed, or the file cannot be written.
     pub(super) fn write(&mut self, module: &str, files: &[(String, Vec<u8>)]) -> Result<(), PklError> {
         let mut targets = Vec::with_capacity(files.len());
         for (entry, bytes) in files {
@@ -63,7 +63,7 @@ impl Files {
         }
     }
 
-    /// Whether what is there of a path is inside of the directory once links are followed.
+    /// Whether the existing part of a path is inside the directory after resolving symlinks.
     fn is_really_inside(&self, path: &Path) -> io::Result<bool> {
         let root = match self.directory.canonicalize() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
@@ -73,7 +73,7 @@ impl Files {
             match part.symlink_metadata() {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
-                // A link to nothing can't be judged, and what is written would appear where it leads.
+                // A dangling symlink counts as outside: writing would create its target, wherever that is.
                 Ok(_) => return Ok(part.canonicalize().is_ok_and(|real| real.starts_with(root))),
             }
         }
@@ -86,7 +86,7 @@ fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(path, bytes)
 }
 
-/// The path as seen from where the command was called, if it is below.
+/// The path relative to the working directory, if it is inside it.
 fn shown(path: &Path) -> String {
     let here = std::env::current_dir().ok();
     let below = here.and_then(|here| path.strip_prefix(here).ok().map(Path::to_owned));

@@ -1,4 +1,4 @@
-//! `pkl format`: files in the language's common style.
+//! `pkl format`: formats files in Pkl's standard style.
 
 use super::module::stdin_text;
 use super::output::write_stdout;
@@ -14,10 +14,10 @@ use std::path::{Path, PathBuf};
 /// The name of standard input.
 const STDIN: &str = "-";
 
-/// What is printed.
+/// The output that the flags select.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Print {
-    /// The formatted texts.
+    /// The formatted source.
     Texts,
     /// The names of files that differ.
     Names,
@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &PklFormat) -> Result<Exit, PklError> {
 /// Why a file can't be formatted.
 enum FormatError {
     Pkl(PklError),
-    /// It isn't well formed.
+    /// The file has syntax errors.
     Syntax {
         source: String,
         diagnostics: Vec<Diagnostic>,
@@ -85,7 +85,7 @@ impl From<PklError> for FormatError {
     }
 }
 
-/// Formats a file. Answers whether it differed.
+/// Formats a file. Returns whether formatting changes it.
 fn format_one(path: &Path, write: bool, print: Print) -> Result<bool, FormatError> {
     let (source, is_plain) = if path.as_os_str() == STDIN { (stdin_text()?, true) } else { read(path)? };
     let formatted = match pkl_format::format(&source) {
@@ -118,8 +118,8 @@ fn unreadable(path: &Path, source: io::Error) -> PklError {
     PklError::Read { name: path.display().to_string(), source }
 }
 
-/// Adds a file, or the Pkl files of a directory and all below it, in the order of their names. Links
-/// found in a directory are followed to files only, so that no walk goes in circles.
+/// Adds a file, or the Pkl files under a directory, sorted by name. Inside a directory, only symlinks to files are
+/// followed, which prevents cycles.
 fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<(), PklError> {
     if path.as_os_str() == STDIN || !path.is_dir() {
         files.push(path.to_owned());
@@ -136,6 +136,7 @@ fn collect(path: &Path, files: &mut Vec<PathBuf>) -> Result<(), PklError> {
             let entries = fs::read_dir(&next).and_then(Iterator::collect::<io::Result<Vec<_>>>);
             let entries = entries.map_err(|source| unreadable(&next, source))?;
             let mut paths: Vec<_> = entries.into_iter().map(|entry| entry.path()).collect();
+            // In reverse, because the stack pops from the end.
             paths.sort_unstable_by(|one, other| other.cmp(one));
             waiting.extend(paths);
         }

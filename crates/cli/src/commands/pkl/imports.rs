@@ -1,4 +1,4 @@
-//! `pkl analyze imports`: the graph of what modules import.
+//! `pkl analyze imports`: prints the import graph of modules.
 
 use super::evaluator;
 use super::module::{Module, STDIN_URI};
@@ -35,7 +35,7 @@ pub(super) fn run(arguments: &PklImports) -> Result<(), PklError> {
     Ok(())
 }
 
-/// The program whose output is the graph: maps and sets are shown as objects, which every format has.
+/// The Pkl program that outputs the graph. Maps and sets are converted to objects, which every format can render.
 fn program(uris: &[String]) -> String {
     let mut program = String::from("import \"pkl:analyze\"\n\noutput {\n  value = analyze.importGraph(Set(");
     for (index, uri) in uris.iter().enumerate() {

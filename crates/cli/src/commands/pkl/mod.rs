@@ -23,10 +23,10 @@ use crate::args::{Pkl, PklAnalyze, PklProjects};
 use crate::error::CommandError;
 use crate::exit::Exit;
 
-/// Runs one of them.
+/// Runs a `pkl` command.
 ///
 /// # Errors
-/// What it fails with.
+/// The command fails.
 pub(crate) fn run(command: &Pkl) -> Result<Exit, CommandError> {
     match command {
         Pkl::Eval(arguments) => eval::run(arguments)?,

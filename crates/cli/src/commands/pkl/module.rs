@@ -1,4 +1,4 @@
-//! Modules as the command line names them.
+//! Resolves the module arguments of a command line.
 
 use crate::error::PklError;
 use formwork_client::files::normal;
@@ -11,10 +11,10 @@ use std::path::{Path, PathBuf};
 /// The name of standard input.
 const STDIN: &str = "-";
 
-/// The URI that a module of standard input has.
+/// The URI of a module read from standard input.
 pub(super) const STDIN_URI: &str = "repl:text";
 
-/// The longest module that standard input may hold.
+/// The size limit of a module on standard input, in bytes.
 const MAX_STDIN: u64 = 64 << 20;
 
 /// A module to evaluate.
@@ -24,11 +24,10 @@ pub(super) struct Module {
 }
 
 impl Module {
-    /// The modules of a command line in the order of their URIs, in which the official command takes
-    /// them too. Standard input is read once.
+    /// Resolves the modules and sorts them by URI, as the official command does. Standard input is read once.
     ///
     /// # Errors
-    /// One of them can't be named, or standard input can't be read.
+    /// A name cannot be resolved, or standard input cannot be read.
     pub(super) fn all(names: &[String], host: &Host) -> Result<Vec<Self>, PklError> {
         let mut modules = Vec::with_capacity(names.len());
         let mut stdin_read = false;
@@ -43,10 +42,10 @@ impl Module {
         Ok(modules)
     }
 
-    /// The URI of a module that is only named.
+    /// Resolves a module's name to its URI without reading the module.
     ///
     /// # Errors
-    /// It can't be named.
+    /// The name is `-`, or cannot be resolved.
     pub(super) fn uri_of(name: &str, host: &Host) -> Result<String, PklError> {
         if name == STDIN {
             return Err(PklError::Unsupported {
@@ -79,7 +78,7 @@ impl Module {
         if name.is_empty() { last } else { name.to_owned() }
     }
 
-    /// Its directory as seen from `directory`, if it is a file.
+    /// Its directory relative to `directory`, if it is a file.
     pub(super) fn directory_from(&self, directory: &Path) -> Option<PathBuf> {
         let path = self.path()?;
         let here = path.parent()?;
@@ -92,7 +91,7 @@ impl Module {
     }
 }
 
-/// The module that a path, a URI, or a name in a dependency stands for.
+/// Resolves a path, a URI or an `@dependency/...` name to a module.
 fn named(name: &str, host: &Host) -> Result<ModuleSource, PklError> {
     if let Some(notation) = name.strip_prefix('@') {
         return Ok(ModuleSource::Uri(host.dependency(notation)?));
@@ -108,7 +107,7 @@ fn read_stdin() -> Result<ModuleSource, PklError> {
     Ok(ModuleSource::Text { uri: STDIN_URI.to_owned(), text: stdin_text()? })
 }
 
-/// All of standard input.
+/// Reads all of standard input.
 ///
 /// # Errors
 /// It can't be read, isn't UTF-8 or is too long.
@@ -116,7 +115,7 @@ pub(super) fn stdin_text() -> Result<String, PklError> {
     text_of(io::stdin().lock(), MAX_STDIN)
 }
 
-/// All of an input. Its length is compared before it is taken as text: the bound may cut a character.
+/// Reads an input as text. The length is checked before decoding, because the limit may split a character.
 fn text_of(input: impl Read, limit: u64) -> Result<String, PklError> {
     let failed = |source| PklError::Read { name: "standard input".to_owned(), source };
     let mut bytes = Vec::new();

@@ -1,4 +1,4 @@
-//! Where the outputs of modules go: stdout, or files named after the modules.
+//! Writes the output of modules to stdout, or to files named after the modules.
 
 use super::module::Module;
 use crate::error::PklError;
@@ -8,29 +8,29 @@ use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
-/// Where outputs go.
+/// A writer for the outputs of several modules.
 pub(super) struct Output<'a> {
     place: Place<'a>,
     separator: &'a str,
 }
 
 enum Place<'a> {
-    /// Stdout; whether something is on it.
+    /// Standard output. `begun` is set once anything has been written.
     Stdout { begun: bool },
     Files {
         /// The path, with its placeholders.
         template: &'a str,
         format: Option<&'a str>,
         directory: &'a Path,
-        /// The files that were opened; whether something is in them.
+        /// The files opened so far, and whether each has content.
         begun: BTreeMap<PathBuf, bool>,
-        /// The modules that are written, each once.
+        /// The modules written so far, so that each is written once.
         modules: BTreeSet<String>,
     },
 }
 
 impl<'a> Output<'a> {
-    /// To stdout, or to files at `template` in `directory`.
+    /// Writes to the path `template` under `directory`, or to stdout if there is no template.
     pub(super) fn new(
         template: Option<&'a str>,
         format: Option<&'a str>,
@@ -46,7 +46,7 @@ impl<'a> Output<'a> {
         Self { place, separator }
     }
 
-    /// Writes a module's output, after what is there.
+    /// Appends a module's output to the earlier outputs.
     ///
     /// # Errors
     /// It can't be written.
@@ -71,7 +71,7 @@ impl<'a> Output<'a> {
     }
 }
 
-/// The path with the placeholders of a module filled in. A format that wasn't given has no name.
+/// Fills in a module's placeholders in a path. `%{outputFormat}` is left as is if no format was given.
 fn filled(
     template: &str,
     module: &Module,
@@ -90,7 +90,7 @@ fn filled(
     ];
     let mut filled = String::with_capacity(template.len());
     let mut rest = template;
-    // One pass, so that a name that looks like a placeholder stays a name.
+    // Substitute in one pass, so that a name that looks like a placeholder is not expanded.
     while let Some(start) = rest.find("%{") {
         filled.push_str(&rest[..start]);
         rest = &rest[start..];
@@ -132,7 +132,7 @@ fn append(
     Ok(())
 }
 
-/// Writes to stdout. A reader that has gone has had enough.
+/// Writes to stdout. A broken pipe is not an error: the reader wants no more.
 ///
 /// # Errors
 /// Stdout can't be written.
@@ -151,18 +151,19 @@ pub(super) fn write_stdout(separator: &str, bytes: &[u8]) -> io::Result<()> {
     }
 }
 
-/// Writes a file of its own, its directories too, so that no crash leaves half of it.
+/// Writes a file, atomically where possible, and creates its parent directories.
 ///
 /// # Errors
 /// It is a directory, or can't be written.
 pub(super) fn write_file(path: &Path, bytes: &[u8]) -> Result<(), PklError> {
     let is_special = path.metadata().is_ok_and(|found| !found.is_file());
+    // A device or a pipe must be written to, not replaced by a rename.
     if is_special {
         return append(path, bytes, "", &mut BTreeMap::new());
     }
     let made = path.parent().map_or(Ok(()), fs::create_dir_all);
     let written = made.and_then(|()| match formwork_files::rewrite(path, bytes) {
-        // In a directory that isn't ours, a file may be.
+        // The file may be writable even though its directory is not.
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => fs::write(path, bytes),
         written => written,
     });

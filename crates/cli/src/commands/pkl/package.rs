@@ -1,4 +1,4 @@
-//! `pkl project package`: what is published of projects.
+//! `pkl project package`: builds the artifacts for publishing projects.
 
 use super::module::Module;
 use super::output::{write_file, write_stdout};
@@ -12,7 +12,7 @@ use pkl_project::{Artifacts, LOCKFILE, Lockfile, Project, Publication};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Tests the projects, prepares them, and writes what is to be published only if all of them can be.
+/// Tests and packages the projects. Writes the artifacts only if every project succeeds.
 pub(super) fn run(arguments: &PklPackage) -> Result<(), PklError> {
     let host = evaluator::without_project(&arguments.host)?;
     let projects = project::projects(&host, &arguments.host, &arguments.directories)?;
@@ -29,7 +29,7 @@ pub(super) fn run(arguments: &PklPackage) -> Result<(), PklError> {
     prepared.iter().try_for_each(|artifacts| write(arguments, &host, artifacts))
 }
 
-/// Runs the tests of a project that are to hold for its package, in the project.
+/// Runs the API tests of a project's package, in that project.
 fn run_tests(arguments: &PklPackage, root: &Path, project: &Project) -> Result<(), PklError> {
     let Some(package) = project.package.as_ref().filter(|package| !package.api_tests.is_empty()) else {
         return Ok(());
@@ -45,7 +45,7 @@ fn run_tests(arguments: &PklPackage, root: &Path, project: &Project) -> Result<(
     }
 }
 
-/// What was resolved for the project in a directory.
+/// Reads a project's lock file. A missing one counts as empty.
 fn lockfile(root: &Path) -> Result<Lockfile, PklError> {
     let path = root.join(LOCKFILE);
     let read = |source| PklError::Read { name: path.display().to_string(), source };

@@ -1,4 +1,4 @@
-//! `pkl project`: what is done with projects as a whole.
+//! `pkl project resolve`, and helpers that load projects.
 
 use super::evaluator;
 use super::output::{write_file, write_stdout};
@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 const NONE_VISIBLE: &str = "No project visible to the working directory. Ensure there is a PklProject file in the workspace, or provide an explicit project directory as an argument.";
 
-/// `pkl project resolve`: writes the chosen versions beside each project, and prints where.
+/// `pkl project resolve`: writes each project's lock file, and prints its path.
 pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
     let host = evaluator::without_project(&arguments.host)?;
     for (root, project) in projects(&host, &arguments.host, &arguments.directories)? {
@@ -24,10 +24,10 @@ pub(super) fn resolve(arguments: &PklResolve) -> Result<(), PklError> {
     Ok(())
 }
 
-/// Writes the chosen versions beside the project of a directory.
+/// Resolves the dependencies of the project in a directory, and writes its lock file.
 ///
 /// # Errors
-/// There is no project, or no choice.
+/// There is no project, or its dependencies cannot be resolved.
 pub(crate) fn lock(directory: &Path) -> Result<(), PklError> {
     let host = evaluator::without_project(&PklHost::default())?;
     let root = normal(&working_directory(Some(directory))?);
@@ -35,7 +35,7 @@ pub(crate) fn lock(directory: &Path) -> Result<(), PklError> {
     write_file(&root.join(LOCKFILE), lockfile.to_json().as_bytes())
 }
 
-/// The names of what the project in a directory depends on.
+/// The dependency names of the project in a directory.
 ///
 /// # Errors
 /// It can't be evaluated.
@@ -45,7 +45,7 @@ pub(crate) fn dependencies(directory: &Path) -> Result<Vec<String>, PklError> {
     Ok(project.dependencies.into_keys().collect())
 }
 
-/// The projects in these directories, or else the one of the working directory.
+/// Loads the projects in these directories or, if none is given, the working directory's project.
 pub(super) fn projects(
     host: &Host,
     flags: &PklHost,

@@ -1,4 +1,4 @@
-//! `pkl reader`: being another evaluator's external reader, over standard input and output.
+//! `pkl reader`: acts as another evaluator's external reader, over standard input and output.
 
 use crate::error::PklError;
 use formwork_forma::library::LibraryReader;
@@ -7,10 +7,10 @@ use formwork_forma::tfvars::TfvarsReader;
 use pkl_external::Served;
 use std::io::{BufReader, BufWriter, stdin, stdout};
 
-/// Answers until the evaluator is done.
+/// Serves requests until the evaluator is done.
 ///
 /// # Errors
-/// What the evaluator sends is no request, or it takes no answers.
+/// The evaluator sends an invalid request, or a response cannot be written.
 pub(super) fn run() -> Result<(), PklError> {
     let served = Served::default()
         .resource_reader(LibraryReader::default())

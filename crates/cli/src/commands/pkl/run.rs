@@ -1,4 +1,4 @@
-//! `pkl run`: a module as a command line tool.
+//! `pkl run`: runs a module as a command-line tool.
 
 mod line;
 
@@ -16,7 +16,7 @@ use pkl_core::reader::file_uri;
 /// Runs the module with the rest of the command line.
 ///
 /// # Errors
-/// The module is no command, or fails.
+/// The module is not a command, or it fails.
 pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
     let host = evaluator::in_project(&arguments.host, &arguments.project, arguments.format.as_deref())?;
     let module = Module::all(&arguments.line[..1], &host)?.remove(0);

@@ -1,4 +1,4 @@
-//! `pkl test`: runs test modules, prints what came of them, and keeps their examples.
+//! `pkl test`: runs test modules, prints the results and saves their examples.
 
 use super::evaluator;
 use super::module::Module;
@@ -15,13 +15,13 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// What a report on all modules is called if nobody says so.
+/// The default name of the aggregate report.
 const AGGREGATE: &str = "pkl-tests";
 
-/// Runs them.
+/// Runs the named test modules, or else the project's.
 ///
 /// # Errors
-/// Nothing can be run, or what came of it can't be written.
+/// The tests cannot be started, or the results cannot be written.
 pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
     let host = evaluator::in_project(&arguments.host, &arguments.project, arguments.format.as_deref())?;
     let names =
@@ -31,10 +31,10 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
     Ok(exit)
 }
 
-/// Runs the tests of modules, and writes the reports that are asked for.
+/// Runs the tests of modules, and writes the requested reports.
 ///
 /// # Errors
-/// What came of it can't be written.
+/// The results cannot be written.
 pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports) -> Result<Exit, PklError> {
     let mut all = Vec::new();
     let (mut broken, mut separator) = (false, "");
@@ -86,12 +86,12 @@ fn tests_of_project(host: &Host) -> Result<Vec<String>, PklError> {
     }
 }
 
-/// A module as people know it: by its path, if it is a file.
+/// A module's display name: its path if it is a file, or else its URI.
 fn shown(uri: &str) -> String {
     file_path(uri).map_or_else(|| uri.to_owned(), |path| path.display().to_string())
 }
 
-/// Runs the tests of a module, and writes its examples if there is something to write.
+/// Runs a module's tests, and writes any example files that they produce.
 fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, PklError> {
     let path = module.path();
     let beside =
@@ -123,7 +123,7 @@ fn read_if_there(path: &Path) -> Result<Option<String>, PklError> {
     }
 }
 
-/// Writes the examples, and removes what an earlier run has left.
+/// Removes an earlier run's `actual` file, and writes the new example files.
 fn keep(tested: &Tested, expected: Option<&Path>, actual: Option<&Path>) -> Result<(), PklError> {
     if let Some(path) = actual
         && let Err(source) = fs::remove_file(path)
@@ -139,7 +139,7 @@ fn keep(tested: &Tested, expected: Option<&Path>, actual: Option<&Path>) -> Resu
     Ok(())
 }
 
-/// Writes the reports for other programs; whether each has a name of its own.
+/// Writes the JUnit reports. Returns `false` if two modules had the same report name.
 fn write_reports(reports: &PklReports, directory: &Path, all: &[ModuleResults]) -> Result<bool, PklError> {
     if reports.junit_aggregate_reports {
         let name = reports.junit_aggregate_suite_name.as_deref().unwrap_or(AGGREGATE);
@@ -148,7 +148,7 @@ fn write_reports(reports: &PklReports, directory: &Path, all: &[ModuleResults]) 
     }
     let mut names = BTreeSet::new();
     for results in all {
-        // Two modules may differ in nothing but what a file name can't tell.
+        // Distinct modules can map to the same file name.
         let name = results.module.replace('/', "_");
         if !names.insert(name.clone()) {
             crate::ui::say(format_args!(

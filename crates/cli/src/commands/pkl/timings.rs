@@ -1,4 +1,4 @@
-//! How long modules took, on stderr.
+//! Prints evaluation times on stderr.
 
 use crate::ui::{say, text};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ pub(super) struct Spent {
     pub(super) evaluate: Duration,
 }
 
-/// Tells how long modules took, if somebody wants to know.
+/// Prints evaluation times, if they were requested.
 pub(super) struct Timings {
     wanted: bool,
     start: Instant,
@@ -21,7 +21,7 @@ impl Timings {
         Self { wanted, start: Instant::now() }
     }
 
-    /// Tells of one module.
+    /// Prints the times of one module.
     pub(super) fn module(&self, uri: &str, spent: Spent) {
         if self.wanted {
             let (load, evaluate) = (milliseconds(spent.load), milliseconds(spent.evaluate));
@@ -29,7 +29,7 @@ impl Timings {
         }
     }
 
-    /// Tells of the whole command.
+    /// Prints the command's total time.
     pub(super) fn total(&self) {
         if self.wanted {
             say(format_args!("timings: total {}", milliseconds(self.start.elapsed())));

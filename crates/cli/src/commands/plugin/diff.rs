@@ -1,4 +1,4 @@
-//! `schema diff`: what is otherwise in another version of a provider's API.
+//! `schema diff`: compares two API versions of a plugin's schema.
 
 use super::installed::{installed, named};
 use crate::args::SchemaDiff as Arguments;
@@ -40,7 +40,8 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
     Ok(Exit::Done)
 }
 
-/// The directory of the plugin that is named, or of the one whose schema has versions. An installed one comes first.
+/// The directory of the named plugin, or else of the only one with a versioned schema. Installed plugins take
+/// precedence over built-in ones.
 fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginError> {
     let of = |plugin: &Plugin| plugin.files();
     if let Some(name) = name {
@@ -61,7 +62,7 @@ fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginErr
     }
 }
 
-/// What is about types that a pattern fits; all of it if there is none.
+/// Keeps only the types that match a pattern, or all types if there are no patterns.
 fn narrowed(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
     let is_wanted = |name: &str| {
         patterns.is_empty() || patterns.iter().any(|pattern| Wildcards::Star.matches(pattern, name))

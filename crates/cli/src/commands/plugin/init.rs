@@ -1,4 +1,4 @@
-//! `plugin init` and `plugin go-sdk`: source trees, written whole or not at all.
+//! `plugin init` and `plugin go-sdk`: write source trees atomically.
 
 use crate::args::{PluginGoSdk, PluginInit, PluginLanguage};
 use crate::commands::nearby;
@@ -63,7 +63,7 @@ fn shell_word(text: &str) -> String {
     shlex::try_quote(text).map_or_else(|_| text.to_owned(), std::borrow::Cow::into_owned)
 }
 
-/// A checkout, as a plugin in a directory that is yet to be made names it.
+/// The path to a Formwork checkout from the plugin's directory, which need not exist yet.
 fn checkout(root: &Path, directory: &Path) -> Result<PathBuf, CommandError> {
     let unread = |source| CommandError::Read { path: root.to_owned(), source };
     if !fs::canonicalize(root).map_err(unread)?.join("crates/plugin/Cargo.toml").is_file() {
@@ -73,17 +73,16 @@ fn checkout(root: &Path, directory: &Path) -> Result<PathBuf, CommandError> {
     fs::create_dir_all(parent)
         .map_err(|source| CommandError::Write { path: directory.to_owned(), source })?;
     let way = nearby::way(parent, root).map_err(unread)?;
-    // The plugin's directory is one below.
+    // The path starts at the parent, and the plugin's directory is one level deeper.
     Ok(if way.is_absolute() { way } else { Path::new("..").join(way) })
 }
 
-/// What a directory is made in.
+/// A directory's parent, or `.` for a bare name.
 fn parent_of(directory: &Path) -> &Path {
     directory.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Writes the files beside where they go, and moves them there at once: an empty directory gives way to them, and
-/// nothing else does.
+/// Writes the files to a temporary sibling directory, and renames it into place. Only an empty directory is replaced.
 fn write(files: &[File], directory: &Path, occupied: fn(PathBuf) -> PluginError) -> Result<(), CommandError> {
     let failed = |source| CommandError::Write { path: directory.to_owned(), source };
     let parent = parent_of(directory);
@@ -96,11 +95,11 @@ fn write(files: &[File], directory: &Path, occupied: fn(PathBuf) -> PluginError)
         }
         fs::write(&path, &file.text).map_err(failed)?;
     }
-    // A directory for temporary files is for its owner alone; a source need not be.
+    // A temporary directory may be private to its owner, but a source tree need not be.
     fs::set_permissions(made.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755)).map_err(failed)?;
     match fs::rename(made.path(), directory) {
         Ok(()) => {
-            // What was made is elsewhere now, so that there is nothing to remove.
+            // The directory was renamed, so there is nothing to clean up.
             let _ = made.keep();
             Ok(())
         }

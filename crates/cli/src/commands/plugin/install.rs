@@ -112,7 +112,7 @@ pub(super) fn uninstall(arguments: &PluginUninstall) -> Result<Exit, CommandErro
     Ok(Exit::Done)
 }
 
-/// Says that a running agent does not see a change of plugins.
+/// Notes that a running agent sees plugin changes only after a restart.
 pub(crate) fn mention_agent(data_dir: &DataDir) {
     if data_dir.agent_socket().exists() {
         say(format_args!("a running agent sees the change only after it is restarted"));

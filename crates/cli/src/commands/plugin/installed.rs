@@ -1,4 +1,4 @@
-//! `plugin list` and `plugin info`: what is installed on this machine, as the agent that runs here would use it.
+//! `plugin list` and `plugin info`: this machine's plugins, as a local agent would load them.
 
 use crate::args::{Consumer, Machine, PluginInfo, PluginList};
 use crate::context::context;
@@ -14,10 +14,10 @@ use serde_json::json;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
-/// The most types of a provider that are shown with their properties.
+/// The maximum number of a provider's types that are shown with their properties.
 const MOST_DESCRIBED: usize = 50;
 
-/// The plugins of this machine; whoever asks has to stop them.
+/// Loads this machine's plugins. The caller must stop them.
 pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
     let data_dir = DataDir::locate(&Environment::from_process())?;
     Ok(plugins::load(&context(), &data_dir).await?)
@@ -80,6 +80,7 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
     names.retain(is_wanted);
     let is_exact =
         |name: &TypeName| wanted.as_ref().is_some_and(|wanted| squeezed(name.as_str()).ends_with(wanted));
+    // Prefer the names that end with the pattern to those that only contain it.
     if names.iter().any(is_exact) {
         names.retain(is_exact);
     }
@@ -116,7 +117,7 @@ pub(super) fn squeezed(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
-/// The plugin of a name.
+/// Finds a plugin by name. The error suggests a similar name.
 pub(super) fn named<'p>(plugins: &'p [Plugin], name: &str) -> Result<&'p Plugin, PluginError> {
     plugins.iter().find(|plugin| plugin.name == name).ok_or_else(|| {
         let names = plugins.iter().map(|plugin| plugin.name.as_str());
@@ -182,7 +183,7 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> String {
     let mut page = format!("{} {}   {}\n", plugin.name, plugin.version, state(plugin));
     let mut line = |what: &str, value: &str| {
         if !value.is_empty() {
-            // What a manifest says stays in its line.
+            // Sanitised, so that text from a manifest cannot span lines.
             let _ = writeln!(page, "  {what:<12} {}", clean(value));
         }
     };
@@ -222,7 +223,7 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> String {
     page
 }
 
-/// What a type's objects show that can't be declared.
+/// The names of a type's read-only outputs: those that are not also properties.
 fn outputs(rules: &PluginTypeRules) -> Vec<&str> {
     let outputs = rules.capabilities().outputs.iter().map(|output| &**output);
     outputs.filter(|output| rules.schema().property(output).is_none()).collect()

@@ -1,4 +1,4 @@
-//! `plugin`: what is installed on this machine, and what a plugin's author needs; `schema`: what its types are.
+//! `plugin`: manages installed plugins, and has the tools for plugin authors. Also `schema diff`.
 
 mod diff;
 mod init;

@@ -1,4 +1,4 @@
-//! `plugin test`: a plugin tried out as its users would use it, whether it is installed or not.
+//! `plugin test`: runs the conformance tests and scenarios of a plugin, which need not be installed.
 
 use crate::args::PluginTest;
 use crate::error::{CommandError, PluginError};
@@ -21,13 +21,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// The parameters of scenarios that have a value without being given one: an empty directory, and what tells two runs
-/// apart that share a provider.
+/// The scenario parameters that are set by default: an empty directory, and an id that distinguishes runs which share a
+/// provider.
 const DIRECTORY: &str = "ScratchDirectory";
 const RUN: &str = "RunId";
 
 pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
-    // Whatever ends it, the plugin's process and the directories made for it go first.
+    // Catch signals, so that the plugin's process and the temporary directories are always cleaned up.
     let mut stop = StopRequest::listen();
     let began = Instant::now();
     log::install(Settings::from_environment(&Environment::from_process())?.log);
@@ -62,7 +62,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     Ok(if report.is_passed() { Exit::Done } else { Exit::Failed })
 }
 
-/// Tries the plugin, if it can be used.
+/// Runs the tests, if the plugin loaded without faults.
 async fn tried(
     plugins: &Arc<Plugins>,
     staged: &Staged,
@@ -82,7 +82,7 @@ fn read_scenarios(
 ) -> Result<Vec<Scenario>, PluginError> {
     let directory = arguments.scenarios.clone().unwrap_or_else(|| staged.source.join("scenarios"));
     if !directory.is_dir() {
-        // An installed version comes without. What can be told without them is told all the same.
+        // An installed plugin has no scenarios. The checks that need none still run.
         return match arguments.scenarios {
             Some(_) => Err(PluginError::NoScenarios(directory)),
             None => Ok(Vec::new()),
@@ -96,7 +96,7 @@ fn read_scenarios(
     Ok(scenarios(&directory, &values)?)
 }
 
-/// The plugin alone, as it would run if it were installed, with the variables that are named besides.
+/// Loads only this plugin, as if it were installed, and also passes it the variables that the user names.
 async fn load(
     arguments: &PluginTest,
     staged: &Staged,
@@ -161,7 +161,7 @@ fn told(verdict: &Verdict) -> (&'static str, Option<&str>) {
 
 fn page(staged: &Staged, report: &TrialReport) -> String {
     let mut page = format!("{} {}\n\n", staged.name, staged.version);
-    // What was found out before anything was tried: without it, there is no report.
+    // This check passed before the tests began, or there would be no report.
     page.push_str("passed     its manifest and schema can be read, and its process announces its types\n");
     // Writing to a string cannot fail.
     let _ = writeln!(page, "{report}");
@@ -184,7 +184,7 @@ fn page(staged: &Staged, report: &TrialReport) -> String {
     }
     let outcome = if report.is_passed() { "passed" } else { "failed" };
     let rest = all.len() - kept - broken + report.untried.len();
-    // That it can be used is one more.
+    // The load check above counts as one more pass.
     let _ = writeln!(page, "{outcome}: {} passed, {broken} failed, {rest} skipped", kept + 1);
     page
 }

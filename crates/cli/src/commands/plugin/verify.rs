@@ -1,4 +1,4 @@
-//! `plugin verify-schema`: all that is wrong with a plugin's files.
+//! `plugin verify-schema`: reports every problem in a plugin's files.
 
 use crate::args::PluginVerify;
 use crate::error::{CommandError, PluginError};

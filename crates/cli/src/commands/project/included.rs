@@ -20,7 +20,7 @@ pub(super) struct Included {
     pub(super) namespace: String,
     /// The names of its modules, without `.pkl`.
     pub(super) modules: Vec<String>,
-    /// Whether it is a provider's, whose one root module has the plugin's name.
+    /// Whether it wraps a provider. Such a plugin has one root module, with the plugin's name.
     pub(super) is_provider: bool,
     /// The configuration of its targets.
     pub(super) config: Option<ConfigDescriptor>,
@@ -35,14 +35,14 @@ pub(super) fn all(installed: &[Plugin]) -> Vec<Included> {
         .collect()
 }
 
-/// The plugins with these names or namespaces, each once. The server is asked for those that this machine lacks.
+/// Finds plugins by name or namespace, without duplicates. Those not installed here are fetched from the server.
 ///
 /// # Errors
 /// One is not installed, or its schema has no `PklProject`.
 pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Included>, CommandError> {
     let mut included: Vec<Included> = Vec::new();
     for name in names {
-        // formae names a plugin by its namespace here.
+        // Namespaces are accepted because formae uses them for this flag.
         let by_namespace = || installed.iter().find(|plugin| plugin.namespace.eq_ignore_ascii_case(name));
         let plugin = installed.iter().find(|plugin| plugin.name == *name).or_else(by_namespace);
         let found = if let Some(plugin) = plugin {

@@ -34,7 +34,7 @@ use std::path::Path;
 
 const MAIN: &str = "main.pkl";
 
-/// `project init`: a project without resources, in a directory that has none of its files.
+/// `project init`: creates a project without resources. Fails if any of its files exists.
 pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     let Project::Init(arguments) = command;
     let (directory, names) = (&arguments.directory, &arguments.include);
@@ -54,7 +54,7 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     print(&format!("{}\n\n  formwork plan {main}\n  formwork apply {main}\n", created(directory, &included)))
 }
 
-/// `init`: a project that creates a file, or the schemas of an existing project.
+/// `init`: creates a starter project that declares one file, or restores the schemas of an existing project.
 pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
     let Init { directory, include, upgrade } = arguments;
     if is_project(directory) {
@@ -82,10 +82,10 @@ pub(super) fn make(directory: &Path, installed: &[Plugin], names: &[String]) -> 
     define(directory, &included::named(installed, names)?)
 }
 
-/// Makes a directory a project with an id and the schemas of these plugins, or completes the project that it is.
+/// Creates a project with an id and these plugins' schemas, or adds the plugins to an existing project.
 ///
 /// # Errors
-/// As of [`make`].
+/// The same as [`make`].
 #[cfg(feature = "terraform")]
 pub(super) async fn provide(directory: &Path, names: &[String]) -> Result<(), CommandError> {
     let included = with_plugins(|installed| included::named(installed, names)).await?;
@@ -262,7 +262,7 @@ fn create_directory(directory: &Path) -> Result<String, CommandError> {
     Ok(project_id::name_of(directory)?)
 }
 
-/// Whether a path is taken, even by a broken link.
+/// Whether anything exists at a path, even a dangling symlink.
 fn exists(path: &Path) -> bool {
     path.symlink_metadata().is_ok()
 }

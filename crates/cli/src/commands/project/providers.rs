@@ -22,7 +22,7 @@ pub(crate) async fn pin(root: &Path, entries: &[(String, LockedPlugin)]) -> Resu
 /// Removes a plugin from the project in `root`, and returns the message for the user.
 ///
 /// # Errors
-/// As of [`pin`].
+/// The same as [`pin`].
 pub(crate) fn unpin(root: &Path, name: &str) -> Result<String, CommandError> {
     let path = root.join(PROJECT_FILE);
     let before = formwork_diagnostics::text::read(&path).map_err(SchemaError::reading(&path))?;

@@ -3,7 +3,7 @@
 use crate::error::ProviderError;
 use formwork_config::is_private_variable;
 
-/// The variables of every provider, besides the `PATH`, `HOME`, `TMPDIR` and `LANG` of every plugin.
+/// The variables that every provider gets, besides the `PATH`, `HOME`, `TMPDIR` and `LANG` that all plugins get.
 #[rustfmt::skip]
 pub(super) const COMMON: &[&str] = &[
     "USER", "XDG_CONFIG_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY",

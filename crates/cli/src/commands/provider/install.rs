@@ -21,11 +21,11 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The directory of the provider's own files, in its plugin's.
+/// The subdirectory of a plugin that holds the provider's own files.
 const PACKAGE: &str = "package";
 /// Names whose packages or namespaces are Formwork's own.
 const RESERVED: [&str; 3] = ["formae", "formwork", built_in::BRIDGE];
-/// The longest name of a plugin.
+/// The maximum length of a plugin's name.
 const LONGEST_NAME: usize = 64;
 
 /// A provider to install.
@@ -45,13 +45,13 @@ pub(crate) struct Request {
     pub(crate) environment: Vec<String>,
     /// The provider's entry in `formwork.lock`.
     pub(crate) locked: Option<LockedPlugin>,
-    /// Whether the newest acceptable version is wanted, whichever is locked or installed.
+    /// Whether to install the newest acceptable version, regardless of the locked or installed one.
     pub(crate) is_upgrade: bool,
     /// Whether the user wrote the address's host. HashiCorp's registry is contacted only then.
     pub(crate) is_host_chosen: bool,
 }
 
-/// What was done for a [`Request`].
+/// The result of a [`Request`].
 #[derive(Clone, Debug)]
 pub(crate) struct Outcome {
     pub(crate) provider: InstalledProvider,
@@ -126,8 +126,8 @@ impl Request {
         }))
     }
 
-    /// Installs what was found, and says from where. A cache's package may have none of the locked checksums only
-    /// because it is unpacked and the lock is from another platform, so the registry is tried then.
+    /// Installs a package, and also returns its origin. If a cached package matches no locked checksum, the registry is
+    /// tried: the cause may only be that the package is unpacked and the lock is from another platform.
     async fn install(
         &self,
         found: &Found,
@@ -169,6 +169,8 @@ impl Request {
         let environment = Environment::from_process();
         let mut places = sources::mirrors(&self.sources)?;
         let origin = pin.map(|pin| pin.origin);
+        // Unless the user chose a source, skip the registry if the provider was locked from a path, or if it is
+        // HashiCorp's and the lock does not record it as the origin.
         let is_off_limits = match origin {
             _ if !places.is_empty() || self.sources.registry.is_some() || self.is_host_chosen => false,
             Some(ProviderOrigin::Registry) => false,
@@ -176,7 +178,7 @@ impl Request {
             _ => address.host() == HASHICORP_HOST,
         };
         if places.is_empty() {
-            // A cache says nothing about the newest version.
+            // A cache may lack the newest version, so an upgrade normally skips it.
             if caches == Caches::Search && (!self.is_upgrade || wanted.exact().is_some() || is_off_limits) {
                 places = sources::caches(&self.directory, &environment);
             }
@@ -199,7 +201,7 @@ impl Pin {
         (&self.address, &self.version) == (address, version)
     }
 
-    /// Whether it has no objection to an installed provider.
+    /// Whether an installed provider is consistent with this pin. Only the pinned version is checked.
     fn admits(&self, provider: &InstalledProvider) -> bool {
         self.version != provider.version
             || self.address == provider.address
@@ -217,7 +219,7 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
     let before = all.into_iter().find(|it| it.plugin() == plugin);
     let added = added_variables(&request, before.as_ref())?;
     let pin = request.pin().map_err(ProviderError::from)?;
-    // An exact version is a choice for now; a range also limits later upgrades.
+    // An exact version applies only to this install; a range is stored and also limits later upgrades.
     let range = request.constraint.clone().filter(|it| it.exact().is_none());
     let kept = pin.as_ref().map(|pin| pin.constraint.clone()).filter(|it| it.exact().is_none());
     let mut wanted = request.constraint.clone().or_else(|| kept.clone()).unwrap_or_default();
@@ -240,7 +242,7 @@ pub(crate) async fn ensure(request: Request) -> Result<Outcome, CommandError> {
         }
         _ => {
             let (found, web) = request.find(&wanted, pin.as_ref(), Caches::Search).await?;
-            // Without a constraint of the user's, an upgrade never goes back.
+            // An upgrade never downgrades, unless the user passed a constraint.
             let is_current = |it: &&InstalledProvider| {
                 it.version == found.version
                     || it.version > found.version
@@ -285,7 +287,7 @@ fn entry(
     LockedPlugin { version: provider.version.to_string(), provider: Some(locked) }
 }
 
-/// The name of the provider's plugin, if nothing else has it.
+/// Chooses the name of the provider's plugin. Fails if it is invalid or taken.
 fn plugin_name(
     request: &Request,
     installed: &[InstalledProvider],
@@ -310,7 +312,7 @@ fn plugin_name(
     Err(ProviderError::Taken { name, by })
 }
 
-/// The variables that were added for the provider, now or earlier.
+/// The extra variables from this request, the lock file and any earlier install.
 fn added_variables(
     request: &Request,
     before: Option<&InstalledProvider>,
@@ -363,7 +365,8 @@ async fn install(
     }
     let index = generate_plugin(found, package, plugin, &directory).await?;
     let directory = prepared.install().map_err(PluginError::from)?;
-    // The highest version is the one in use, and a running agent still reads the one that it started with.
+    // The highest version is the one used, so higher ones must go. Lower ones stay while an agent runs, since it still
+    // reads the version that it started with.
     let versions = installed_versions(plugins, plugin);
     let unused = versions.iter().skip_while(|it| **it != version && data_dir.agent_socket().exists());
     for other in unused.filter(|it| **it != version) {
@@ -373,7 +376,7 @@ async fn install(
     InstalledProvider::of(directory.clone(), index).ok_or_else(unreadable)
 }
 
-/// Asks the provider for its schema, and writes everything that is generated from that.
+/// Fetches the provider's schema, and writes the plugin files that are generated from it.
 async fn generate_plugin(
     found: &Found,
     package: Package,

@@ -43,7 +43,7 @@ impl InstalledProvider {
         LockedPlugin { version: self.version.to_string(), provider: Some(self.provenance.provider.clone()) }
     }
 
-    /// Why it cannot be used, if so.
+    /// The reason why it cannot be used, if any.
     pub(super) fn fault(&self) -> Option<String> {
         let of_index = self.index.check(&self.directory).err().map(|error| error.to_string());
         of_index.or_else(|| Installed::open(&self.directory).err().map(|error| error.to_string()))

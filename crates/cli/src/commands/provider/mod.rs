@@ -103,7 +103,7 @@ fn split(text: &str) -> Result<(&str, Option<Constraint>), ProviderError> {
     Ok((provider, Some(constraint.parse()?)))
 }
 
-/// Whether the user's word names a plugin or its provider.
+/// Whether a command-line argument names a plugin or its provider.
 fn is_named(word: &str, plugin: &str, address: &Address) -> bool {
     word == plugin
         || word == address.name()

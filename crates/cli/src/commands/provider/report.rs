@@ -1,4 +1,4 @@
-//! What the `provider` commands print.
+//! The output of the `provider` commands.
 
 use super::install::Outcome;
 use super::{InstalledProvider, environment};
@@ -10,7 +10,7 @@ use formwork_client::project::lock::Lock;
 use serde_json::{Value, json};
 use std::fmt::Write as _;
 
-/// Prints what was installed, followed by the user's next steps.
+/// Prints the installed providers, followed by the user's next steps.
 pub(super) fn outcomes(outcomes: &[Outcome], advice: &str, as_json: bool) -> Result<Exit, CommandError> {
     if as_json {
         let document = |outcome: &Outcome| {

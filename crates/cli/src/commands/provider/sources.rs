@@ -7,7 +7,7 @@ use formwork_http::{Client, Roots, parse_url};
 use formwork_provider_install::{Address, Source, Web};
 use std::path::Path;
 
-/// Where `terraform init` and `tofu init` put a configuration's providers.
+/// The directory in which `terraform init` and `tofu init` put a configuration's providers.
 const TERRAFORM_PROVIDERS: &str = ".terraform/providers";
 
 /// The mirrors that the user names.
@@ -38,7 +38,7 @@ pub(super) fn registry(flags: &ProviderSources, address: &Address) -> Result<Sou
     url.map(Source::Registry)
 }
 
-/// The client for these sources, with the tokens that Terraform's `TF_TOKEN_` variables have for their hosts.
+/// The HTTP client for these sources, with each host's token from Terraform's `TF_TOKEN_` variables.
 pub(super) fn web(sources: &[Source], environment: &Environment) -> Web {
     let token = |source: &Source| {
         let (Source::Mirror(url) | Source::Registry(url)) = source else { return None };

@@ -85,6 +85,7 @@ impl Import<'_> {
         }
         let Evaluated { mut forma, drawn } =
             evaluated(&self.main, (&VarFiles { paths: Vec::new() }, &[]), "apply", "reconcile")?;
+        // Built before the adoptions are attached, for the final plan.
         let plain = self.command(&forma);
         forma.selection.adopt = self.adoptions(&forma, is_new)?;
         let adopted = self
@@ -111,7 +112,7 @@ impl Import<'_> {
         Ok(Exit::Done)
     }
 
-    /// Writes the project. `main.pkl` comes last and whole, since its presence means that this step is done.
+    /// Writes the project. `main.pkl` is written last and atomically, since its presence marks this step as done.
     async fn generate(&self) -> Result<(), CommandError> {
         let (arguments, state) = (self.arguments, &self.input.state);
         let chosen = targets::choose(self.session, arguments, &self.input, &self.providers).await?;
@@ -151,7 +152,8 @@ impl Import<'_> {
         Ok(())
     }
 
-    /// The instances that the forma declares. Those that a new forma lacks were reported when it was generated.
+    /// The adoptions for the instances that the forma declares. Warns about the others, unless the forma is new:
+    /// generating it has reported them.
     fn adoptions(&self, forma: &Forma, is_new: bool) -> Result<Vec<Adoption>, CommandError> {
         let stack = &self.arguments.stack;
         let declared = forma.resources.iter().filter(|it| *it.stack == **stack);
@@ -213,7 +215,7 @@ impl Import<'_> {
         })
     }
 
-    /// What a state does not hold, and what to do next.
+    /// The closing message: the things that a state file cannot provide, and the next steps.
     fn advice(&self, has_changes: bool) -> String {
         let state = &self.input.state;
         let mut lines = vec![String::new()];

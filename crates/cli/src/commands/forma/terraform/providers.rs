@@ -15,7 +15,7 @@ use std::path::Path;
 
 /// The plugins of a state.
 pub(super) struct Providers {
-    /// By the provider's address in the state.
+    /// The plugins, keyed by the provider's address in the state.
     plugins: BTreeMap<String, Installed>,
     /// Formwork's type of each instance.
     pub(super) types: Vec<String>,
@@ -51,8 +51,8 @@ impl Providers {
     }
 }
 
-/// An installed provider is never replaced, since other projects may use it. One that is missing is installed from the
-/// sources that the user names, or else from Terraform's own copy.
+/// Returns a provider's plugin. An installed one is never replaced, since other projects may use it. A missing one is
+/// installed from the sources that the user names, or else from Terraform's own copy.
 async fn plugin(
     source: &str,
     directory: &Path,

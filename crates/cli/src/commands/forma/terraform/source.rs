@@ -58,10 +58,11 @@ impl Input {
         if state.instances.is_empty() {
             return Err(rejected("it has no resources to import".to_owned()));
         }
-        // A pipe, such as `<(terraform state pull)`, is in no configuration's directory.
+        // A pipe, such as `<(terraform state pull)`, has no configuration directory, so use the working directory.
         let directory =
             path.parent().filter(|parent| !is_piped && path.is_file() && *parent != Path::new(""));
         let directory = directory.unwrap_or(Path::new(".")).canonicalize().map_err(unreadable)?;
+        // A workspace's state is two levels below the configuration, in `terraform.tfstate.d/NAME`.
         let above = directory.parent().filter(|parent| parent.ends_with(WORKSPACES)).and_then(Path::parent);
         Ok(Self { state, total, directory: above.unwrap_or(&directory).to_owned() })
     }

@@ -22,14 +22,14 @@ use std::sync::Arc;
 pub(super) struct Chosen {
     /// The label of each configuration's target.
     pub(super) labels: BTreeMap<ProviderConfig, String>,
-    /// Those that the project declares.
+    /// The new targets, which the generated project declares.
     pub(super) new: Vec<TerraformTarget>,
-    /// How to configure the new ones, in case a provider fails.
+    /// A hint on configuring the new targets, shown if a provider fails.
     pub(super) advice: Option<String>,
 }
 
-/// For each configuration the first of these: the target of `--target`; a new one with the keys of `--config`; the one
-/// that an earlier import made; the only existing one of its plugin; a new one without settings.
+/// Chooses each configuration's target. In order of preference: the one named by `--target`; a new one with the
+/// `--config` settings; the one from an earlier import; the plugin's only existing target; a new one without settings.
 pub(super) async fn choose(
     session: &Session,
     arguments: &ImportTerraform,
@@ -84,6 +84,7 @@ pub(super) async fn choose(
             )));
         }
         let mut instances = input.state.instances.iter().filter(|it| it.provider == *config);
+        // Relative paths in the state only resolve if the provider runs where Terraform ran.
         if instances.any(|it| has_relative_path("", &it.json.expose()["attributes"], &input.directory)) {
             settings
                 .entry(WORKING_DIRECTORY_KEY)
@@ -111,7 +112,7 @@ struct Flags<'a> {
 }
 
 impl<'a> Flags<'a> {
-    /// No error repeats a value, which may be a secret.
+    /// Parses the flags. Errors never quote a value, which may be a secret.
     fn parse(arguments: &'a ImportTerraform, names: &BTreeSet<String>) -> Result<Self, CommandError> {
         let known = |name: &'a str| {
             names.contains(name).then_some(name).ok_or_else(|| {
@@ -139,7 +140,8 @@ impl<'a> Flags<'a> {
     }
 }
 
-/// The configuration that `--config` gives. A key is spelled as in HCL or in Pkl, and a value that is no string is JSON.
+/// Builds a configuration from `--config`. Keys may use the HCL or the Pkl spelling. Non-string values are parsed as
+/// JSON.
 fn settings(name: &str, given: &[(&str, &str)], block: &Block) -> Result<Map<String, Value>, CommandError> {
     let plain = |key: &str| key.replace('_', "").to_ascii_lowercase();
     let keys = || {

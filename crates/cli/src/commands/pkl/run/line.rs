@@ -1,15 +1,15 @@
-//! The command line of a command module, split into the texts of its options.
+//! Parses a command module's command line into the raw values of its options.
 
 use clap::{Arg, ArgAction, ArgMatches};
 use pkl_core::command::{Command, CommandOption, OptionKind};
 use std::collections::BTreeSet;
 
-/// Each command that was named, with the texts of each of its options.
+/// The invoked command and subcommands, each with the raw values of its options.
 pub(super) type Line<'c> = Vec<(&'c Command, Vec<Vec<String>>)>;
 
 /// Why there is nothing to run.
 pub(super) enum Unread {
-    /// Help was asked for.
+    /// The user requested help.
     Help(String),
     /// The command line is wrong.
     Mistake(String),
@@ -17,7 +17,7 @@ pub(super) enum Unread {
     Unfit(String),
 }
 
-/// Reads a command line, whose first word is the module.
+/// Parses a command line whose first word is the module.
 pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c>, Unread> {
     let parser = parser(command).map_err(Unread::Unfit)?.bin_name(words[0].clone());
     let matches = parser.try_get_matches_from(words).map_err(|error| {
@@ -49,7 +49,7 @@ fn texts(option: &CommandOption, matches: &ArgMatches) -> Vec<String> {
     }
 }
 
-/// Refuses what no parser could tell apart.
+/// Rejects options and arguments that would make a command line ambiguous.
 fn check(command: &Command) -> Result<(), String> {
     let unfit = |why: String| Err(format!("command `{}` {why}", command.name));
     let mut taken = BTreeSet::from(["--help".to_owned(), "-h".to_owned()]);
@@ -106,6 +106,7 @@ fn parser(command: &Command) -> Result<clap::Command, String> {
             }
             OptionKind::Counter => made.arg(flag.action(ArgAction::Count)),
             OptionKind::Argument => {
+                // clap does not allow an optional positional argument before a required one.
                 let mut later = command.options[position + 1..].iter();
                 let is_required = option.is_required
                     || later.any(|other| other.kind == OptionKind::Argument && other.is_required);
