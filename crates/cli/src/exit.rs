@@ -1,4 +1,4 @@
-//! Exit codes and the last words of a command.
+//! Exit codes, and the output of usage errors.
 
 use formwork_model::ErrorCode;
 use std::process::ExitCode;
@@ -15,7 +15,7 @@ pub(crate) enum Exit {
     Invalid,
     /// Wrong usage.
     Usage,
-    /// Reality has drifted.
+    /// The live state has drifted.
     Drifted,
     /// Another operation is in progress.
     Conflict,
@@ -23,7 +23,7 @@ pub(crate) enum Exit {
     Unauthorised,
     /// `--detailed-exitcode`: there are changes.
     Changes,
-    /// `pkl format`: a file is formatted otherwise.
+    /// `pkl format`: a file needs formatting.
     Unformatted,
     /// `pkl test`: examples were written, or a module can't be evaluated.
     Untested,
@@ -71,14 +71,14 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Prints what clap has to say, a help text included.
+/// Prints a usage error or a help text, and returns its exit code.
 pub(crate) fn usage(error: &clap::Error) -> ExitCode {
     let exit = match (error.use_stderr(), crate::args::calls_pkl(std::env::args_os())) {
         (false, _) => Exit::Done,
         (true, true) => Exit::Failed,
         (true, false) => Exit::Usage,
     };
-    // Nothing better is left to do where even that can't be written.
+    // If this write fails, there is nowhere to report it.
     let _ = error.print();
     exit.into()
 }

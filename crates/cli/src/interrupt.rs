@@ -1,12 +1,12 @@
-//! Ctrl-C, as often as it is pressed.
+//! Listeners for Ctrl-C and termination signals.
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// The presses of Ctrl-C from now on.
+/// A stream of Ctrl-C presses.
 pub(crate) struct Interrupts(Option<Signal>);
 
 impl Interrupts {
-    /// Begins to listen; until then Ctrl-C ends the process, as everywhere.
+    /// Starts listening. Until then, Ctrl-C ends the process as usual.
     pub(crate) fn new() -> Self {
         Self(signal(SignalKind::interrupt()).ok())
     }

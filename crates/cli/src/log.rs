@@ -1,12 +1,12 @@
-//! What this process logs, on stderr (`FORMWORK_LOG`).
+//! Logging to stderr, controlled by `FORMWORK_LOG`.
 
 use formwork_config::LogLevel;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-/// Begins to log, unless this process does already. Only what Formwork itself says is logged: nobody
-/// here has checked what a library prints of a request on its way.
+/// Starts logging, unless it has started already. Only Formwork's own events are logged: those of libraries have not
+/// been audited, and could reveal the content of requests.
 pub(crate) fn install(level: LogLevel) {
     let level = match level {
         LogLevel::Off => return,
@@ -21,6 +21,6 @@ pub(crate) fn install(level: LogLevel) {
         .with_ansi(false)
         .log_internal_errors(false);
     let ours = Targets::new().with_target("formwork", level);
-    // A second start in one process keeps the first one's log.
+    // A second call keeps the first subscriber.
     let _ = tracing_subscriber::registry().with(lines).with(ours).try_init();
 }

@@ -18,7 +18,8 @@ mod ui;
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Planning allocates and frees very many small values. With the system's allocator that takes as long as everything else.
+/// Planning allocates and frees very many small values. With the system allocator, that takes as long as all other work
+/// together.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -6,7 +6,7 @@ use formwork_client::files::json_problem;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
-/// What is wrong with a parameter on the command line. Values are never in the message.
+/// An invalid parameter on the command line. The message never contains a value.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ParameterError {
     #[error("`--parameter` needs a name before `=`")]
@@ -61,8 +61,8 @@ pub(crate) fn parameters(
     }
 }
 
-/// One `--parameter`. No value: its variable is not set, and the server decides whether the stored
-/// value serves.
+/// Parses one `--parameter`. The value is `None` if its variable is unset; the server then decides whether to use the
+/// stored value.
 fn parameter(text: &str, variables: &Variables<'_>) -> Result<(String, Option<String>), ParameterError> {
     let (name, value) = match text.split_once('=') {
         Some((name, value)) => (name, Some(value)),

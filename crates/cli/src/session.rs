@@ -17,7 +17,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Connects as the configuration says.
+    /// Connects to the configured server, or else to that of the data directory.
     ///
     /// # Errors
     /// The configuration cannot be used, or this process cannot serve the data directory.
@@ -44,7 +44,7 @@ impl Session {
         self.inner.is_embedded()
     }
 
-    /// Ctrl-C, as it is pressed.
+    /// Starts listening for Ctrl-C.
     #[expect(clippy::unused_self, reason = "interrupts belong to the command that follows something")]
     pub(crate) fn interrupts(&self) -> Interrupts {
         Interrupts::new()
@@ -54,14 +54,14 @@ impl Session {
         self.interrupts.get() > 0
     }
 
-    /// Ctrl-C while an operation is followed. Elsewhere, it detaches. Here, the first asks the
-    /// operation to stop (`None`: go on following), the second leaves at once and leaves the
-    /// operation to be recovered.
+    /// Handles Ctrl-C while an operation is followed. If it runs in another process, the command detaches. If it runs
+    /// in this one, the first press cancels it and returns `None` to keep following; the second exits at once and
+    /// leaves the operation to be recovered.
     pub(crate) async fn interrupted(&self, operation: &str) -> Option<Exit> {
         self.interrupts.set(self.interrupts.get() + 1);
         match (self.is_embedded(), self.interrupts.get()) {
             (true, 1) => {
-                // It may be over already; then its end is on the way.
+                // This fails if the operation has already ended, in which case its last event is about to arrive.
                 let _ = self.client().cancel_operation(operation, false).await;
                 None
             }

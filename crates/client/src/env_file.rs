@@ -21,7 +21,7 @@ struct Variable {
 pub struct EnvFileError {
     /// The line, counted from 1.
     pub line: usize,
-    /// The mistake.
+    /// The problem.
     pub reason: &'static str,
 }
 
@@ -35,7 +35,8 @@ impl EnvFile {
     pub fn parse(text: &str) -> Result<Self, EnvFileError> {
         let text = text.replace("\r\n", "\n").replace('\r', "\n");
         let mut variables = BTreeMap::new();
-        let (mut rest, mut line) = (text.as_str(), 1);
+        let mut rest = text.as_str();
+        let mut line = 1;
         while !rest.is_empty() {
             let invalid = move |reason| EnvFileError { line, reason };
             // Concatenated files have byte order marks in the middle.
@@ -45,6 +46,7 @@ impl EnvFile {
                 let (name, _) = first_line(rest).split_once('=').ok_or(invalid("expected `KEY=value`"))?;
                 let start = name.len() + 1;
                 let name = variable_name(name).map_err(invalid)?;
+                // A quoted value may span lines, so it is read from the rest of the text.
                 let (value, length) = value_of(&rest[start..]).map_err(invalid)?;
                 end = start + length;
                 let written = rest[start..end].trim().to_owned();
@@ -133,6 +135,7 @@ fn value_of(text: &str) -> Result<(String, usize), &'static str> {
         }
         Some('"') => double_quoted(&text[start..])?,
         _ => {
+            // `#` starts a comment only after whitespace, so `#fff` is a value.
             let comment =
                 line.match_indices('#').find(|(at, _)| line[..*at].ends_with([' ', '\t', '\u{a0}']));
             let end = comment.map_or(line.len(), |(at, _)| at);

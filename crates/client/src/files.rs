@@ -22,7 +22,7 @@ pub fn read_text(path: &Path, limit: u64) -> Result<String, FileError> {
 /// Reads a text file with the default limit on its size.
 ///
 /// # Errors
-/// As of [`read_text`].
+/// The same as [`read_text`].
 pub fn text(path: &Path) -> Result<String, FileError> {
     read_text(path, formwork_diagnostics::text::MAX_BYTES)
 }
@@ -30,8 +30,9 @@ pub fn text(path: &Path) -> Result<String, FileError> {
 /// Reads a source to its end.
 ///
 /// # Errors
-/// It can't be read, or has more bytes than it may.
+/// It cannot be read, or is larger than `limit` bytes.
 pub fn read(source: impl io::Read, path: &Path, limit: u64) -> Result<Vec<u8>, FileError> {
+    // Reading one byte past the limit detects a source that is too large, without reading all of it.
     let mut bytes = Vec::new();
     source
         .take(limit + 1)
@@ -56,11 +57,11 @@ pub fn json_text(text: &str, depth: usize) -> Result<Value, String> {
     })
 }
 
-/// What is wrong with the JSON of a flag. The text may hold secrets: of them only the place is told.
+/// Describes a JSON error. The input may hold secrets, so a syntax error is reported only by its position.
 pub fn json_problem(error: &JsonError) -> String {
     match error.problem {
         JsonProblem::Syntax(_) => {
-            // A flag is one line in most cases, and its line says nothing then.
+            // A flag's value is usually one line, where a line number would add nothing.
             if error.line == 1 {
                 format!("syntax error at column {}", error.column)
             } else {
@@ -76,7 +77,7 @@ pub fn extension(file: &Path) -> Option<String> {
     Some(file.extension()?.to_str()?.to_ascii_lowercase())
 }
 
-/// An absolute path without `.` and `..`, as the names are: links are not followed.
+/// Removes `.` and `..` from an absolute path lexically, without following links.
 pub fn normal(path: &Path) -> PathBuf {
     let mut normal = PathBuf::new();
     for part in path.components() {

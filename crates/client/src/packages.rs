@@ -1,10 +1,10 @@
-//! Where packages come from.
+//! The sources of Pkl packages: the cache, downloads and the built-in mirror.
 
 use crate::addresses::NeverOwnHost;
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
 use crate::settings::effective::Effective;
-use crate::settings::user_settings::Person;
+use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, environment, proxies};
 use formwork_config::Environment;
 use formwork_forma::mirror::FormaeMirror;
@@ -15,10 +15,10 @@ use pkl_project::{Cache, Client, FetchError, Note, Packages, Rewriting};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-/// Packages as the settings say. With `verbose`, each use of a mirror is reported.
+/// Creates the package source for these settings. With `verbose`, each use of a mirror is reported.
 ///
 /// # Errors
-/// The proxy isn't one.
+/// The proxy's address or an HTTP header is invalid.
 pub(crate) fn packages(
     context: &Context,
     settings: &Effective,
@@ -43,11 +43,16 @@ struct UserClient(OnceLock<Result<Arc<dyn Client>, String>>);
 
 impl Client for UserClient {
     fn get(&self, url: &str, limit: u64) -> Result<Vec<u8>, FetchError> {
-        let made = || {
+        let create = || {
             let directory = Path::new("/");
-            client(&Effective::new(&EvalOptions::default(), directory, None, &Person::load(None, directory)?))
+            client(&Effective::new(
+                &EvalOptions::default(),
+                directory,
+                None,
+                &UserSettings::load(None, directory)?,
+            ))
         };
-        match self.0.get_or_init(|| made().map_err(|error: EvalError| error.to_string())) {
+        match self.0.get_or_init(|| create().map_err(|error: EvalError| error.to_string())) {
             Ok(client) => client.get(url, limit),
             Err(reason) => Err(FetchError::Failed { url: url.to_owned(), reason: reason.clone() }),
         }

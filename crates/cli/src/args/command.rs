@@ -1,4 +1,4 @@
-//! Arguments of the commands about commands.
+//! Arguments of `command`, `status` and `cancel`.
 
 use super::FormaOutput;
 use clap::{Args, Subcommand, ValueEnum};

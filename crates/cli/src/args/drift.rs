@@ -5,8 +5,8 @@ use super::{Assignment, ParameterArgs, VarFiles};
 use clap::Args;
 use std::path::PathBuf;
 
-/// What the ids of formations begin with.
-const FORMATION: &str = "form_";
+/// The prefix of formation ids.
+const FORMATION_ID_PREFIX: &str = "form_";
 
 #[derive(Debug, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "flags of a command line")]
@@ -63,11 +63,13 @@ impl Drift {
 
     /// The formation, if one is named.
     pub(crate) fn formation(&self) -> Option<&str> {
-        self.formation_id.as_deref().or(self.name.as_deref().filter(|name| name.starts_with(FORMATION)))
+        self.formation_id
+            .as_deref()
+            .or(self.name.as_deref().filter(|name| name.starts_with(FORMATION_ID_PREFIX)))
     }
 
     /// The stack, if one is named.
     pub(crate) fn stack(&self) -> Option<&str> {
-        self.stack.as_deref().or(self.name.as_deref().filter(|name| !name.starts_with(FORMATION)))
+        self.stack.as_deref().or(self.name.as_deref().filter(|name| !name.starts_with(FORMATION_ID_PREFIX)))
     }
 }

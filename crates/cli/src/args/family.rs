@@ -7,7 +7,7 @@ pub(crate) fn called_as_soat() -> bool {
     std::env::args_os().next().is_some_and(|name| family(&name) == Family::Soat)
 }
 
-/// The commands that answer under the name the binary was called by.
+/// The set of commands that is available, which depends on the name that the binary was called by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Family {
     /// All.

@@ -1,4 +1,4 @@
-//! The bytes of files, price lists, and graphs to be checked.
+//! Arguments for uploading and downloading files, for price lists, and for validating orchestrations.
 
 use super::{Page, ProjectId};
 use clap::Args;

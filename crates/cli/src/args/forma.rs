@@ -170,7 +170,7 @@ impl FormaApply {
         self.on_dependents.into()
     }
 
-    /// Whether it only looks.
+    /// Whether the command only plans, and applies nothing.
     pub(crate) fn only_looks(&self) -> bool {
         self.simulate || self.plan_out.is_some()
     }
@@ -300,7 +300,7 @@ pub(crate) struct FormaExtract {
 }
 
 impl FormaExtract {
-    /// What the answer is written in, if it is for a program.
+    /// The format of the machine output, if that was requested.
     pub(crate) fn machine(&self) -> Option<Machine> {
         let format = if self.output_schema == ExtractAs::Yaml { Machine::Yaml } else { Machine::Json };
         (self.output_consumer == Consumer::Machine).then_some(format)

@@ -37,7 +37,7 @@ pub(super) fn ask_for_version(line: &mut [OsString]) {
     }
 }
 
-/// Adds what to type instead to an error about a flag or command of formae.
+/// Adds the equivalent to an error about a flag or command of formae.
 pub(super) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error {
     let unknown = error.get(ContextKind::InvalidArg).or_else(|| error.get(ContextKind::InvalidSubcommand));
     let Some(ContextValue::String(unknown)) = unknown else { return error };

@@ -50,7 +50,7 @@ pub(crate) enum OnFailure {
 }
 
 impl OnFailure {
-    /// As a request says it.
+    /// The value in an API request.
     pub(crate) fn as_str(self) -> &'static str {
         match self {
             Self::Rollback => "rollback",

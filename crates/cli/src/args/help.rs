@@ -7,7 +7,7 @@ use clap::{Arg, Command};
 use std::ffi::OsString;
 use std::fmt::Write as _;
 
-/// The greatest width of a page; the help of each command has the same.
+/// The maximum width of a page, which is also that of each command's help.
 const WIDTH: usize = 100;
 
 /// The pages that `help TOPIC` shows, each with its topic and its title.
@@ -78,7 +78,8 @@ fn option_rows(tree: &Command) -> Vec<(String, String)> {
 
 /// Sections whose descriptions all begin in one column.
 fn listed(tree: &Command, sections: &[Section]) -> String {
-    let (header, literal) = (tree.get_styles().get_header(), tree.get_styles().get_literal());
+    let header = tree.get_styles().get_header();
+    let literal = tree.get_styles().get_literal();
     let names = sections.iter().flat_map(|(_, rows)| rows).map(|(name, _)| name.len());
     let column = names.max().unwrap_or(0) + 4;
     let mut text = String::new();

@@ -1,4 +1,4 @@
-//! What can be typed: clap types only, and the spelling of flags.
+//! The command line: clap types and the spelling of flags.
 
 mod chat;
 mod command;
@@ -167,7 +167,7 @@ pub(crate) enum When {
     Never,
 }
 
-/// Every command, those of the resource types among them.
+/// Any command, including the generated ones of resource types and of the agent runtime.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub(crate) enum Command {
@@ -357,12 +357,12 @@ pub(crate) fn command_tree() -> clap::Command {
     resource::add_commands(eval_limits::add_flags(Cli::command()))
 }
 
-/// The name that a person calls this binary by, for commands to copy.
+/// The name that the binary was called by, for use in suggested commands.
 pub(crate) fn program() -> &'static str {
     if called_as_soat() { "soat" } else { "formwork" }
 }
 
-/// The commands that are there for a command line.
+/// The command tree for a family, with a page as its help.
 fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
     let mut tree = command_tree();
     if family == Family::Soat {
@@ -377,7 +377,7 @@ fn tree_for(family: Family, page: subjects::Page) -> clap::Command {
 /// Parses a command line.
 ///
 /// # Errors
-/// What clap has to say, a help text included.
+/// A usage error, or a request for help or the version, which clap also returns as an error.
 pub(crate) fn parse(
     arguments: impl IntoIterator<Item = OsString>,
     parameters_of: impl FnOnce(&Path) -> Vec<Parameter>,
@@ -398,6 +398,7 @@ pub(crate) fn parse(
     let matches = matches.map_err(|error| other_tools::with_tip(suggestions::fewer(error), &tree, &line));
     let matches = matches.map_err(|error| terraform_flags::with_tip(error, &tree, &line));
     let matches = matches.map_err(|error| formae_habits::with_tip(error, &line))?;
+    // Generated commands have no derived type, so they are read from the matches directly.
     if let Some((name, sub)) = matches.subcommand()
         && !Static::has_subcommand(name)
         && let Some(command) = routed::call(name, sub)

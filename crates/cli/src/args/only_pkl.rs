@@ -1,4 +1,5 @@
-//! Command lines of `pkl`, read without the other commands: evaluating a small module takes less time than describing those.
+//! A fast path that parses only `pkl` commands. Building the whole command tree takes longer than evaluating a small
+//! module.
 
 use super::{Command, Global, Invocation, Pkl, Static};
 use clap::{Parser, Subcommand};
@@ -19,7 +20,7 @@ enum OnlyPkl {
     Pkl(Pkl),
 }
 
-/// A `pkl` command that is to be run. Whatever is to be said of a command line, help or a mistake, is left to the whole tree.
+/// Parses a valid `pkl` command. Help and usage errors are left to the whole tree.
 pub(super) fn parse(line: &[OsString]) -> Option<Invocation> {
     if !calls_pkl(line.iter().cloned()) {
         return None;
@@ -28,7 +29,7 @@ pub(super) fn parse(line: &[OsString]) -> Option<Invocation> {
     Some(Invocation { global, command: Command::Static(Static::Pkl(command)) })
 }
 
-/// Whether a command line is one of the `pkl` commands, which end as the official ones do.
+/// Whether a command line is a `pkl` command. Those use the exit codes of the official CLI.
 pub(crate) fn calls_pkl(arguments: impl IntoIterator<Item = OsString>) -> bool {
     let mut value_follows = false;
     for argument in arguments.into_iter().skip(1) {

@@ -101,7 +101,7 @@ pub(crate) struct Configure {
     pub(crate) ca_cert: Option<PathBuf>,
 }
 
-/// A credential of the command line.
+/// Wraps a credential from the command line, so that it is never printed.
 #[expect(clippy::unnecessary_wraps, reason = "the form of a parser of arguments")]
 pub(super) fn secret(text: &str) -> Result<Secret<String>, std::convert::Infallible> {
     Ok(Secret::new(text.to_owned()))

@@ -1,6 +1,6 @@
 //! Arguments of the `pkl` commands: the flags of the official command line.
 //!
-//! Flags of what is not supported yet are taken too, so that they can be refused by name.
+//! Unsupported flags are parsed too, so that the error can name them.
 
 use clap::{Args, Subcommand, ValueEnum};
 use formwork_client::settings::{Assignment, ExternalReader};
@@ -307,7 +307,7 @@ pub(crate) struct PklFormat {
     pub(crate) grammar_version: u8,
 }
 
-/// Parses `SCHEME=COMMAND`, whose words are as a shell's.
+/// Parses `SCHEME=COMMAND`. The command is split into words as in a shell.
 fn external_reader(text: &str) -> Result<ExternalReader, String> {
     let (scheme, command) = text.split_once('=').ok_or("a reader is written `SCHEME=COMMAND`")?;
     if pkl_core::reader::scheme(&format!("{scheme}:")).is_none() {

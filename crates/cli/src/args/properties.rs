@@ -54,8 +54,9 @@ struct FormaLine {
     start: usize,
 }
 
-/// Gives the command of a line the flags of the forma that it names, and rewrites what clap cannot parse by itself.
-/// Returns the properties that became flags. The forma is evaluated only if one of its flags may be meant.
+/// Adds the properties of the forma on a command line as flags of its command, and rewrites the arguments that clap
+/// cannot parse by itself. Returns the properties that became flags. The forma is evaluated only if the line may use
+/// one of them.
 pub(super) fn prepare(
     tree: Command,
     line: &mut Vec<OsString>,
@@ -107,7 +108,7 @@ impl FormaLine {
     /// The Pkl module on the line that is not the value of a flag.
     fn file(&self, line: &[OsString], tree: &Command) -> Option<PathBuf> {
         let is_module = |path: &Path| path.extension().is_some_and(|it| it == "pkl") && path.is_file();
-        let mut perhaps = None;
+        let mut candidate = None;
         for pair in line[self.start - 1..].windows(2) {
             let [before, word] = pair else { continue };
             if !is_module(Path::new(word)) || before == "--var-file" {
@@ -122,10 +123,10 @@ impl FormaLine {
                 Some(known) if takes_value(known) => {}
                 Some(_) => return Some(word.into()),
                 // It may be a property's flag, and this word its value.
-                None => _ = perhaps.get_or_insert_with(|| PathBuf::from(word)),
+                None => _ = candidate.get_or_insert_with(|| PathBuf::from(word)),
             }
         }
-        perhaps
+        candidate
     }
 
     /// [`DEFAULT_FORMA`], if the line names no file and nothing that stands in for one.

@@ -1,5 +1,5 @@
-//! Commands of the resource types, made from their routes and schemas: `create-agent`, `list-agents`,
-//! `get-agent`, `update-agent`, `delete-agent`.
+//! Commands of the resource types, generated from their routes and schemas: `create-agent`, `list-agents`, `get-agent`,
+//! `update-agent`, `delete-agent`.
 
 use super::{kebab, routed, soat_names};
 use clap::{Arg, ArgAction, ArgMatches, Command};
@@ -13,19 +13,19 @@ use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The flag of an action that takes texts by name.
+/// The id of the flag of an action whose body is an object of strings.
 const TEXTS: &str = "texts";
 
 /// A command on a resource type.
 #[derive(Debug)]
 pub(crate) struct ResourceCall {
     pub(crate) route: &'static RestRoute,
-    /// The item whose collection it is about.
+    /// The id of the parent object, if the collection is nested.
     parent: Option<String>,
     pub(crate) action: ResourceAction,
 }
 
-/// What to do.
+/// The action of a command on a resource type, with its arguments.
 pub(crate) enum ResourceAction {
     Create {
         body: Result<Map<String, Value>, String>,
@@ -49,7 +49,7 @@ pub(crate) enum ResourceAction {
         action: &'static RestAction,
         body: Result<Option<Map<String, Value>>, String>,
     },
-    /// A page of what an action lists.
+    /// A page of the items that an action lists.
     Related {
         id: String,
         path: &'static str,
@@ -128,7 +128,7 @@ fn commands(route: &'static RestRoute, schema: &Schema) -> Vec<Command> {
     all
 }
 
-/// Which page of a list.
+/// The pagination flags.
 fn page_flags() -> [Arg; 2] {
     [
         text("limit", "Show at most this many, up to 100").value_name("N"),
@@ -143,7 +143,7 @@ fn command(operation: &str) -> Command {
     Command::new(name).about(about).visible_aliases(aliases)
 }
 
-/// What a command does, from its name: `create-ai-provider` is "Create an AI provider".
+/// Derives a command's description from its name: `create-ai-provider` is "Create an AI provider".
 fn about(name: &str) -> String {
     let (verb, object) = name.split_once('-').unwrap_or((name, ""));
     let verb = match verb {
@@ -168,7 +168,7 @@ fn capitalised(word: &str) -> String {
     letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
 }
 
-/// What stands before one thing of its kind; nothing before several, and what isn't counted.
+/// The indefinite article for a noun; empty for a plural or an uncountable one.
 fn article(object: &str) -> &'static str {
     let uncounted = ["s", "content", "metadata"];
     if object.is_empty() || uncounted.iter().any(|end| object.ends_with(end)) {
@@ -184,8 +184,8 @@ fn is_parent(route: &RestRoute, property: &str) -> bool {
     route.parent.is_some_and(|parent| parent.property == property)
 }
 
-/// The flag that names the item whose collection it is about. Commands with a flag for each
-/// property have it among those, under the same name.
+/// The flag for the parent object of a nested collection. Commands with a flag for each property already have it, under
+/// the same name.
 fn parent_flag(route: &RestRoute) -> Option<Arg> {
     let parent = route.parent?;
     let flag = Arg::new(format!("property.{}", parent.property)).long(kebab(parent.property));
@@ -266,11 +266,11 @@ fn property_flags(schema: &Schema) -> impl Iterator<Item = Arg> {
     schema.properties.iter().map(|(name, property)| {
         let flag = kebab(name);
         let help = property.doc.trim_end_matches('.').to_owned();
-        taking(property.kind, Arg::new(format!("property.{name}")).long(flag).help(help))
+        with_value(property.kind, Arg::new(format!("property.{name}")).long(flag).help(help))
     })
 }
 
-/// The flags of what an action takes.
+/// The flags for an action's request body.
 fn action_flags(action: &RestAction) -> Vec<Arg> {
     match action.takes {
         ActionBody::Nothing => Vec::new(),
@@ -282,14 +282,14 @@ fn action_flags(action: &RestAction) -> Vec<Arg> {
             let flag = |field: &ActionField| {
                 let flag = Arg::new(format!("field.{}", field.name)).long(kebab(field.name));
                 let flag = flag.help(field.doc.trim_end_matches('.').to_owned()).required(field.required);
-                taking(field.kind, flag)
+                with_value(field.kind, flag)
             };
             fields.iter().map(flag).collect()
         }
     }
 }
 
-/// The body that an action's flags make; `None` for one that takes none.
+/// Builds an action's request body from its flags; `None` if it takes no body.
 fn action_body(action: &RestAction, matches: &ArgMatches) -> Result<Option<Map<String, Value>>, String> {
     let mut members = Map::new();
     match action.takes {
@@ -315,7 +315,7 @@ fn action_body(action: &RestAction, matches: &ArgMatches) -> Result<Option<Map<S
 }
 
 /// A flag that takes a value of this kind. A boolean one without a value means `true`.
-pub(super) fn taking(kind: Kind, flag: Arg) -> Arg {
+pub(super) fn with_value(kind: Kind, flag: Arg) -> Arg {
     let flag = flag.value_name(value_name(kind));
     if kind == Kind::Boolean {
         flag.num_args(0..=1).default_missing_value("true")
@@ -334,7 +334,7 @@ fn value_name(kind: Kind) -> &'static str {
     }
 }
 
-/// The body that the flags make.
+/// Builds the request body of a create or an update from the flags.
 fn body(route: &RestRoute, matches: &ArgMatches, creates: bool) -> Result<Map<String, Value>, String> {
     let mut members = Map::new();
     if creates && let Some(project) = matches.get_one::<String>("project-id") {
@@ -351,8 +351,8 @@ fn body(route: &RestRoute, matches: &ArgMatches, creates: bool) -> Result<Map<St
     Ok(members)
 }
 
-/// A flag's text as the JSON that its property wants. `null` clears what can be null, and in an
-/// update also any other optional property for which it is not a valid string.
+/// Parses a flag's value as its property's type. `null` clears a nullable property, and in an update also any other
+/// optional property for which it is not a valid string.
 fn value(property: &PropertySchema, text: &str, creates: bool) -> Result<Value, String> {
     let is_free_text = property.kind == Kind::String && property.allowed.is_empty();
     let resets = !creates && !property.hint.required_on_create && !is_free_text;
@@ -362,12 +362,12 @@ fn value(property: &PropertySchema, text: &str, creates: bool) -> Result<Value, 
     parsed(property.kind, text)
 }
 
-/// A flag's text as JSON, by the rules that its request is read by.
+/// Parses a flag's value as JSON, with the same rules as the server's for a request.
 fn json(text: &str) -> Result<Value, JsonError> {
     formwork_api::json::parse(text.as_bytes(), formwork_api::json::REQUEST_DEPTH)
 }
 
-/// A flag's text as JSON of a kind, or what it must be and why it is not.
+/// Parses a flag's value as JSON of a kind. The error names the expected kind, and any syntax problem.
 pub(super) fn parsed(kind: Kind, text: &str) -> Result<Value, String> {
     let parsed = |fits: fn(&Value) -> bool, expected: &str| match json(text) {
         Ok(value) if fits(&value) => Ok(value),

@@ -1,7 +1,7 @@
-//! Commands of the agent runtime, made from its routes: the path's parameters, the query and the fields of the body
-//! are flags. A route that replaces one of a resource type also replaces that command.
+//! Commands of the agent runtime, generated from its routes: the path's parameters, the query and the fields of the
+//! body are flags. A route that replaces one of a resource type also replaces that command.
 
-use super::resource::{parsed, taking};
+use super::resource::{parsed, with_value};
 use super::{kebab, soat_names};
 use clap::{Arg, ArgMatches, Command};
 use formwork_api::{Client, HttpMethod};
@@ -17,9 +17,9 @@ pub(crate) struct RoutedCall {
     pub(crate) method: HttpMethod,
     pub(crate) path: String,
     pub(crate) query: Vec<(String, String)>,
-    /// The body if the route takes one, or what is wrong with a flag.
+    /// The body if the route takes one, or the error message for an invalid flag.
     pub(crate) body: Result<Option<Value>, String>,
-    /// Whether the answer may take as long as the work does.
+    /// Whether the response may take as long as the work does.
     pub(crate) is_patient: bool,
 }
 
@@ -30,7 +30,7 @@ impl fmt::Debug for RoutedCall {
     }
 }
 
-/// The routes that have commands, with the names of those.
+/// The routes that have commands, each with its command's name.
 pub(super) fn routes() -> impl Iterator<Item = (String, &'static RouteSpec)> {
     #[cfg(feature = "agents")]
     let specs = formwork_agent_runtime::route::specs();
@@ -82,9 +82,12 @@ pub(super) fn command(name: &str, spec: &'static RouteSpec) -> Command {
     }
     let parents =
         ids.into_iter().map(|id| flag(id, "The id of the parent object").value_name("ID").required(true));
-    let query = spec.query.iter().map(|it| taking(kind(Some(it.kind)), flag(it.name, it.doc)));
+    let query = spec.query.iter().map(|it| with_value(kind(Some(it.kind)), flag(it.name, it.doc)));
     let body = fields(spec).map(|(name, schema)| {
-        taking(kind(schema["type"].as_str()), flag(name, schema["description"].as_str().unwrap_or_default()))
+        with_value(
+            kind(schema["type"].as_str()),
+            flag(name, schema["description"].as_str().unwrap_or_default()),
+        )
     });
     command.args(parents).args(query).args(body)
 }

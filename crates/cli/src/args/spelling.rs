@@ -25,7 +25,7 @@ fn normalised_flag(flag: &str) -> String {
     }
 }
 
-/// A name in kebab case: `projectId`, `project_id` and `project-id` are one.
+/// Converts a name to kebab case: `projectId` and `project_id` become `project-id`.
 pub(crate) fn kebab(name: &str) -> String {
     let mut kebab = String::with_capacity(name.len() + 4);
     for letter in name.chars() {
@@ -43,7 +43,7 @@ pub(crate) fn kebab(name: &str) -> String {
     kebab
 }
 
-/// The commands that only others stand below, so that what follows them is no value.
+/// The commands that take only subcommands, so that the word after them is never a value.
 pub(super) const FAMILIES: [&str; 12] = [
     "admin",
     "agent",
@@ -59,7 +59,7 @@ pub(super) const FAMILIES: [&str; 12] = [
     "status",
 ];
 
-/// The command line, `help COMMAND` and `FAMILY help COMMAND` being `COMMAND --help`.
+/// Rewrites `help COMMAND` and `FAMILY help COMMAND` to use `--help`.
 pub(super) fn asking_for_help(mut arguments: Vec<OsString>) -> Vec<OsString> {
     let is = |at: usize, word: &str| arguments.get(at).is_some_and(|it| it == word);
     let asked = if is(1, "help") {

@@ -1,12 +1,12 @@
-//! What is suggested in place of a command that there isn't.
+//! Suggestions for an unknown command.
 
 use clap::error::{ContextKind, ContextValue};
 use formwork_model::Suggest;
 
-/// How many commands are suggested in place of one that there isn't.
-const MOST_SUGGESTIONS: usize = 3;
+/// The maximum number of suggested commands.
+const MAX_SUGGESTIONS: usize = 3;
 
-/// With the nearest commands alone: there are hundreds, and many sound alike.
+/// Keeps only the closest suggestions: there are hundreds of commands, and many have similar names.
 pub(super) fn fewer(mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::Strings(all)) = error.remove(ContextKind::SuggestedSubcommand) else {
         return error;
@@ -17,7 +17,7 @@ pub(super) fn fewer(mut error: clap::Error) -> clap::Error {
     };
     let mut suggest = Suggest::default();
     let mut nearest = Vec::new();
-    while nearest.len() < MOST_SUGGESTIONS {
+    while nearest.len() < MAX_SUGGESTIONS {
         let left = all.iter().filter(|name| !nearest.contains(*name)).map(String::as_str);
         let Some(name) = suggest.nearest(&wrong, left) else { break };
         nearest.push(name.to_owned());
@@ -47,7 +47,7 @@ mod tests {
     fn of_the_commands_that_sound_alike_the_three_nearest_are_suggested() {
         let found = suggested("get-agnt");
         assert_eq!(found.first().map(String::as_str), Some("get-agent"));
-        assert!(found.len() <= MOST_SUGGESTIONS, "{found:?}");
+        assert!(found.len() <= MAX_SUGGESTIONS, "{found:?}");
         assert_eq!(suggested("deploy"), Vec::<String>::new());
     }
 }

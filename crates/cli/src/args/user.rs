@@ -1,4 +1,4 @@
-//! Users, logins, the audit.
+//! Arguments of the commands for users, logins and the audit log.
 
 use super::{Page, secret};
 use clap::{Args, ValueEnum};

@@ -1,4 +1,4 @@
-//! How a command on the ledger itself fails.
+//! Errors of the commands that work directly on the ledger.
 
 use formwork_client::error::SessionError;
 use formwork_config::name;
@@ -6,7 +6,7 @@ use formwork_store::admin::AdminError;
 use std::io;
 use std::path::PathBuf;
 
-/// How a command on the ledger itself fails.
+/// Errors of the commands that work directly on the ledger.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum OperatorError {
     #[error("this command works on the ledger itself, but a remote server is configured")]
@@ -41,7 +41,7 @@ impl OperatorError {
         move |source| Self::File { doing, path: path.to_owned(), source }
     }
 
-    /// What would help.
+    /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::Session(error) => return error.hint(),

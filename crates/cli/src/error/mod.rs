@@ -1,4 +1,4 @@
-//! How a command fails, as data; `ui::error` words it.
+//! The errors of commands, as data. `ui::error` prints them.
 
 mod admin;
 mod pkl;
@@ -23,28 +23,28 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// How a command fails.
+/// The reason that a command failed.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CommandError {
-    /// The server refused. Its template, where there was one, to draw the places in.
+    /// The server rejected the request. `source_text` is the template, if any, for source excerpts.
     #[error("{error}")]
     Api { error: Box<ApiError>, source_text: Option<SourceText> },
-    /// The server refused a forma, whose files its places are in.
+    /// The server rejected a forma. `map` has the files that the error's locations refer to.
     #[error("{error}")]
     Refused { error: Box<ApiError>, map: Arc<SourceMap> },
-    /// What a forma declares is wrong.
+    /// A forma's declarations are invalid.
     #[error("the forma is invalid")]
     Forma { diagnostics: Diagnostics, map: Box<SourceMap> },
     /// A file's content cannot be used.
     #[error(transparent)]
     File(FileError),
-    /// There is no answer.
+    /// The request got no usable response.
     #[error(transparent)]
     Transport(#[from] TransportError),
     /// The configuration can't be used.
     #[error(transparent)]
     Config(#[from] formwork_config::ConfigError),
-    /// A local process can't be set up.
+    /// The session cannot be opened.
     #[error(transparent)]
     Session(#[from] SessionError),
     /// A file can't be read.
@@ -53,13 +53,13 @@ pub(crate) enum CommandError {
     /// A file can't be written.
     #[error("cannot write `{}`", path.display())]
     Write { path: PathBuf, source: io::Error },
-    /// What is to be read to its end is no regular file.
+    /// A path that must be read in full is not a regular file.
     #[error("`{}` is not a regular file", path.display())]
     NoFile { path: PathBuf },
     /// A file would be overwritten.
     #[error("`{}` already exists", path.display())]
     Exists { path: PathBuf },
-    /// A template is in another encoding than UTF-8, which a request can't carry.
+    /// A template is not UTF-8, so it cannot be sent in a request.
     #[error("the template is not UTF-8")]
     Encoding { diagnostics: Diagnostics, map: Box<SourceMap> },
     /// A flag's value can't be used.
@@ -71,17 +71,17 @@ pub(crate) enum CommandError {
     /// The env file can't be used.
     #[error("`{}`, {reason}", path.display())]
     EnvFile { path: PathBuf, reason: EnvFileError },
-    /// There is nothing of what is asked for.
+    /// Something that the command needs is missing or unusable. Machine output reports it as not found.
     #[error("{0}")]
     Nothing(String),
-    /// A directory of a project has files already.
+    /// A file that the command would generate already exists.
     #[error("`{}` already exists; nothing was written", path.display())]
     Begun { path: PathBuf },
-    /// Kubernetes manifests have these mistakes.
+    /// Kubernetes manifests have these errors.
     #[cfg(feature = "kubernetes")]
     #[error("cannot convert the manifests; nothing was written\n  {}", .0.join("\n  "))]
     Manifests(Vec<String>),
-    /// No page for a code.
+    /// `explain` has no page for an error code.
     #[error("unknown error code `{code}`")]
     UnknownCode { code: String, near: Option<String> },
     /// A command on the ledger itself fails.
@@ -106,7 +106,7 @@ pub(crate) enum CommandError {
     /// An evaluation had to be stopped at a limit.
     #[error(transparent)]
     Overrun(#[from] Overrun),
-    /// The agent is not there, or can't be started or stopped.
+    /// The agent is not running, or cannot be started or stopped.
     #[error("{0}")]
     Agent(String),
 }
@@ -155,7 +155,7 @@ impl From<SchemaError> for CommandError {
 }
 
 impl CommandError {
-    /// With the template that the server's places are in.
+    /// Attaches the template that the locations in a server's error refer to.
     pub(crate) fn in_source(self, source: Option<SourceText>) -> Self {
         match self {
             Self::Api { error, .. } => Self::Api { error, source_text: source },
@@ -163,7 +163,7 @@ impl CommandError {
         }
     }
 
-    /// The exit code it ends with.
+    /// The exit code for this error.
     pub(crate) fn exit(&self) -> Exit {
         match self {
             Self::Api { error, .. } | Self::Refused { error, .. } => Exit::for_code(&error.body.code),
@@ -172,11 +172,11 @@ impl CommandError {
         }
     }
 
-    /// What would help.
+    /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<String> {
         match self {
-            Self::Api { error, .. } => answer_hint(error),
-            Self::Refused { error, .. } => forma_hint(error).or_else(|| answer_hint(error)),
+            Self::Api { error, .. } => response_hint(error),
+            Self::Refused { error, .. } => forma_hint(error).or_else(|| response_hint(error)),
             Self::Config(error) => error.hint(),
             Self::Session(error) => error.hint(),
             Self::Pkl(error) => error.hint().map(str::to_owned),
@@ -221,7 +221,7 @@ fn connection_hint(reason: &io::Error) -> &'static str {
     }
 }
 
-/// The same, where it is one on formae.
+/// The hint for an error response to a command on a forma, where it differs from [`response_hint`].
 fn forma_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
     match (error.body.code.as_str(), error.body.known_meta().operation_id) {
@@ -233,8 +233,8 @@ fn forma_hint(error: &ApiError) -> Option<String> {
     }
 }
 
-/// The next command after an answer that leaves only one.
-fn answer_hint(error: &ApiError) -> Option<String> {
+/// The hint for an error response that has one obvious next command.
+fn response_hint(error: &ApiError) -> Option<String> {
     let program = crate::args::program();
     let meta = error.body.known_meta();
     let lacks = |field: &str| meta.missing_fields.iter().any(|missing| missing == field);

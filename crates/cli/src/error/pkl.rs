@@ -1,10 +1,10 @@
-//! How a `pkl` command fails.
+//! Errors of the `pkl` commands.
 
 use formwork_client::error::EvalError;
 use std::io;
 use std::path::PathBuf;
 
-/// How a `pkl` command fails.
+/// Errors of the `pkl` commands.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PklError {
     /// A module or its project cannot be evaluated.
@@ -13,22 +13,22 @@ pub(crate) enum PklError {
     /// There is no project where one was expected.
     #[error("{0}")]
     NoProject(String),
-    /// A package can't be had.
+    /// A package cannot be fetched.
     #[error("{0}")]
     Package(Box<pkl_project::PackageError>),
     /// A test module can't be tested.
     #[error("{0}")]
     Test(pkl_test::RunError),
-    /// The options of a command module make no command line.
+    /// The options of a command module do not define a valid command line.
     #[error("{0}")]
     Command(String),
     /// There is nothing to test.
     #[error("no test modules were given: pass them as arguments, or list them in the project's `tests`")]
     NoTests,
-    /// Several packages can't be had.
-    #[error("Failed to download some packages.{}", each(.0))]
+    /// Several packages cannot be fetched.
+    #[error("Failed to download some packages.{}", list_failures(.0))]
     Downloads(Vec<(pkl_project::PackageId, PklError)>),
-    /// There are more packages to download than may be at once.
+    /// The number of packages to download exceeds the limit.
     #[error("cannot download more than {limit} packages at once")]
     TooManyPackages { limit: usize },
     /// A project can't be published.
@@ -37,16 +37,16 @@ pub(crate) enum PklError {
     /// The tests of a package fail.
     #[error("Failed to create package `{0}`, because its API tests are failing.")]
     ApiTests(String),
-    /// There is nothing that downloaded packages could be kept in.
+    /// There is no cache directory to download packages into.
     #[error("Cannot download packages because no cache directory is specified.")]
     NoCache,
-    /// The evaluator that is read for can't be answered.
+    /// Serving another evaluator as its external reader failed.
     #[error("{0}")]
     Serve(pkl_external::ServeError),
-    /// Something of the official command line that there isn't here.
+    /// A feature of the official CLI is not supported.
     #[error("{what} is not supported")]
     Unsupported { what: String, hint: Option<&'static str> },
-    /// Standard input is longer than any module may be.
+    /// Standard input exceeds the size limit of a module.
     #[error("standard input is longer than {limit} bytes")]
     TooLong { limit: u64 },
     /// A file, or standard input, can't be read.
@@ -58,10 +58,10 @@ pub(crate) enum PklError {
     /// Stdout can't be written.
     #[error("cannot write the output")]
     Stdout(#[from] io::Error),
-    /// The output path asks for the directory of what is no file.
+    /// The output path has `%{moduleDir}`, but the module is not a file.
     #[error("cannot fill in `%{{moduleDir}}` in the output path: module `{module}` is not a file")]
     NoDirectory { module: String },
-    /// A file is to be written where a directory is.
+    /// The output path is a directory.
     #[error("`{}` is a directory", path.display())]
     IsDirectory { path: PathBuf },
     /// An entry of `output.files` leads out of the directory.
@@ -73,20 +73,20 @@ pub(crate) enum PklError {
     /// Two modules write one file.
     #[error("`output.files` entry `\"{entry}\"` in module `{module}` leads to `{}`, which module `{other}` writes too", path.display())]
     WrittenTwice { entry: String, module: String, other: String, path: PathBuf },
-    /// Formatting standard input in place.
+    /// `--write` was used with standard input.
     #[error("cannot format standard input in place")]
     WriteStdin,
 }
 
-fn each(failures: &[(pkl_project::PackageId, PklError)]) -> String {
-    let told = |(id, error): &(pkl_project::PackageId, PklError)| {
+fn list_failures(failures: &[(pkl_project::PackageId, PklError)]) -> String {
+    let describe = |(id, error): &(pkl_project::PackageId, PklError)| {
         format!("\n\nFailed to download {id} because:\n{error}")
     };
-    failures.iter().map(told).collect()
+    failures.iter().map(describe).collect()
 }
 
 impl PklError {
-    /// What would help.
+    /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<&'static str> {
         match self {
             Self::Unsupported { hint, .. } => *hint,

@@ -1,4 +1,4 @@
-//! How a `plugin` command fails.
+//! Errors of the `plugin` commands.
 
 use formwork_diagnostics::clean;
 use formwork_plugin_host::{Fault, SchemaDiffError, SetupError, StageError, VerifyError};
@@ -6,7 +6,7 @@ use formwork_plugin_scaffold::NameError;
 use formwork_plugin_test::{BenchError, ScenarioError};
 use std::path::PathBuf;
 
-/// How a `plugin` command fails.
+/// Errors of the `plugin` commands.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PluginError {
     /// No such plugin.
@@ -25,7 +25,7 @@ pub(crate) enum PluginError {
     #[error(transparent)]
     Setup(SetupError),
     /// A plugin failed the check before its installation.
-    #[error("the plugin `{name}` was not installed: {}", told(faults))]
+    #[error("the plugin `{name}` was not installed: {}", list_faults(faults))]
     NotInstalled { name: String, faults: Vec<Fault> },
     /// The directory for the Go SDK holds other files.
     #[error("`{}` exists and does not hold this version of the Go SDK", .0.display())]
@@ -33,16 +33,16 @@ pub(crate) enum PluginError {
     /// A plugin whose schema no project can depend on.
     #[error("the schema of the plugin `{name}` is not a package: it has no `PklProject`")]
     NoPackage { name: String },
-    /// A new plugin can't be called so.
+    /// The name of a new plugin is invalid.
     #[error(transparent)]
     Name(#[from] NameError),
-    /// A new plugin's directory would be written over.
+    /// A new plugin's directory is not empty.
     #[error("`{}` already exists and is not empty", .0.display())]
     Occupied(PathBuf),
-    /// What is said to be a checkout is none.
+    /// `--checkout` does not name a checkout of Formwork.
     #[error("`{}` is not a checkout of Formwork", .0.display())]
     NoCheckout(PathBuf),
-    /// There is nothing to verify.
+    /// The plugin's directory cannot be read for verification.
     #[error(transparent)]
     Verify(#[from] VerifyError),
     /// Two versions of a schema can't be compared.
@@ -54,10 +54,10 @@ pub(crate) enum PluginError {
     /// Several plugins' schemas have versions.
     #[error("several plugins have schemas with versions: {}", .0.join(", "))]
     SeveralVersioned(Vec<String>),
-    /// A plugin can't be put up to be tried.
+    /// A plugin cannot be staged for testing or installation.
     #[error(transparent)]
     Stage(#[from] StageError),
-    /// There is nothing to try it with.
+    /// The scenarios cannot be loaded.
     #[error(transparent)]
     Scenario(#[from] ScenarioError),
     /// A plugin comes without scenarios.
@@ -66,16 +66,16 @@ pub(crate) enum PluginError {
     /// A variable that a plugin should get is not set, or is one of Formwork's own.
     #[error("cannot pass the variable `{}` to the plugin: {why}", clean(name))]
     Variable { name: String, why: &'static str },
-    /// A plugin that is tried can't be used at all.
-    #[error("the plugin `{name}` cannot be used: {}", told(faults))]
+    /// The plugin under test cannot be used at all.
+    #[error("the plugin `{name}` cannot be used: {}", list_faults(faults))]
     Faulty { name: String, faults: Vec<Fault> },
-    /// A plugin that is tried has no resource types.
+    /// The plugin under test has no resource types.
     #[error("the plugin `{name}` cannot be used: it has no resource types")]
     Idle { name: String },
-    /// A plugin that is tried takes too long before anything can be tried.
+    /// The plugin under test timed out before any test could run.
     #[error("the plugin did not report its resource types within {seconds} s")]
     Overdue { seconds: u64 },
-    /// There is nothing to deploy scenarios with.
+    /// The test environment that deploys the scenarios cannot be set up.
     #[error(transparent)]
     Bench(#[from] BenchError),
 }
@@ -90,7 +90,7 @@ impl From<SetupError> for PluginError {
 }
 
 impl PluginError {
-    /// What would help.
+    /// The next step for the user.
     pub(crate) fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::Unknown { near: Some(near), .. } => return Some(format!("did you mean `{near}`?")),
@@ -135,6 +135,6 @@ impl PluginError {
     }
 }
 
-fn told(faults: &[Fault]) -> String {
+fn list_faults(faults: &[Fault]) -> String {
     faults.iter().map(|fault| clean(&fault.to_string())).collect::<Vec<_>>().join("; ")
 }

@@ -1,12 +1,12 @@
-//! How a `provider` command fails.
+//! Errors of the `provider` commands.
 
 use formwork_model::Suggest;
 use formwork_provider_install::{DEFAULT_HOST, HASHICORP_HOST, InstallError};
 
-/// The most versions that a hint lists.
-const MOST_VERSIONS: usize = 8;
+/// The maximum number of versions that a hint lists.
+const MAX_VERSIONS: usize = 8;
 
-/// How a `provider` command fails.
+/// Errors of the `provider` commands.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProviderError {
     /// It cannot be found, fetched or verified.
@@ -15,7 +15,7 @@ pub(crate) enum ProviderError {
     /// Its program does not report a schema.
     #[error("`{place}` was not installed: {reason}")]
     NotAProvider { place: String, reason: String },
-    /// It is in no directory, and its registry is not one to contact unasked.
+    /// It is not on this machine, and its registry is contacted only on request.
     #[error("cannot find {provider} {version} on this machine, and it was not installed from a registry")]
     NoRegistry { provider: String, version: String, from_path: bool },
     /// `--as` cannot be a plugin's name.
@@ -89,7 +89,7 @@ impl ProviderError {
 fn install_hint(error: &InstallError) -> Option<String> {
     let hint = match error {
         InstallError::NotFound { available, .. } if !available.is_empty() => {
-            let newest = &available[available.len().saturating_sub(MOST_VERSIONS)..];
+            let newest = &available[available.len().saturating_sub(MAX_VERSIONS)..];
             return Some(format!("the newest available versions are {}", newest.join(", ")));
         }
         InstallError::NotFound { .. } => {

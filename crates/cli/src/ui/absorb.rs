@@ -1,4 +1,4 @@
-//! What absorbing drift edits, and what it leaves to the person.
+//! The report of `drift --absorb`: the edits to the source, and the changes that the user must make by hand.
 
 use super::diff::hunks;
 use super::style::Styles;
@@ -23,7 +23,7 @@ pub(crate) fn print(absorbed: &Absorbed<'_>) {
     text.extend(absorbed.outcomes.iter().map(|it| outcome(it, style)));
     for file in &absorbed.files {
         let _ = writeln!(text, "\n{}", clean(&file.name).style(style.strong));
-        // Without context: a line nearby may hold what a secret is made from.
+        // No context lines, since a nearby line may hold the input of a secret.
         text.push_str(&hunks([&file.shown[0], &file.shown[1]], 0, "", style));
     }
     super::write(format_args!("{text}"));
@@ -59,7 +59,7 @@ fn advice(Outcome { change, .. }: &Outcome<'_>, refusal: &Refusal) -> &'static s
     }
 }
 
-/// The same for a program. `drifted`: whether drift remains that the source does not say.
+/// The report as machine output. `drifted` is whether drift remains that the source does not reflect.
 pub(crate) fn document(absorbed: &Absorbed<'_>, drifted: bool) -> Value {
     let change = |Outcome { change, place, refusal }: &Outcome<'_>| {
         json!({

@@ -9,9 +9,9 @@ use serde_json::Value;
 use std::io;
 
 /// How many characters of a call's arguments or result are shown.
-const LONGEST: usize = 200;
-/// The same for the message of a call that failed, which ends with what to do.
-const LONGEST_ERROR: usize = 1_000;
+const MAX_SHOWN: usize = 200;
+/// The limit for a failed call's message, which is higher because the advice comes last.
+const MAX_SHOWN_ERROR: usize = 1_000;
 
 /// One answer, as far as it has arrived.
 #[derive(Default)]
@@ -53,7 +53,7 @@ impl Transcript {
     }
 }
 
-/// A text with its line breaks, and with all other control characters made visible.
+/// Makes control characters visible, except line breaks.
 fn printable(text: &str) -> String {
     text.split('\n').map(|line| clean(line.trim_end_matches('\r'))).collect::<Vec<_>>().join("\n")
 }
@@ -63,8 +63,8 @@ fn note(frame: &Value) -> Option<String> {
     let about = |arrow: &str, call: &Value, field: &str| {
         let error = &call["output"]["error"];
         let (mut shown, longest) = match (error["code"].as_str(), error["message"].as_str()) {
-            (Some(code), Some(message)) => (format!("{code}: {message}"), LONGEST_ERROR),
-            _ => (call[field].to_string(), LONGEST),
+            (Some(code), Some(message)) => (format!("{code}: {message}"), MAX_SHOWN_ERROR),
+            _ => (call[field].to_string(), MAX_SHOWN),
         };
         if let Some((end, _)) = shown.char_indices().nth(longest) {
             shown.replace_range(end.., "…");
@@ -92,12 +92,12 @@ mod tests {
         let call = json!({ "tool_call": { "tool_name": "x\u{1b}", "args": { "a": "\u{9b}" } } });
         assert_eq!(note(&call).as_deref(), Some("→ x␛ {\"a\":\"\u{fffd}\"}"));
         let long = json!({ "tool_result": { "tool_name": "x", "output": "é".repeat(300) } });
-        assert_eq!(note(&long), Some(format!("← x \"{}…", "é".repeat(LONGEST - 1))));
+        assert_eq!(note(&long), Some(format!("← x \"{}…", "é".repeat(MAX_SHOWN - 1))));
     }
 
     #[test]
     fn a_failed_call_shows_its_advice() {
-        let message = format!("{} Do this.", "a".repeat(LONGEST));
+        let message = format!("{} Do this.", "a".repeat(MAX_SHOWN));
         let output = json!({ "error": { "code": "DOWN", "message": message } });
         let failed = json!({ "tool_result": { "tool_name": "x", "output": output } });
         assert_eq!(note(&failed), Some(format!("← x DOWN: {message}")));

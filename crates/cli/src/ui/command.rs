@@ -1,4 +1,4 @@
-//! Commands, as people read them on stdout.
+//! The status of commands, as text on stdout.
 
 use super::{json, table, text};
 use crate::args::Layout;

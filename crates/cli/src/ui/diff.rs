@@ -1,4 +1,4 @@
-//! Two texts as the lines that they differ in.
+//! Line diffs of two texts.
 
 use super::style::Styles;
 use formwork_diagnostics::clean;
@@ -7,10 +7,10 @@ use similar::{ChangeTag, TextDiff};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// How long the shortest difference is looked for; after that any will do.
+/// The time limit for finding a minimal diff. After that, an approximate one is used.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(2);
 
-/// The hunks of a unified diff with so many lines of context, each line after a margin.
+/// The hunks of a unified diff with `context` lines of context. Each line begins with `margin`.
 pub(super) fn hunks([old, new]: [&str; 2], context: usize, margin: &str, style: Styles) -> String {
     let mut text = String::new();
     let diff = TextDiff::configure().timeout(PATIENCE).diff_lines(old, new);

@@ -44,7 +44,7 @@ fn render(found: &DriftReport, values: Values, style: Styles) -> String {
     text
 }
 
-/// Where something is declared, as the end of its line.
+/// A source location, as the suffix of a line.
 fn place(place: Option<&SourcePlace>) -> String {
     match place {
         Some(SourcePlace { file: Some(file), line, .. }) => format!("   {}:{line}", clean(file)),
@@ -53,7 +53,7 @@ fn place(place: Option<&SourcePlace>) -> String {
     }
 }
 
-/// Between which times an object changed, as far as that is known.
+/// The time range in which an object changed, as far as it is known.
 fn since(resource: &DriftedResource) -> Option<String> {
     match (resource.changed_after, resource.first_seen_at) {
         (Some(after), Some(seen)) => Some(format!("between {after} and {seen}")),
@@ -62,7 +62,7 @@ fn since(resource: &DriftedResource) -> Option<String> {
     }
 }
 
-/// The objects that differ, each with what is known of it.
+/// Lists the drifted objects with their details.
 pub(super) fn listed(resources: &[DriftedResource], values: Values, style: Styles) -> String {
     let mut text = String::new();
     let types = widest(resources.iter().map(|it| clean(&it.resource_type)));
@@ -92,7 +92,7 @@ fn widest(texts: impl Iterator<Item = String>) -> usize {
     texts.map(|text| columns(&text)).max().unwrap_or(0)
 }
 
-/// A text filled to a width in columns. The padding of `format!` counts characters instead.
+/// Pads a string to a width in terminal columns. The padding of `format!` counts characters instead.
 fn padded(text: &str, width: usize) -> String {
     format!("{text}{}", " ".repeat(width.saturating_sub(columns(text))))
 }
@@ -133,7 +133,8 @@ fn changes(text: &mut String, changes: &[DriftedProperty], values: Values, style
     }
 }
 
-/// Two values on one line each. If they are cut before they differ, their differing parts instead.
+/// Shows two values on one line each. If truncation would hide the difference, it shows the differing members or
+/// elements instead.
 fn differences(name: String, both: [Option<&Value>; 2]) -> Vec<(String, [String; 2])> {
     let lines = both.map(|value| value.map_or_else(|| "(not set)".to_owned(), shown));
     let parts: Vec<(String, [Option<&Value>; 2])> = match both {
@@ -151,7 +152,7 @@ fn differences(name: String, both: [Option<&Value>; 2]) -> Vec<(String, [String;
     differing.flat_map(|(key, both)| differences(format!("{name}/{}", clean(&key)), both)).collect()
 }
 
-/// A value as lines to compare: those of a text that has several, otherwise JSON with its keys in order.
+/// A value as lines to compare: a multi-line string as it is, and anything else as JSON with sorted keys.
 fn in_full(value: Option<&Value>) -> String {
     match value.cloned() {
         None => String::new(),

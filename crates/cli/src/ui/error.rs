@@ -1,4 +1,4 @@
-//! Errors, as people read them: what, where, what would help.
+//! Errors as text: the message, the source location and a hint.
 
 use crate::error::{CommandError, PklError, SourceText};
 use crate::ui::style::Styles;
@@ -18,7 +18,7 @@ use std::error::Error;
 /// its source locations in the template.
 pub(crate) fn print(error: &CommandError) {
     match error {
-        CommandError::Api { error, source_text } => print_answer(error, source_text.as_ref()),
+        CommandError::Api { error, source_text } => print_response(error, source_text.as_ref()),
         CommandError::Refused { error, map } => print_refusal(error, map),
         CommandError::Forma { diagnostics, map } | CommandError::Encoding { diagnostics, map } => {
             diagnostics.iter().for_each(|diagnostic| print_diagnostic(diagnostic, map));
@@ -35,7 +35,7 @@ fn print_hint(hint: Option<&str>) {
     }
 }
 
-/// Prints why a `pkl` command could not do one thing of several.
+/// Prints the error for one of several inputs of a `pkl` command.
 pub(crate) fn print_pkl(error: &PklError) {
     match error {
         PklError::Eval(EvalError::Evaluation(error)) => print_evaluation(error),
@@ -57,10 +57,10 @@ pub(crate) fn print_syntax(name: &str, source: &str, diagnostics: &[pkl_parser::
         let line = before.matches('\n').count() + 1;
         let lead = before.rsplit('\n').next().unwrap_or_default();
         let shown = source.lines().nth(line - 1).unwrap_or_default();
-        let meant = diagnostic.span.text(source).lines().next().unwrap_or_default();
-        // Not by a width of the format: those end at 65,535, and lines need not.
+        let marked = diagnostic.span.text(source).lines().next().unwrap_or_default();
+        // `repeat` rather than a format width, which is limited to 65,535. A line can be longer.
         let margin = " ".repeat(text::columns(lead) + line.to_string().len() + 3);
-        let caret = "^".repeat(text::columns(meant).max(1));
+        let caret = "^".repeat(text::columns(marked).max(1));
         let heading = "error".style(Styles::new().error);
         let column = lead.chars().count() + 1;
         say(format_args!(
@@ -73,20 +73,20 @@ pub(crate) fn print_syntax(name: &str, source: &str, diagnostics: &[pkl_parser::
     }
 }
 
-fn print_answer(error: &ApiError, source: Option<&SourceText>) {
+fn print_response(error: &ApiError, source: Option<&SourceText>) {
     let details = error.body.known_meta().details;
     print_details(&details, Severity::Error, source);
     let mut body = serde_json::json!({ "status": error.status, "error": error.body });
     if !details.is_empty()
         && let Some(meta) = body["error"]["meta"].as_object_mut()
     {
-        // They stand above, with their lines.
+        // The details have been printed above, with their source lines.
         meta.shift_remove("details");
     }
     say(format_args!("{}", json::pretty(&body)));
 }
 
-/// Prints a refusal with its places in several files, for people alone: no JSON.
+/// Prints the server's rejection of a forma, with its source locations and without JSON.
 fn print_refusal(error: &ApiError, map: &SourceMap) {
     let meta = error.body.known_meta();
     print_details_in(&meta.details, Severity::Error, map);
@@ -137,7 +137,7 @@ pub(crate) fn print_details(details: &[Detail], severity: Severity, source: Opti
     }
 }
 
-/// Prints diagnostics with their places.
+/// Prints diagnostics with their source locations.
 pub(crate) fn print_diagnostics(found: &Diagnostics, map: &SourceMap) {
     found.iter().for_each(|diagnostic| print_diagnostic(diagnostic, map));
 }

@@ -14,7 +14,7 @@ pub(crate) fn render(graph: &Graph, format: GraphFormat) -> String {
     }
 }
 
-/// What edges call a node.
+/// The name by which edges refer to a node.
 fn name(node: &GraphNode) -> &str {
     node.id.as_deref().unwrap_or(&node.logical_id)
 }
@@ -23,7 +23,7 @@ fn number(graph: &Graph, called: &str) -> usize {
     graph.nodes.iter().position(|node| name(node) == called).unwrap_or_default()
 }
 
-/// How one waits for another, where that is not just by referring to it.
+/// The kind of an edge, unless it is a plain dependency.
 fn kind(edge: &GraphEdge) -> Option<&str> {
     edge.kind.as_deref().filter(|kind| *kind != "dependency")
 }
@@ -43,7 +43,7 @@ fn mermaid(graph: &Graph) -> String {
     text
 }
 
-/// What would end a label, or begin markup in it, as Mermaid's entities.
+/// Replaces the characters that would end a label or begin markup with Mermaid's entities.
 fn escaped(label: &str) -> String {
     clean(label).replace('#', "#35;").replace('"', "#quot;").replace('<', "#lt;").replace('>', "#gt;")
 }

@@ -1,4 +1,4 @@
-//! What formae made, as tables on stdout.
+//! Resources, stacks, targets and policies, as tables on stdout.
 
 use super::{json, table, text};
 use crate::ui::style::Styles;
@@ -41,7 +41,7 @@ pub(crate) fn print_policies(found: Vec<FormaPolicy>) -> io::Result<()> {
     json::print_text(&table::of(columns, found.into_iter().map(row), "no policies"))
 }
 
-/// Prints what was found, and says what could not be looked for.
+/// Prints the discovered resources, and warns of the types that could not be listed.
 ///
 /// # Errors
 /// Stdout can't be written.
@@ -64,7 +64,7 @@ pub(crate) fn print_found(answer: DiscoverAnswer) -> io::Result<()> {
     json::print_text(&table::of(columns, rows, nothing))
 }
 
-/// Says what was changed out of band and would be overwritten.
+/// Reports the drift that an apply would overwrite.
 pub(crate) fn print_drift(drift: &[DriftedResource]) {
     let style = Styles::new();
     for resource in drift {

@@ -1,11 +1,10 @@
-//! The one document on stdout: pretty JSON, two spaces, a line end.
+//! A command's output on stdout: JSON indented by two spaces, with a final newline.
 
 use super::text;
 use serde_json::Value;
 use std::io::{self, Write as _};
 
-/// Prints the document of a command. A reader that has gone has had enough: that is no error, and
-/// what the command did still decides how it ends.
+/// Prints a command's document. A closed pipe is not an error, so it does not change the exit code.
 ///
 /// # Errors
 /// Stdout can't be written.
@@ -13,7 +12,7 @@ pub(crate) fn print(value: &Value) -> io::Result<()> {
     print_text(&format!("{}\n", pretty(value)))
 }
 
-/// Prints text on stdout, under the same rule.
+/// Prints text on stdout. A closed pipe is not an error.
 ///
 /// # Errors
 /// Stdout can't be written.
@@ -25,7 +24,7 @@ pub(crate) fn print_text(text: &str) -> io::Result<()> {
     }
 }
 
-/// A value as people read it.
+/// Formats a value as indented JSON that is safe for a terminal.
 pub(crate) fn pretty(value: &Value) -> String {
     text::json(format!("{value:#}"))
 }

@@ -10,7 +10,7 @@ use std::fmt::Write as _;
 /// The width at which an object or a list is broken into lines. Strings are never broken.
 pub(super) const WIDTH: usize = 100;
 
-/// Whether a value stands for a secret.
+/// Whether a value is the placeholder of a secret.
 pub(super) fn is_secret(value: &Value) -> bool {
     value.get(PropertyChange::SECRET).is_some()
 }

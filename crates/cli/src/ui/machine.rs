@@ -1,5 +1,4 @@
-//! What a program is told of a command that fails: the one document on stdout is the error then (cli reference,
-//! "A plan, as text").
+//! Machine output. If the command fails, the one document on stdout is the error.
 
 use super::{json, yaml};
 use crate::args::{Agent, Command, Commands, Consumer, FormaOutput, Inventory, Machine, Static, Status};
@@ -19,7 +18,7 @@ pub(crate) fn choose(command: &Command) {
     ERROR_FORMAT.get_or_init(|| format(command));
 }
 
-/// One document on stdout.
+/// Prints one document on stdout.
 pub(crate) fn print(document: &serde_json::Value, schema: Machine) -> Result<(), CommandError> {
     match schema {
         Machine::Json => Ok(json::print(document)?),
@@ -27,7 +26,7 @@ pub(crate) fn print(document: &serde_json::Value, schema: Machine) -> Result<(),
     }
 }
 
-/// What the document of a command is written in, if it is for a program.
+/// The format of a command's machine output, if that was requested.
 fn format(command: &Command) -> Option<Machine> {
     if let Command::Static(Static::Extract(arguments)) = command {
         return arguments.machine();
@@ -62,7 +61,7 @@ fn output(command: &Command) -> Option<&FormaOutput> {
     }
 }
 
-/// Prints an error as a document. Where that can't be written either, people are told all the same.
+/// Prints an error as a document. A failed write is ignored, since the error is also printed on stderr.
 pub(crate) fn print_error(error: &CommandError) {
     let Some(&Some(format)) = ERROR_FORMAT.get() else { return };
     let document = serde_json::to_value(ErrorBody { error: detail(error) }).unwrap_or_default();
@@ -104,10 +103,10 @@ fn with_causes(error: &CommandError) -> String {
     let mut message = error.to_string().trim_end().to_owned();
     let mut cause = error.source();
     while let Some(error) = cause {
-        // Some errors are told in the words of their cause.
-        let told = error.to_string();
-        if !message.ends_with(told.trim_end()) {
-            message = format!("{message}: {}", told.trim_end());
+        // Some errors already end with their cause's message.
+        let cause_text = error.to_string();
+        if !message.ends_with(cause_text.trim_end()) {
+            message = format!("{message}: {}", cause_text.trim_end());
         }
         cause = error.source();
     }

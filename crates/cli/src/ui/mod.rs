@@ -1,5 +1,4 @@
-//! What a person sees. Everything here goes to stderr; stdout is for the one document a command
-//! answers with.
+//! Terminal output. Messages and progress go to stderr; stdout is reserved for a command's result.
 
 pub(crate) mod absorb;
 pub(crate) mod chat;
@@ -26,7 +25,7 @@ pub(crate) mod yaml;
 use std::fmt;
 use std::io::Write as _;
 
-/// Says a line on stderr. Where nobody can read it any more, the command goes on all the same.
+/// Prints a line on stderr. The command continues even if stderr is closed.
 pub(crate) fn say(line: fmt::Arguments<'_>) {
     write(format_args!("{line}\n"));
 }
@@ -35,6 +34,6 @@ pub(crate) fn say(line: fmt::Arguments<'_>) {
 pub(crate) fn write(text: fmt::Arguments<'_>) {
     let text = text.to_string();
     let mut stderr = anstream::stderr().lock();
-    // There is no third place to say that stderr is gone.
+    // If this write fails, there is nowhere to report it.
     let _ = stderr.write_all(text.as_bytes()).and_then(|()| stderr.flush());
 }

@@ -14,11 +14,11 @@ use serde_json::Value;
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// The widest that a value is shown in a drift report.
+/// The maximum width of a value in a drift report.
 const VALUE_WIDTH: usize = 60;
 /// With more creates than this, their properties are left out.
-const MOST_CREATES: usize = 50;
-/// The bytes of text from which a plan is printed in parts.
+const MAX_DETAILED_CREATES: usize = 50;
+/// The size in bytes above which a plan is printed in parts.
 const LONG_TEXT: usize = 1 << 20;
 /// The column of source locations.
 const PLACE_COLUMN: usize = 61;
@@ -64,7 +64,7 @@ pub(crate) fn print(planned: &Plan, options: Options<'_>) -> bool {
 struct Change<'a>(&'a view::Change);
 
 impl Change<'_> {
-    /// The action as a person sees it.
+    /// The action as it is shown to the user.
     fn action(&self) -> &str {
         match self.0.action.as_str() {
             "no-op" if !self.0.details.settings.is_empty() => "update",
@@ -134,7 +134,7 @@ pub(super) fn render(planned: &Plan, options: Options<'_>, style: Styles) -> (St
     render_in_parts(planned, options, style, |_| {})
 }
 
-/// The same. `drain` may take the text so far after each change.
+/// Like [`render`], but `drain` may take the text so far after each change.
 fn render_in_parts(
     planned: &Plan,
     options: Options<'_>,
@@ -160,7 +160,7 @@ fn render_in_parts(
         source: options.source,
         style,
         names_stacks: stacks.len() > 1,
-        lists_creates: options.all_properties || creates <= MOST_CREATES,
+        lists_creates: options.all_properties || creates <= MAX_DETAILED_CREATES,
         is_spaced: true,
     };
     for change in &shown {
@@ -235,7 +235,7 @@ impl Page<'_> {
         self.title(action, &title, change.0.place.as_ref());
         let length = self.text.len();
         if action.starts_with("replace-") {
-            // The resource has another object now.
+            // The label refers to the replacement, so the old object is identified by its id.
             self.note(change.0.physical_resource_id.as_deref().unwrap_or_default(), self.style.quiet);
         }
         let mut properties = Vec::new();
@@ -268,7 +268,7 @@ impl Page<'_> {
             (None, None) => Ok(()),
         };
         self.title(action, &title, change.place.as_ref());
-        // The effect of a policy that comes or goes says all of it.
+        // For a policy that is added or removed, the effect makes the value redundant.
         self.is_spaced = effect.is_none() || action == "update";
         if self.is_spaced {
             let mut change = change.clone();
@@ -300,7 +300,8 @@ impl Page<'_> {
     fn properties(&mut self, properties: &[(String, &PropertyChange)], is_new: bool) {
         let width = value_diff::name_width(properties.iter().map(|(name, _)| name.as_str()));
         for (name, property) in properties {
-            let (before, after) = (property.before.as_ref(), property.after.as_ref());
+            let before = property.before.as_ref();
+            let after = property.after.as_ref();
             let lines = match after {
                 Some(value) if is_new => value_diff::created(name, value, INDENT, width),
                 _ => value_diff::changed(

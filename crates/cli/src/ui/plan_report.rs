@@ -10,7 +10,7 @@ use formwork_diagnostics::clean;
 use std::fmt::Write as _;
 use std::io;
 
-/// The most bytes of the plan in a comment, and of its warnings. GitHub rejects more than 65,536 characters in all.
+/// The maximum sizes of the plan in a comment and of its warnings. GitHub rejects more than 65,536 characters in all.
 const PLAN_BYTES: usize = 54_000;
 const WARNING_BYTES: usize = 10_000;
 
@@ -65,7 +65,9 @@ fn warning(detail: &Detail) -> String {
 
 /// As many lines as fit in `limit` bytes, in a fence that is longer than any run of backticks in them.
 fn code_block(language: &str, lines: &[&str], limit: usize) -> String {
-    let (mut body, mut fence, mut shown) = (String::new(), 3, 0);
+    let mut body = String::new();
+    let mut fence = 3;
+    let mut shown = 0;
     for line in lines {
         let needed = line.split(|letter| letter != '`').map(|run| run.len() + 1).fold(fence, usize::max);
         if body.len() + line.len() + 2 * needed > limit {

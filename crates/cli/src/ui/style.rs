@@ -1,4 +1,4 @@
-//! Colour: it adds, it never carries meaning. `anstream` takes it away where nobody would see it.
+//! Colour, which is never the only carrier of meaning. `anstream` strips it where it is not supported.
 
 use crate::args::When;
 use owo_colors::Style;

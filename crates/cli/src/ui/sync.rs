@@ -1,4 +1,4 @@
-//! What was seen of objects, as text on stderr.
+//! The report of a sync, as text on stderr.
 
 use super::drift;
 use super::style::Styles;

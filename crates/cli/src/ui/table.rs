@@ -7,7 +7,7 @@ use serde_json::Value;
 /// The number of spaces between columns.
 const GAP: usize = 2;
 /// No column is narrowed below this width.
-const NARROWEST: usize = 8;
+const MIN_COLUMN_WIDTH: usize = 8;
 
 /// Items as a table with these columns, or a sentence where there are none.
 pub(crate) fn of_items<'v>(
@@ -78,13 +78,13 @@ fn heading(column: &str) -> String {
 fn narrow(widths: &mut [usize], room: usize) {
     let needed = widths.iter().sum::<usize>() + GAP * widths.len().saturating_sub(1);
     for _ in room..needed {
-        let candidates = widths.iter_mut().enumerate().filter(|(_, width)| **width > NARROWEST);
+        let candidates = widths.iter_mut().enumerate().filter(|(_, width)| **width > MIN_COLUMN_WIDTH);
         let Some((_, width)) = candidates.max_by_key(|(at, width)| (*at > 0, **width)) else { return };
         *width -= 1;
     }
 }
 
-/// A text in lines of at most this width, broken at spaces where it has any.
+/// Wraps text to a width, at spaces where possible.
 fn wrapped(mut rest: &str, width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     loop {

@@ -1,16 +1,16 @@
-//! Text that comes from elsewhere (a server's message, a template's label), made fit to print: what
-//! a terminal would act on is shown instead, and lines are cut where they must not wrap.
+//! Makes untrusted text, such as a server's message or a template's label, safe to print. Control characters are made
+//! visible, and lines that must not wrap are truncated.
 
 use formwork_diagnostics::{clean, width};
 use formwork_rules::is_invisible;
 use std::fmt::Write as _;
 
-/// A text of several lines; each is cleaned, the line ends stay.
+/// Cleans each line of a string, and keeps the line breaks.
 pub(crate) fn lines(text: &str) -> String {
     text.split('\n').map(clean).collect::<Vec<_>>().join("\n")
 }
 
-/// How many columns a text takes.
+/// The width of a string in terminal columns.
 pub(crate) fn columns(text: &str) -> usize {
     text.chars().map(width).sum()
 }
@@ -21,7 +21,7 @@ pub(crate) fn terminal_width(stream: impl std::os::fd::AsFd) -> Option<usize> {
     Some(usize::from(size.ws_col)).filter(|width| *width > 0)
 }
 
-/// A text in at most so many columns, `…` where it was cut.
+/// Truncates a string to at most `most` columns, ending with `…` if it was cut.
 pub(crate) fn fitted(text: &str, most: usize) -> String {
     if columns(text) <= most {
         return text.to_owned();
@@ -41,15 +41,15 @@ pub(crate) fn fitted(text: &str, most: usize) -> String {
     cut
 }
 
-/// JSON text whose strings hold nothing that a terminal would act on: JSON itself escapes only what
-/// lies below U+0020. Outside its strings JSON is ASCII, so every such letter stands in one.
+/// Escapes the characters in JSON text that a terminal would act on; JSON itself escapes only those below U+0020. JSON
+/// is ASCII outside its strings, so each such character is inside one, where an escape is valid.
 pub(crate) fn json(text: String) -> String {
-    if !text.chars().any(is_active) {
+    if !text.chars().any(needs_escape) {
         return text;
     }
     let mut safe = String::with_capacity(text.len() + 16);
     for letter in text.chars() {
-        if is_active(letter) {
+        if needs_escape(letter) {
             for unit in letter.encode_utf16(&mut [0; 2]) {
                 let _ = write!(safe, "\\u{unit:04x}");
             }
@@ -61,11 +61,11 @@ pub(crate) fn json(text: String) -> String {
 }
 
 /// Whether a character is invisible, and JSON does not escape it by itself.
-fn is_active(letter: char) -> bool {
+fn needs_escape(letter: char) -> bool {
     letter >= ' ' && is_invisible(letter)
 }
 
-/// A text as one word of a shell's command line.
+/// Quotes a string as one shell word, if necessary.
 pub(crate) fn shell_word(text: &str) -> String {
     let plain = |letter: char| letter.is_alphanumeric() || "._/-+@:,=".contains(letter);
     if !text.is_empty() && text.chars().all(plain) {
@@ -96,7 +96,7 @@ mod tests {
     fn json_stays_the_same_value() {
         let value = serde_json::json!({"a\u{9b}": "\u{1b}[1m \u{202e} \u{e0041} é 日"});
         let text = json(value.to_string());
-        assert!(!text.chars().any(|letter| letter.is_control() || is_active(letter)), "{text:?}");
+        assert!(!text.chars().any(|letter| letter.is_control() || needs_escape(letter)), "{text:?}");
         assert_eq!(serde_json::from_str::<serde_json::Value>(&text).expect("JSON"), value);
     }
 }

@@ -13,7 +13,7 @@ use std::time::Instant;
 /// The widest column of names; a longer name pushes its own value to the right.
 const NAME_WIDTH: usize = 28;
 
-/// What a line says.
+/// The role of a line in a diff, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tone {
     Plain,
@@ -74,10 +74,14 @@ fn is_nested(old: &Value, new: &Value) -> bool {
 fn runs<T: std::hash::Hash + Ord>(old: &[T], new: &[T]) -> Vec<(bool, Range<usize>, Range<usize>)> {
     let found = capture_diff_slices_deadline(Algorithm::Myers, old, new, Some(Instant::now() + PATIENCE));
     // Only the lengths are used: after compaction, the library's index of the untouched side can be off.
-    let (mut runs, mut from, mut to) = (Vec::<(bool, Range<usize>, Range<usize>)>::new(), 0, 0);
+    let mut runs = Vec::<(bool, Range<usize>, Range<usize>)>::new();
+    let mut from = 0;
+    let mut to = 0;
     for operation in found {
         let (tag, removed, added) = operation.as_tag_tuple();
-        let (is_equal, old, new) = (tag == DiffTag::Equal, from..from + removed.len(), to..to + added.len());
+        let is_equal = tag == DiffTag::Equal;
+        let old = from..from + removed.len();
+        let new = to..to + added.len();
         (from, to) = (old.end, new.end);
         match runs.last_mut() {
             Some(last) if last.0 == is_equal => (last.1.end, last.2.end) = (old.end, new.end),
@@ -193,6 +197,7 @@ impl Lines {
 
     fn set(&mut self, old: &[Value], new: &[Value], indent: usize) {
         let (removed, added) = (unmatched(old, new), unmatched(new, old));
+        // Only the order differs, so that is shown.
         if removed.is_empty() && added.is_empty() {
             return self.list(old, new, indent);
         }
@@ -235,6 +240,7 @@ impl Lines {
             let (removed, added) = (&old[removed], &new[added]);
             if is_equal {
                 let (head, tail) = (usize::from(at > 0), usize::from(at < last));
+                // A single hidden line would take as much space as the note that replaces it.
                 let head = if removed.len() <= head + tail + 1 { removed.len() } else { head };
                 let tail = (removed.len() - tail).max(head);
                 self.all(Tone::Unchanged, indent, "  ", removed[..head].iter().map(shown));

@@ -1,4 +1,4 @@
-//! The one document on stdout, as YAML.
+//! A command's output on stdout, as YAML.
 
 use super::{json, text};
 use serde_json::Value;

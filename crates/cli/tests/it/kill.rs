@@ -76,7 +76,7 @@ fn verified(home: &Home, formation: &str) -> String {
     status
 }
 
-/// What a process does that may be killed.
+/// The work of a process that may be killed.
 trait Life {
     /// Begins an operation; answers its formation and its id.
     fn begin(&mut self, home: &Home, arguments: &[&str]) -> (String, String);

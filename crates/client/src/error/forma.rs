@@ -38,7 +38,7 @@ impl From<Invalid> for LoadError {
     }
 }
 
-/// A mistake in the choice of a forma, its properties or its variable files.
+/// An error in the choice of a forma, its properties or its variable files.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants and their fields")]
 pub enum UsageError {

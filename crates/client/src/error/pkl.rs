@@ -44,7 +44,7 @@ pub enum EvalError {
     Pattern {
         /// The option, spelt as Pkl's flag.
         flag: &'static str,
-        /// The mistake.
+        /// The cause.
         source: pkl_core::reader::PatternError,
     },
     /// A file or a directory cannot be read.

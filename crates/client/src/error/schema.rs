@@ -33,10 +33,10 @@ pub enum SchemaError {
     /// The plugins of this machine cannot be listed.
     #[error(transparent)]
     Lookup(Box<SessionError>),
-    /// The plugin is not on this machine, and the server cannot be asked for its schema.
+    /// The plugin is not on this machine, and the request for its schema failed.
     #[error("the plugin `{name}` is not installed here, and its schema cannot be downloaded from the server")]
     Server { name: String, source: Box<formwork_api::ClientError> },
-    /// The server's schema has a path that leads elsewhere, or an index that cannot be read.
+    /// The server's schema has a path that leaves its directory, or an index that cannot be read.
     #[error("the server's schema of the plugin `{name}` is malformed")]
     Malformed { name: String },
     /// A file cannot be read.

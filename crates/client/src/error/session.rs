@@ -1,4 +1,4 @@
-//! Why this process can't serve itself.
+//! Errors in opening a session or serving a data directory.
 
 use formwork_api::EndpointError;
 use formwork_config::ConfigError;
@@ -9,7 +9,7 @@ use formwork_store::{Incomplete, StoreError};
 use std::io;
 use std::path::PathBuf;
 
-/// Why a session can't be opened.
+/// The reason that a session cannot be opened.
 #[derive(Debug, thiserror::Error)]
 #[allow(missing_docs, reason = "the messages describe the variants and their fields")]
 pub enum SessionError {
@@ -48,7 +48,7 @@ pub enum SessionError {
 }
 
 impl SessionError {
-    /// What would help.
+    /// The next step for the user.
     pub fn hint(&self) -> Option<String> {
         match self {
             Self::Endpoint(error) => Some(error.hint().to_owned()),

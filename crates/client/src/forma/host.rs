@@ -21,7 +21,7 @@ pub struct FormaHost {
 }
 
 impl FormaHost {
-    /// For a forma in a file, in the project that is nearest above it.
+    /// Creates the evaluator for a forma's file, in the nearest project above it.
     ///
     /// # Errors
     /// The file or its project can't be read.
@@ -36,10 +36,10 @@ impl FormaHost {
         let path = std::path::absolute(file).map_err(read)?;
         path.metadata().map_err(read)?;
         let module = ModuleSource::file(&path).map_err(read)?;
-        let known =
+        let assignment =
             |name: &str, value: &str| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
         let mut property = given.to_vec();
-        property.extend([known("$cmd", command), known("$mode", mode)]);
+        property.extend([assignment("$cmd", command), assignment("$mode", mode)]);
         let project_dir = path.parent().and_then(nearest_project);
         let project =
             ProjectOptions { no_project: project_dir.is_none(), project_dir, ..ProjectOptions::default() };
@@ -49,10 +49,10 @@ impl FormaHost {
         Ok(Self { host, module })
     }
 
-    /// What the forma declares.
+    /// Evaluates the forma, and returns its declarations and warnings.
     ///
     /// # Errors
-    /// All that is wrong with it.
+    /// The evaluation fails, or the forma is invalid.
     pub(super) fn evaluate(&self, project: &ProjectId) -> Result<(Forma, Diagnostics), FormaError> {
         let base = Self::base();
         let request = FormaRequest {
@@ -71,12 +71,13 @@ impl FormaHost {
         Ok((forma, warnings))
     }
 
-    /// Edits the forma's modules to say what drifted. From then on it evaluates as edited, though no file is written.
+    /// Edits the forma's modules to match the drift. Later evaluations see the edits, though no file is written.
     ///
     /// # Errors
     /// It can't be evaluated again.
     pub fn absorb<'d>(&self, forma: &Forma, drifted: &'d [Drifted]) -> Result<Absorbed<'d>, LoadError> {
-        let (base, project) = (Self::base(), ProjectId::from(""));
+        let base = Self::base();
+        let project = ProjectId::from("");
         let request =
             FormaRequest { module: &self.module, base: base.as_deref(), project: &project, drawn: None };
         let Host { evaluator, drafts, .. } = &self.host;
@@ -105,12 +106,12 @@ impl FormaHost {
         })
     }
 
-    /// The directory that places are shown relative to.
+    /// The directory that source locations are shown relative to.
     fn base() -> Option<PathBuf> {
         working_directory(None).ok()
     }
 
-    /// Whether the evaluation asked for an external property.
+    /// Whether the evaluation has read an external property.
     pub(super) fn asked_for(&self, name: &str) -> bool {
         self.host.asked_for(name)
     }

@@ -10,13 +10,13 @@ use formwork_model::ProjectId;
 use std::collections::HashSet;
 use std::path::Path;
 
-/// The most bytes of the file; the server accepts no larger forma.
+/// The maximum size of the file; the server accepts no larger forma.
 const MAX_BYTES: u32 = 64 << 20;
 
 /// The members that declare something. Any JSON object without them would read as an empty forma.
 pub const DECLARING: [&str; 4] = ["Stacks", "Targets", "Resources", "Policies"];
 
-/// Whether a file's name says that it holds an evaluated forma.
+/// Whether a file's extension marks it as an evaluated forma.
 pub fn is_json(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json"))
 }
@@ -35,7 +35,7 @@ pub(super) fn read(path: &Path, properties: &[Assignment]) -> Result<Forma, Load
         return Err(FileError::Empty { path: path.to_owned() }.into());
     }
     let invalid = |problem: String| LoadError::File(FileError::JsonForma { path: path.to_owned(), problem });
-    // The line of a syntax error is not drawn, because nothing says yet which of its values are secrets.
+    // A syntax error has no source excerpt, because it is not known yet which values are secrets.
     let value = files::json_text(&text, json::REQUEST_DEPTH - 1).map_err(invalid)?;
     if !DECLARING.iter().any(|member| value.get(member).is_some()) {
         let template = value

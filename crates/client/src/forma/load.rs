@@ -2,7 +2,7 @@
 
 use super::host::FormaHost;
 use super::json_file;
-use super::properties::{demand_known, demand_values, parameters};
+use super::properties::{parameters, require_known, require_values};
 use super::var_files::Variables;
 use crate::context::{Context, Notice};
 use crate::error::{LoadError, UsageError};
@@ -68,7 +68,7 @@ pub fn evaluate(context: &Context, input: &FormaInput<'_>) -> Result<(FormaHost,
         |(name, value): (&str, &str)| Assignment { name: name.to_owned(), value: Some(value.to_owned()) };
     let all: Vec<Assignment> = from_files.map(assignment).chain(properties.iter().cloned()).collect();
     let host = FormaHost::new(context, file, &all, command, mode)?;
-    demand_values(context, file, properties)?;
+    require_values(context, file, properties)?;
     let result = evaluate_with(&host, properties);
     // A misspelt name may be why the evaluation failed.
     variables.warn_of_unused(context, "the forma has no such property", |name| host.asked_for(name));
@@ -88,7 +88,7 @@ fn evaluate_with(host: &FormaHost, properties: &[Assignment]) -> Result<Evaluate
     // The server chooses the project, and references are within that one.
     let (forma, warnings) = host.evaluate(&ProjectId::from("")).map_err(|error| host.failure(error))?;
     for given in properties {
-        demand_known(host, &forma, given)?;
+        require_known(host, &forma, given)?;
     }
     let drawn = Arc::new(forma.drawable());
     if warnings.iter().next().is_some() {
@@ -113,6 +113,7 @@ fn with_source_of_value(
     }
     let declared = parameters(context, file);
     let hint = |diagnostic: &Diagnostic| {
+        // These messages quote the property's name first.
         let name = diagnostic.message.split('`').nth(1).filter(|_| is_unhelpful(diagnostic))?;
         let known = declared.iter().find(|it| it.flag == name)?;
         if properties.iter().any(|it| it.name == name) {

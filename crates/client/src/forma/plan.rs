@@ -28,7 +28,7 @@ pub fn request(command: FormaCommandKind, project_id: Option<&str>) -> FormaComm
 /// Returns the plan that reconciles a forma, as the server sent it. Nothing is changed.
 ///
 /// # Errors
-/// The server cannot be reached, or rejects the forma. The locations in its answer refer to [`Evaluated::drawn`].
+/// The server cannot be reached, or rejects the forma. The locations in its response refer to [`Evaluated::drawn`].
 pub fn plan(
     client: &Client,
     Evaluated { forma, .. }: &Evaluated,

@@ -46,7 +46,7 @@ fn flag_of((name, property): (&Arc<str>, &Value)) -> String {
 }
 
 /// Rejects a property that has no value, which means `true`, unless it is a Boolean.
-pub(super) fn demand_values(context: &Context, file: &Path, given: &[Assignment]) -> Result<(), UsageError> {
+pub(super) fn require_values(context: &Context, file: &Path, given: &[Assignment]) -> Result<(), UsageError> {
     let bare: Vec<&str> =
         given.iter().filter(|given| given.value.is_none()).map(|given| given.name.as_str()).collect();
     if bare.is_empty() {
@@ -58,7 +58,7 @@ pub(super) fn demand_values(context: &Context, file: &Path, given: &[Assignment]
 }
 
 /// Rejects a property that the forma neither declares nor has read, since it would change nothing.
-pub(super) fn demand_known(host: &FormaHost, forma: &Forma, given: &Assignment) -> Result<(), UsageError> {
+pub(super) fn require_known(host: &FormaHost, forma: &Forma, given: &Assignment) -> Result<(), UsageError> {
     let known: Vec<String> = forma.properties.iter().map(flag_of).collect();
     if known.contains(&given.name) || host.asked_for(&given.name) {
         return Ok(());

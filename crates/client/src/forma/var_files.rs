@@ -40,6 +40,7 @@ impl<'a> Variables<'a> {
                 }
                 let text = match value {
                     Value::Null => {
+                        // `null` unsets a value from an earlier file.
                         found.shift_remove(&name);
                         continue;
                     }
@@ -142,6 +143,7 @@ fn from_yaml(text: &str) -> Result<Map<String, Value>, String> {
 
 fn from_tfvars(text: &str) -> Result<Map<String, Value>, String> {
     formwork_forma::tfvars::variables(text).map_err(|problem| {
+        // The parser quotes the source line, which may hold a secret.
         let is_excerpt = |line: &str| {
             line.trim_start_matches(|it: char| it.is_ascii_digit() || it == ' ').starts_with('|')
         };

@@ -1,26 +1,25 @@
-//! Lists of what may be read, as the command line gives them: regular expressions that match at the beginning
-//! of a URI.
+//! The allowlists of modules and resources: regular expressions that match at the start of a URI.
 
 use crate::error::EvalError;
 use pkl_core::reader::Allowed;
 
-/// What resources may begin with if nothing is said. `libext:` calls functions of the program itself, and
-/// `tfvars:` reads files of the project.
+/// The URI prefixes of the resources that are allowed by default. `libext:` calls built-in functions, and `tfvars:`
+/// reads files of the project.
 const RESOURCES: [&str; 9] =
     ["prop:", "env:", "file:", "modulepath:", "package:", "projectpackage:", "https:", "libext:", "tfvars:"];
 
-/// Which modules may be loaded.
+/// The allowlist of modules. The default allows all.
 ///
 /// # Errors
-/// A pattern isn't one.
+/// A pattern is invalid.
 pub(super) fn modules(patterns: Option<&[String]>) -> Result<Allowed, EvalError> {
     patterns.map_or(Ok(Allowed::All), |patterns| allowed("--allowed-modules", patterns))
 }
 
-/// Which resources may be read. If nothing is said, those of external readers too, given by their schemes.
+/// The allowlist of resources. The default includes `schemes`, which are those of the external readers.
 ///
 /// # Errors
-/// A pattern isn't one.
+/// A pattern is invalid.
 pub(super) fn resources<'a>(
     patterns: Option<&[String]>,
     schemes: impl Iterator<Item = &'a String>,

@@ -1,7 +1,7 @@
 //! The evaluator that the options and the project describe.
 
-use super::properties::{Asked, NotingReader};
-use super::trees::Kept;
+use super::properties::{RecordingReader, RequestedProperties};
+use super::trees::TreeCache;
 use super::{allowed, limits, readers};
 use crate::context::{Context, Notice};
 use crate::error::EvalError;
@@ -9,7 +9,7 @@ use crate::files::normal;
 use crate::project::definition::nearest_project;
 use crate::project::schemas;
 use crate::settings::effective::Effective;
-use crate::settings::user_settings::Person;
+use crate::settings::user_settings::UserSettings;
 use crate::settings::{EvalOptions, ProjectOptions, environment};
 use crate::{addresses, packages};
 use formwork_forma::Drafts;
@@ -36,24 +36,24 @@ pub struct Host {
     pub packages: Arc<Packages>,
     /// The project that modules are evaluated in.
     pub project: Option<Project>,
-    /// What modules drew by chance.
+    /// The random values that modules generated.
     pub(crate) drawn: Drawn,
-    /// Which external properties they asked for.
-    asked: Asked,
-    /// What is read in place of files.
+    /// The external properties that modules requested.
+    requested: RequestedProperties,
+    /// The edited modules that are read in place of their files.
     pub(crate) drafts: Drafts,
-    person: Person,
-    trees: Option<Kept>,
+    user_settings: UserSettings,
+    trees: Option<TreeCache>,
     dependencies: Arc<ProjectDependencies>,
     /// The installed schemas that the project reads, which may be in temporary directories.
     _stand_ins: Vec<InstalledSchema>,
 }
 
 impl Host {
-    /// What the options and the project describe.
+    /// Creates an evaluator from the options and the project.
     ///
     /// # Errors
-    /// They ask for what there isn't, or the project can't be loaded.
+    /// An option is invalid, or the project cannot be loaded.
     pub fn new(
         context: &Context,
         options: &EvalOptions,
@@ -66,7 +66,7 @@ impl Host {
     /// Like [`Host::new`], but a project without an up-to-date `PklProject.deps.json` is resolved in memory.
     ///
     /// # Errors
-    /// As of [`Host::new`].
+    /// The same as [`Host::new`].
     pub(crate) fn resolving(
         context: &Context,
         options: &EvalOptions,
@@ -86,8 +86,10 @@ impl Host {
         let Some(root) = project_directory(project, &directory) else {
             return Self::without_project(context, options, format);
         };
+        // `PklProject` is itself a Pkl module, so loading it takes an evaluator without a project.
         let outer = Self::bare(context, options, None, None)?;
         let mut loaded = outer.load_project(&root)?;
+        // The schemas of Formwork's plugins are not published, so the installed ones replace their URIs.
         let mut stand_ins = Vec::new();
         for declared in loaded.dependencies.values_mut() {
             if let Some(schema) = schemas::installed_for(context, declared)? {
@@ -96,11 +98,22 @@ impl Host {
             }
         }
         let resolves = resolves || addresses::imports_own_plugin(&loaded);
-        let counts = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
-        let settings = Effective { resolves, ..Effective::new(options, &directory, counts, &outer.person) };
-        let trees = kept(options, &root);
-        let host =
-            Self::with(context, options, directory, &settings, outer.person, Some(loaded), format, trees)?;
+        let project_settings = (!project.omit_project_settings).then_some((&loaded.settings, root.as_path()));
+        let settings = Effective {
+            resolves,
+            ..Effective::new(options, &directory, project_settings, &outer.user_settings)
+        };
+        let trees = tree_cache(options, &root);
+        let host = Self::with(
+            context,
+            options,
+            directory,
+            &settings,
+            outer.user_settings,
+            Some(loaded),
+            format,
+            trees,
+        )?;
         Ok(Self { _stand_ins: stand_ins, ..host })
     }
 
@@ -118,16 +131,16 @@ impl Host {
         })
     }
 
-    /// What the options describe by themselves.
+    /// Creates an evaluator from the options alone.
     ///
     /// # Errors
-    /// They ask for what there isn't, or the person's settings can't be read.
+    /// An option is invalid, or the user's settings cannot be read.
     pub fn without_project(
         context: &Context,
         options: &EvalOptions,
         format: Option<&str>,
     ) -> Result<Self, EvalError> {
-        let trees = kept(options, &working_directory(options.working_dir.as_deref())?);
+        let trees = tree_cache(options, &working_directory(options.working_dir.as_deref())?);
         Self::bare(context, options, format, trees)
     }
 
@@ -135,12 +148,12 @@ impl Host {
         context: &Context,
         options: &EvalOptions,
         format: Option<&str>,
-        trees: Option<Kept>,
+        trees: Option<TreeCache>,
     ) -> Result<Self, EvalError> {
         let directory = working_directory(options.working_dir.as_deref())?;
-        let person = Person::load(options.settings.as_deref(), &directory)?;
-        let settings = Effective::new(options, &directory, None, &person);
-        Self::with(context, options, directory, &settings, person, None, format, trees)
+        let user_settings = UserSettings::load(options.settings.as_deref(), &directory)?;
+        let settings = Effective::new(options, &directory, None, &user_settings);
+        Self::with(context, options, directory, &settings, user_settings, None, format, trees)
     }
 
     #[expect(clippy::too_many_arguments, reason = "its two callers differ in nearly all of them")]
@@ -149,10 +162,10 @@ impl Host {
         options: &EvalOptions,
         directory: PathBuf,
         settings: &Effective,
-        person: Person,
+        user_settings: UserSettings,
         project: Option<Project>,
         format: Option<&str>,
-        trees: Option<Kept>,
+        trees: Option<TreeCache>,
     ) -> Result<Self, EvalError> {
         let module_path = ModulePath::open(&settings.module_path).map_err(EvalError::ModulePath)?;
         let packages = Arc::new(packages::packages(context, settings, options.verbose)?);
@@ -170,7 +183,8 @@ impl Host {
         let files = settings.root.as_ref().map_or_else(FileReader::new, FileReader::below);
         let mut properties = settings.properties.clone();
         properties.extend(format.map(|format| ("pkl.outputFormat".to_owned(), format.to_owned())));
-        let (asked, drafts) = (Asked::default(), Drafts::default());
+        let requested = RequestedProperties::default();
+        let drafts = Drafts::default();
         let resources = settings.allowed_resources.as_deref();
         let limits = match options.forma_limits {
             Some(chosen) => limits::for_forma(chosen, settings.timeout),
@@ -182,7 +196,7 @@ impl Host {
             .resource_reader(files.clone())
             .module_reader(module_path.clone())
             .resource_reader(module_path)
-            .resource_reader(NotingReader::new(properties, asked.clone()))
+            .resource_reader(RecordingReader::new(properties, requested.clone()))
             .environment(settings.environment.clone().unwrap_or_else(environment::texts))
             .allowed_modules(allowed::modules(settings.allowed_modules.as_deref())?)
             .allowed_resources(allowed::resources(resources, settings.resource_readers.keys())?)
@@ -197,7 +211,7 @@ impl Host {
         if !settings.resource_readers.contains_key(library::SCHEME) {
             builder = library::add_noting(builder, &drawn);
         }
-        // A reader that was given for the scheme is asked before this one.
+        // An external reader for the same scheme takes precedence over this one.
         let root = project.as_ref().and_then(Project::directory).unwrap_or_else(|| directory.clone());
         builder = builder.resource_reader(TfvarsReader::new(root));
         let evaluator = pkl_project::attach(builder, Arc::clone(&dependencies), &packages, files).build();
@@ -209,30 +223,30 @@ impl Host {
             packages,
             project,
             drawn,
-            asked,
+            requested,
             drafts,
-            person,
+            user_settings,
             trees,
             dependencies,
             _stand_ins: Vec::new(),
         })
     }
 
-    /// Keeps what was parsed for later commands.
+    /// Caches the syntax trees for later commands.
     pub fn keep_trees(&self) {
         if let Some(trees) = &self.trees {
             trees.keep(&self.evaluator);
         }
     }
 
-    /// Ends what belongs to the command, whose process ends too.
+    /// Shuts the evaluator down, for a process that is about to exit.
     pub fn end(self) {
         self.evaluator.end();
     }
 
-    /// An error of an evaluation, whose places are shown as the person likes it.
+    /// Converts an evaluation error, adding links to its source locations for the user's editor.
     pub fn linked(&self, error: pkl_core::Error) -> EvalError {
-        self.person.linked(error).into()
+        self.user_settings.linked(error).into()
     }
 
     /// Chooses the versions of a project's dependencies. The result omits the URIs that installed schemas stand in for,
@@ -248,10 +262,10 @@ impl Host {
 
     /// Whether an evaluation has read this external property.
     pub(crate) fn asked_for(&self, name: &str) -> bool {
-        self.asked.has(name)
+        self.requested.has(name)
     }
 
-    /// The URI that `@name/path`, given without its sign, stands for.
+    /// Resolves `@name/path`, given without the `@`, to a URI.
     ///
     /// # Errors
     /// There is no such dependency.
@@ -262,12 +276,12 @@ impl Host {
     }
 }
 
-/// Where syntax trees are kept for commands in a directory, unless nothing is to be.
-fn kept(options: &EvalOptions, directory: &Path) -> Option<Kept> {
-    Kept::of(directory).filter(|_| !options.no_cache)
+/// The cache of syntax trees for commands in a directory, unless caching is off.
+fn tree_cache(options: &EvalOptions, directory: &Path) -> Option<TreeCache> {
+    TreeCache::of(directory).filter(|_| !options.no_cache)
 }
 
-/// The directory that relative paths are in, absolute.
+/// The absolute directory that relative paths start from.
 pub fn working_directory(given: Option<&Path>) -> Result<PathBuf, EvalError> {
     let absolute = std::path::absolute(given.unwrap_or(Path::new(".")));
     let read = |source| EvalError::Read { name: "the working directory".to_owned(), source };
@@ -278,7 +292,7 @@ pub fn working_directory(given: Option<&Path>) -> Result<PathBuf, EvalError> {
 fn project_directory(project: &ProjectOptions, directory: &Path) -> Option<PathBuf> {
     match &project.project_dir {
         _ if project.no_project => None,
-        // As with the official command, it is seen from where the process is.
+        // As in the official CLI, it is relative to the process's directory, not to `--working-dir`.
         Some(given) => std::path::absolute(given).ok().map(|path| normal(&path)),
         None => nearest_project(directory),
     }

@@ -50,7 +50,8 @@ pub(crate) fn add_hint(error: &mut pkl_core::Error) {
 /// Runs an evaluation under the watchdog. No operation is running yet, so the observer loses nothing by ending
 /// the process.
 pub(crate) fn watched<T>(context: &Context, limits: &Limits, evaluate: impl FnOnce() -> T) -> T {
-    let (started, before) = (Instant::now(), resident_bytes());
+    let started = Instant::now();
+    let before = resident_bytes();
     let (done, wait) = mpsc::channel::<()>();
     let watch = move || {
         while wait.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
@@ -63,6 +64,7 @@ pub(crate) fn watched<T>(context: &Context, limits: &Limits, evaluate: impl FnOn
     thread::scope(|scope| {
         // If no thread can be started, the evaluator fails to start its own and reports that.
         let _watchdog = thread::Builder::new().name("watchdog".to_owned()).spawn_scoped(scope, watch);
+        // Dropping the sender stops the watchdog, also if the evaluation panics.
         let _done = done;
         evaluate()
     })

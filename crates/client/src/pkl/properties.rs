@@ -1,34 +1,37 @@
-//! External properties, with a note of which were asked for.
+//! A reader of external properties that records which ones were requested.
 
 use pkl_core::host::{Listed, ReadError, Resource, ResourceReader};
 use pkl_core::reader::{PropertyReader, percent_decode};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// The names of the properties that an evaluation asked for. Clones share them.
+/// The names of the properties that an evaluation requested. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Asked(Arc<Mutex<BTreeSet<String>>>);
+pub(super) struct RequestedProperties(Arc<Mutex<BTreeSet<String>>>);
 
-impl Asked {
-    /// Whether a property was asked for.
+impl RequestedProperties {
+    /// Whether a property was requested.
     pub(super) fn has(&self, name: &str) -> bool {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).contains(name)
     }
 }
 
-/// Answers like the reader of external properties, and takes note.
-pub(super) struct NotingReader {
+/// A [`PropertyReader`] that records each requested name.
+pub(super) struct RecordingReader {
     reader: PropertyReader,
-    asked: Asked,
+    requested: RequestedProperties,
 }
 
-impl NotingReader {
-    pub(super) fn new(properties: impl IntoIterator<Item = (String, String)>, asked: Asked) -> Self {
-        Self { reader: PropertyReader::new(properties), asked }
+impl RecordingReader {
+    pub(super) fn new(
+        properties: impl IntoIterator<Item = (String, String)>,
+        requested: RequestedProperties,
+    ) -> Self {
+        Self { reader: PropertyReader::new(properties), requested }
     }
 }
 
-impl ResourceReader for NotingReader {
+impl ResourceReader for RecordingReader {
     fn scheme(&self) -> &str {
         self.reader.scheme()
     }
@@ -40,7 +43,7 @@ impl ResourceReader for NotingReader {
     fn read(&self, uri: &str) -> Result<Option<Resource>, ReadError> {
         let name = uri.split_once(':').map_or(uri, |(_, name)| name);
         let name = percent_decode(name);
-        self.asked.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
+        self.requested.0.lock().unwrap_or_else(PoisonError::into_inner).insert(name);
         self.reader.read(uri)
     }
 

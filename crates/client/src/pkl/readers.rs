@@ -1,4 +1,4 @@
-//! External readers: which processes read what, and what they get of the environment.
+//! External readers: their processes and their environment.
 
 use crate::settings::effective::Effective;
 use crate::settings::environment;
@@ -9,14 +9,15 @@ use std::ffi::OsString;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How long a reader may take for an answer, if modules aren't given less time.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The time limit for a reader's response, unless the limit for modules is lower.
+const MAX_RESPONSE_TIME: Duration = Duration::from_secs(60);
 
-/// The variables that a reader gets of ours: what programs need to be found and to speak the user's language.
-/// What else there is may be secret.
-const NEEDED: [&str; 9] = ["HOME", "LANG", "LANGUAGE", "LOGNAME", "PATH", "SHELL", "TMPDIR", "TZ", "USER"];
+/// The variables that a reader inherits: those that it needs to find programs and to use the user's locale. Any others
+/// may be secret.
+const INHERITED_VARIABLES: [&str; 9] =
+    ["HOME", "LANG", "LANGUAGE", "LOGNAME", "PATH", "SHELL", "TMPDIR", "TZ", "USER"];
 
-/// Lets programs read by the external readers of the settings. Those are asked before readers of our own.
+/// Adds the external readers of the settings. They take precedence over the built-in readers.
 pub(super) fn add_to(mut builder: EvaluatorBuilder, settings: &Effective) -> EvaluatorBuilder {
     let mut processes = Processes { settings, running: BTreeMap::new() };
     for (scheme, command) in &settings.module_readers {
@@ -28,7 +29,7 @@ pub(super) fn add_to(mut builder: EvaluatorBuilder, settings: &Effective) -> Eva
     builder
 }
 
-/// One process for each command, whatever it reads.
+/// The readers' processes. Schemes with the same command share one.
 struct Processes<'a> {
     settings: &'a Effective,
     running: BTreeMap<Command, Arc<Process>>,
@@ -38,17 +39,19 @@ impl Processes<'_> {
     fn of(&mut self, command: &Command) -> Arc<Process> {
         let settings = self.settings;
         let process = self.running.entry(command.clone()).or_insert_with(|| {
-            let timeout = settings.timeout.map_or(PATIENCE, |timeout| timeout.min(PATIENCE));
+            let timeout =
+                settings.timeout.map_or(MAX_RESPONSE_TIME, |timeout| timeout.min(MAX_RESPONSE_TIME));
             Arc::new(Process::new(command.clone(), environment(settings), timeout))
         });
         Arc::clone(process)
     }
 }
 
-/// What is needed, and the variables that were given for programs.
+/// A reader's environment: the inherited variables, and those that the settings give to modules.
 fn environment(settings: &Effective) -> BTreeMap<OsString, OsString> {
-    let is_needed =
-        |name: &OsString| name.to_str().is_some_and(|name| NEEDED.contains(&name) || name.starts_with("LC_"));
+    let is_needed = |name: &OsString| {
+        name.to_str().is_some_and(|name| INHERITED_VARIABLES.contains(&name) || name.starts_with("LC_"))
+    };
     let given = settings.environment.iter().flatten().map(|(name, value)| (name.into(), value.into()));
     environment::all().filter(|(name, _)| is_needed(name)).chain(given).collect()
 }

@@ -1,7 +1,7 @@
-//! Syntax trees kept from one command to the next: a file for each directory that commands work in.
+//! A cache of syntax trees across commands, with one file for each directory that commands work in.
 //!
-//! It may be removed at any time. A tree is used only for the very source that it was parsed from, and a file
-//! that can't be read or written is as good as none: nothing is said of it.
+//! The cache may be deleted at any time. A tree is used only for exactly the source that it was parsed from, and a file
+//! that cannot be read or written is silently ignored.
 
 use crate::settings::environment;
 use formwork_files::{Flush, Mode};
@@ -11,34 +11,34 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-/// The longest file that is read.
-const LONGEST: u64 = 128 << 20;
-/// After how long a file is removed that nobody has written anew.
-const FORGOTTEN: Duration = Duration::from_secs(30 * 24 * 3600);
+/// The maximum size of a cache file that is read.
+const MAX_BYTES: u64 = 128 << 20;
+/// The time after its last write at which a cache file is removed.
+const MAX_AGE: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// Where the trees of a directory are kept.
+/// The cache file of one directory.
 #[derive(Clone, Debug)]
-pub(super) struct Kept {
+pub(super) struct TreeCache {
     path: PathBuf,
 }
 
-impl Kept {
-    /// Those of the commands in a directory; `None` without a home to keep them in.
+impl TreeCache {
+    /// The cache for commands in a directory; `None` if the user has no cache directory.
     pub(super) fn of(directory: &Path) -> Option<Self> {
         let name = Sha256::of(directory.as_os_str().as_encoded_bytes());
         Some(Self { path: environment::cache()?.join("pkl-trees").join(name.as_str()) })
     }
 
-    /// What was kept.
+    /// The content of the cache file; empty if it is missing or unusable.
     pub(super) fn text(&self) -> Vec<u8> {
-        let is_fit = |found: &fs::Metadata| found.is_file() && found.len() <= LONGEST;
+        let is_usable = |found: &fs::Metadata| found.is_file() && found.len() <= MAX_BYTES;
         match fs::metadata(&self.path) {
-            Ok(found) if is_fit(&found) => fs::read(&self.path).unwrap_or_default(),
+            Ok(found) if is_usable(&found) => fs::read(&self.path).unwrap_or_default(),
             _ => Vec::new(),
         }
     }
 
-    /// Keeps what an evaluator has parsed, if that is worth it. Another command's file is replaced as a whole.
+    /// Stores an evaluator's syntax trees, if that is worthwhile. Another command's file is replaced atomically.
     pub(super) fn keep(&self, evaluator: &Evaluator) {
         if let (Some(text), Some(directory)) = (evaluator.kept(), self.path.parent()) {
             let written = || {
@@ -46,19 +46,19 @@ impl Kept {
                 formwork_files::write(&self.path, &text, Mode::Private, Flush::Nothing)
             };
             if written().is_ok() {
-                remove_forgotten(directory);
+                remove_expired(directory);
             }
         }
     }
 }
 
-/// Removes the files of directories that nobody works in any more, and what killed processes left.
-fn remove_forgotten(directory: &Path) {
+/// Removes the cache files of directories that are not in use, and temporary files left by killed processes.
+fn remove_expired(directory: &Path) {
     for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
         let written = entry.metadata().and_then(|found| found.modified());
         let age = written.ok().and_then(|at| SystemTime::now().duration_since(at).ok());
-        if age.is_some_and(|age| age > FORGOTTEN) {
-            // Somebody else may have removed it, which is as good.
+        if age.is_some_and(|age| age > MAX_AGE) {
+            // Another process may have removed it already.
             let _ = fs::remove_file(entry.path());
         }
     }

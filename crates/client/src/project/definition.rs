@@ -87,7 +87,8 @@ pub fn with_dependency(text: &str, name: &str) -> Option<String> {
 /// The text without its comments, with the same number of lines.
 fn without_comments(text: &str) -> String {
     let mut code = String::with_capacity(text.len());
-    let (mut rest, mut in_string) = (text, false);
+    let mut rest = text;
+    let mut in_string = false;
     while let Some(next) = rest.chars().next() {
         let length = if !in_string && rest.starts_with("//") {
             rest.find('\n').unwrap_or(rest.len())
@@ -96,6 +97,7 @@ fn without_comments(text: &str) -> String {
             code.extend(rest[..length].matches('\n'));
             length
         } else {
+            // A quote toggles the state, and a line end resets it, so an unbalanced quote affects only its line.
             in_string = next != '\n' && in_string != (next == '"');
             code.push(next);
             next.len_utf8()

@@ -9,9 +9,9 @@ use std::path::{Path, PathBuf};
 
 /// The file that holds the id.
 pub const FILE: &str = "formwork.json";
-/// The most bytes of that file.
+/// The maximum size of that file.
 const MAX_BYTES: u64 = 64 << 10;
-/// The most characters of a name that comes from a directory.
+/// The maximum length, in characters, of a name that is derived from a directory.
 const MAX_NAME: usize = 60;
 
 /// Where a command was run from.
@@ -79,7 +79,7 @@ pub fn name_of(directory: &Path) -> Result<String, FileError> {
     Ok(plain_name(&resolved(directory)?.file_name().unwrap_or_default().to_string_lossy()))
 }
 
-/// The same for a directory that may not exist yet.
+/// Like [`name_of`], for a directory that may not exist yet.
 pub fn name_of_new(directory: &Path) -> Result<String, FileError> {
     match directory.file_name().filter(|_| !directory.exists()) {
         Some(name) => Ok(plain_name(&name.to_string_lossy())),

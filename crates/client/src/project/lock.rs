@@ -26,7 +26,7 @@ pub struct LockedPlugin {
     pub provider: Option<LockedProvider>,
 }
 
-/// What another machine needs to install the same provider.
+/// The details that another machine needs to install the same provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LockedProvider {
     /// Its full address.
@@ -55,7 +55,7 @@ pub enum ProviderOrigin {
     Registry,
 }
 
-/// Where an installed provider came from. Its plugin's index keeps this.
+/// The origin of an installed provider, which is stored in its plugin's index.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Provenance {
     /// Its entry for a lock file.

@@ -59,7 +59,7 @@ pub(crate) fn has_copies(root: &Path) -> bool {
 /// version. Files of which the project in `restoring` has a current copy are not downloaded.
 ///
 /// # Errors
-/// The data directory cannot be located, its `plugins.json` is invalid, or the server cannot be asked.
+/// The data directory cannot be located, its `plugins.json` is invalid, or a request to the server fails.
 pub fn available(
     context: &Context,
     names: &BTreeSet<String>,
@@ -125,16 +125,19 @@ pub fn select<'a>(
     installed: &'a [InstalledSchema],
 ) -> Result<Vec<&'a InstalledSchema>, SchemaError> {
     let schema = |name: &String| {
-        let (entry, schema) = (lock.entry(name), installed.iter().find(|schema| schema.name == *name));
+        let entry = lock.entry(name);
+        let schema = installed.iter().find(|schema| schema.name == *name);
         let provenance = schema.and_then(|schema| Provenance::of(schema.index.as_ref()?));
-        let (name, lock) = (name.clone(), root.join(lock::FILE));
+        let name = name.clone();
+        let lock = root.join(lock::FILE);
         let source = entry.and_then(|it| it.provider.as_ref()).map(|it| it.source.clone());
         match (schema, entry) {
             (Some(schema), _) if entry.is_none_or(|it| it.admits(&schema.version, provenance.as_ref())) => {
                 Ok(schema)
             }
             (schema, Some(entry)) => {
-                let (locked, installed) = (entry.version.clone(), schema.map(|it| it.version.clone()));
+                let locked = entry.version.clone();
+                let installed = schema.map(|it| it.version.clone());
                 Err(match (source, installed) {
                     (Some(provider), installed) => {
                         SchemaError::ProviderMismatch { lock, provider, locked, installed }
@@ -253,6 +256,7 @@ fn prune(directory: &Path, within: &Path, files: &Files, kept: &[&Path]) -> Resu
             continue;
         }
         let kind = entry.file_type().map_err(SchemaError::reading(&path))?;
+        // Paths are sorted, so the first one from here on shows whether this entry, or anything below it, is wanted.
         let next = files.range(inner.clone()..).next().map(|(next, _)| next);
         let removed = if kind.is_dir() {
             if next.is_some_and(|next| *next != inner && next.starts_with(&inner)) {

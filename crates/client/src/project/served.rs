@@ -14,7 +14,7 @@ use std::sync::{Arc, PoisonError};
 /// no such plugin.
 ///
 /// # Errors
-/// The server cannot be asked.
+/// The request to the server fails.
 pub fn download(
     context: &Context,
     name: &str,
@@ -24,7 +24,7 @@ pub fn download(
     if let Some(known) = downloaded.get(name) {
         return Ok(Some(Arc::clone(known)));
     }
-    // The name becomes that of a directory.
+    // The name is used as a directory name, so it must not be a path.
     if name.is_empty() || !name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_".contains(letter))
     {
         return Ok(None);
@@ -65,7 +65,8 @@ pub(super) fn unpack(name: &str, schema: &PluginSchema) -> Result<InstalledSchem
             fs::create_dir_all(path.parent().unwrap_or(&directory)).and_then(|()| fs::write(&path, text));
         written.map_err(SchemaError::writing(&path))?;
     }
-    let (name, version) = (name.to_owned(), schema.version.clone());
+    let name = name.to_owned();
+    let version = schema.version.clone();
     Ok(InstalledSchema { name, version, directory, scratch: vec![scratch], index })
 }
 

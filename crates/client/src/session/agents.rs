@@ -44,7 +44,7 @@ mod present {
             self.0.is_busy()
         }
 
-        /// Takes up queued work, for ever.
+        /// Processes queued work, and never returns.
         pub(crate) async fn serve(&self, context: &Context) {
             if let Some(notice) = jobs::paused_notice(&self.0).await {
                 context.notify(Notice::AgentsPaused(&notice));

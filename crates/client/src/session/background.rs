@@ -12,14 +12,14 @@ use formwork_control::{
 use std::time::Duration;
 use tokio::time::sleep;
 
-/// Targets that are out of reach are tried as often as objects are looked at, within these bounds.
-const SOONEST_REAP: Duration = Duration::from_secs(30);
-const LATEST_REAP: Duration = Duration::from_secs(300);
-/// How often content that is kept no longer is looked for.
-const PURGE: Duration = Duration::from_secs(60 * 60);
+/// Unreachable targets are retried at the sync interval, clamped to this range.
+const MIN_REAP_INTERVAL: Duration = Duration::from_secs(30);
+const MAX_REAP_INTERVAL: Duration = Duration::from_secs(300);
+/// The interval between purges of expired content.
+const PURGE_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
-/// Does what is due, until it is dropped. An agent does not take a job that its settings turn off.
-pub(super) async fn keep_up(control: &Control, settings: &Settings, jobs: &Jobs<'_>) {
+/// Runs the periodic jobs until it is dropped. An agent does not claim a job that its settings turn off.
+pub(super) async fn run_periodic_jobs(control: &Control, settings: &Settings, jobs: &Jobs<'_>) {
     let syncing = async {
         if cadence(settings).is_on() {
             jobs.run("sync", || sync(control, settings)).await;
@@ -51,7 +51,7 @@ async fn sync(control: &Control, settings: &Settings) {
     loop {
         sleep(settings.tick).await;
         match control.sync().synchronize_due(&mut timers, &cadence).await {
-            Ok(Some(seen)) => tell(&seen),
+            Ok(Some(seen)) => log_sync(&seen),
             Ok(None) => {}
             Err(error) => warn(&error, "cannot sync objects"),
         }
@@ -80,7 +80,7 @@ async fn act_on_policies(control: &Control, tick: Duration) {
     loop {
         sleep(tick).await;
         match control.stack_policies().act_on_policies(&mut timers).await {
-            Ok(actions) => actions.into_iter().for_each(tell_action),
+            Ok(actions) => actions.into_iter().for_each(log_action),
             Err(error) => warn(&error, "cannot check stack policies"),
         }
         // Tests count these lines to know that a policy had its chance.
@@ -89,7 +89,8 @@ async fn act_on_policies(control: &Control, tick: Duration) {
 }
 
 async fn reap(control: &Control, settings: &Settings) {
-    let interval = settings.sync.others.unwrap_or(LATEST_REAP).clamp(SOONEST_REAP, LATEST_REAP);
+    let interval =
+        settings.sync.others.unwrap_or(MAX_REAP_INTERVAL).clamp(MIN_REAP_INTERVAL, MAX_REAP_INTERVAL);
     loop {
         sleep(interval).await;
         match control.reaper().reap_everywhere().await {
@@ -106,11 +107,11 @@ async fn reap(control: &Control, settings: &Settings) {
 async fn purge_regularly(control: &Control) {
     loop {
         purge(control).await;
-        sleep(PURGE).await;
+        sleep(PURGE_INTERVAL).await;
     }
 }
 
-/// Purges what its project keeps no longer.
+/// Purges content that is past its project's retention period.
 pub(super) async fn purge(control: &Control) {
     match control.projects().purge_expired_content().await {
         Ok(0) => {}
@@ -123,7 +124,7 @@ fn millis(interval: Duration) -> u64 {
     u64::try_from(interval.as_millis()).unwrap_or(u64::MAX)
 }
 
-fn tell_action(PolicyAction { project, stack, actor, outcome }: PolicyAction) {
+fn log_action(PolicyAction { project, stack, actor, outcome }: PolicyAction) {
     match outcome {
         Ok(operation) => tracing::info!(%project, stack, actor, %operation, "running a stack policy"),
         Err(error) => {
@@ -133,7 +134,7 @@ fn tell_action(PolicyAction { project, stack, actor, outcome }: PolicyAction) {
     }
 }
 
-fn tell(seen: &Synchronized) {
+fn log_sync(seen: &Synchronized) {
     let Synchronized { checked, changed, gone, failed, skipped, .. } = seen;
     tracing::info!(checked, changed, gone, failed, skipped, "synced objects");
     for (stack, drift) in &seen.drifted {

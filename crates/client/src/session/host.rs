@@ -1,11 +1,11 @@
 //! A process that serves its data directory: for one command, or as the agent.
 
 use super::agents::Agents;
-use super::background::{keep_up, purge};
+use super::background::{purge, run_periodic_jobs};
 use super::jobs::Jobs;
 use super::lock::{DataLock, Holder};
 use super::need::Need;
-use super::recovery::Awaited;
+use super::recovery::WaitReporter;
 use super::schema_source::InstalledSchemas;
 use super::{plugins, stores, telemetry};
 use crate::context::{BoxFuture, Context, Notice};
@@ -24,30 +24,30 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// How long what is in flight may take when the process is told to stop.
+/// The time that work in flight gets to finish when the process is asked to stop.
 const GRACE: Duration = Duration::from_secs(20);
-/// How often an agent looks for operations that nobody carries on.
-const RECOVER: Duration = Duration::from_secs(5);
-/// How often a process that is about to leave looks whether it may.
-const LOOK: Duration = Duration::from_millis(20);
+/// How often an agent checks for interrupted operations.
+const RECOVERY_INTERVAL: Duration = Duration::from_secs(5);
+/// How often an exiting process checks whether its work has finished.
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How often is looked what an operation that is recovered waits for.
-const AWAITED: Duration = Duration::from_secs(1);
+/// How often the waiting steps of a recovered operation are checked and reported.
+const WAIT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a process that is about to leave may stay without saying why.
-const UNEXPLAINED: Duration = Duration::from_secs(1);
+/// How long an exiting process waits before it reports that it is still running an operation.
+const EXIT_NOTICE_DELAY: Duration = Duration::from_secs(1);
 
-/// A process that serves its data directory, or nothing but itself.
+/// The server in this process, for the data directory or for a temporary store in memory.
 pub struct Host {
     context: Context,
     control: Arc<Control>,
     agents: Agents,
     client: Client,
-    /// The administrator's.
+    /// The administrator's token.
     token: Secret<String>,
     server: Mutex<Option<Serving>>,
     plugins: Arc<Plugins>,
-    /// Given up last.
+    /// The last field, so that the lock is released after everything else is dropped.
     lock: Option<DataLock>,
 }
 
@@ -59,11 +59,10 @@ struct Serving {
 }
 
 impl Host {
-    /// Becomes the server of the data directory for a command. `None`: another process just became
-    /// it.
+    /// Starts serving the data directory for one command. Returns `None` if another process holds its lock.
     ///
     /// # Errors
-    /// Anything that stands in the way.
+    /// The data directory, the store, the instance key, the plugins' settings or a socket cannot be used.
     pub(super) async fn open(
         context: &Context,
         settings: &Settings,
@@ -71,15 +70,15 @@ impl Host {
     ) -> Result<Option<Self>, SessionError> {
         let nothing_stored = !settings.data_dir.exists() && matches!(settings.database, Database::Sqlite(_));
         if need == Need::Nothing || (need != Need::Write && nothing_stored) {
-            return Self::nowhere(context, settings).await.map(Some);
+            return Self::in_memory(context, settings).await.map(Some);
         }
         Self::serve(context, settings, Holder::command(now_millis(), need.recovers()), None).await
     }
 
-    /// Becomes the agent of the data directory. `None`: another process is.
+    /// Starts serving the data directory as its agent. Returns `None` if another process holds its lock.
     ///
     /// # Errors
-    /// Anything that stands in the way.
+    /// The data directory, the store, the instance key, the plugins' settings or a socket cannot be used.
     pub fn resident<'a>(
         context: &'a Context,
         settings: &'a Settings,
@@ -95,11 +94,12 @@ impl Host {
         })
     }
 
-    /// Serves nobody but this command, and keeps nothing.
-    async fn nowhere(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
+    /// Creates a host that serves only this command, from a store in memory.
+    async fn in_memory(context: &Context, settings: &Settings) -> Result<Self, SessionError> {
         let (plugins, types) = outside_types(context, custom_types(settings)?, settings).await?;
         let owner = OwnerId::from(format!("{}@nowhere", std::process::id()));
-        let (store, key) = (stores::nowhere(), InstanceKey::generate());
+        let store = stores::in_memory();
+        let key = InstanceKey::generate();
         let (control, agents) = open_with(store, key, options(owner), types).await?;
         let token = Secret::new(formwork_secret::hex(&formwork_secret::random_bytes::<32>()));
         control.tokens().admin_token(&token, "nowhere").await?;
@@ -129,7 +129,7 @@ impl Host {
         let taken = DataLock::take(&path, holder).map_err(|source| SessionError::Lock { path, source })?;
         let Ok(mut lock) = taken else { return Ok(None) };
         if is_shared(settings) {
-            lock.bind_to_place();
+            lock.bind_to_inode();
         }
         let (plugins, types) = outside_types(context, custom, settings).await?;
         let store = stores::open(context, settings).await?;
@@ -139,7 +139,7 @@ impl Host {
         options.engine.shares_store = matches!(settings.database, Database::Postgres(_));
         let (control, agents) = open_with(store, key, options, types).await?;
         let token = settings.data_dir.admin_token().map_err(SessionError::Config)?;
-        control.tokens().admin_token(&token, &home(settings)).await?;
+        control.tokens().admin_token(&token, &data_dir_identity(settings)).await?;
         prepare_users(&control, settings, lock.holder.resident).await?;
         let socket = settings.data_dir.agent_socket();
         let mut listeners = Listeners::new();
@@ -163,8 +163,8 @@ impl Host {
         }))
     }
 
-    /// Takes over what a dead process left unfinished, and says so. `wait`: until it is finished, as the
-    /// first command that changes something does.
+    /// Recovers the operations that a dead process left unfinished, and reports them. With `wait`, it waits until they
+    /// end, as the first command that changes something does.
     ///
     /// # Errors
     /// The store can't be read or written.
@@ -178,7 +178,7 @@ impl Host {
                     () = self.control.operations().given_up(&operation) => {
                         return Err(SessionError::GivenUp { operation: operation.to_string() });
                     }
-                    () = self.say_what_is_awaited(&operation) => {}
+                    () = self.report_waits(&operation) => {}
                 }
                 self.context.notify(Notice::Recovered(operation.as_str()));
             }
@@ -186,23 +186,25 @@ impl Host {
         Ok(())
     }
 
-    /// Says what an operation waits for, as long as it is asked to.
-    async fn say_what_is_awaited(&self, operation: &OperationId) {
-        let mut awaited = Awaited::default();
+    /// Reports the waiting steps of an operation until it is dropped.
+    async fn report_waits(&self, operation: &OperationId) {
+        let mut reporter = WaitReporter::default();
         loop {
-            tokio::time::sleep(AWAITED).await;
-            for line in awaited.news(&self.control.operations().waiting(operation), Timestamp(now_millis())) {
+            tokio::time::sleep(WAIT_REPORT_INTERVAL).await;
+            for line in
+                reporter.new_lines(&self.control.operations().waiting(operation), Timestamp(now_millis()))
+            {
                 self.context.notify(Notice::Waiting(&line));
             }
         }
     }
 
-    /// Whether it serves a store that is gone with it.
+    /// Whether its store is in memory only.
     pub(super) fn keeps_nothing(&self) -> bool {
         self.lock.is_none()
     }
 
-    /// Waits until it gives an operation up unfinished; for ever if that ends.
+    /// Waits until this host abandons an operation unfinished. It never returns if the operation ends.
     pub(super) async fn given_up(&self, operation: &str) {
         self.control.operations().given_up(&operation.into()).await;
     }
@@ -211,7 +213,7 @@ impl Host {
         self.lock.as_ref().map(|lock| &lock.holder)
     }
 
-    /// Where it listens besides its Unix socket.
+    /// The URL of its TCP listener, if it has one besides its Unix socket.
     pub fn url(&self) -> Option<String> {
         self.server.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?.url.clone()
     }
@@ -220,7 +222,7 @@ impl Host {
         &self.client
     }
 
-    /// What the administrator's requests to it are sent with.
+    /// The administrator's bearer token.
     pub(super) fn token(&self) -> Secret<String> {
         self.token.clone()
     }
@@ -232,21 +234,21 @@ impl Host {
 
     async fn finish_work(&self) {
         let began = Instant::now();
-        let mut said = false;
+        let mut notified = false;
         while !self.control.operations().running().is_empty() || self.agents.is_busy() {
-            if !said && began.elapsed() > UNEXPLAINED {
-                said = true;
+            if !notified && began.elapsed() > EXIT_NOTICE_DELAY {
+                notified = true;
                 self.context.notify(Notice::StillRunning);
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(EXIT_POLL_INTERVAL).await;
         }
         self.agents.send_deliveries().await;
         self.stop().await;
     }
 
-    /// Serves until told to stop; what is in flight may end within a bound. Meanwhile it takes over
-    /// what others leave: another machine's process that died, or an operation of its own that had to
-    /// be given up while the store was away.
+    /// Serves until `stop` completes, then gives work in flight a grace period. Meanwhile it recovers interrupted
+    /// operations: those of a process that died on another machine, and its own that it abandoned while the store was
+    /// unreachable.
     pub fn serve_until<'a>(
         self,
         settings: &'a Settings,
@@ -261,7 +263,7 @@ impl Host {
         tokio::select! {
             () = stop => {}
             () = self.keep_recovering() => {}
-            () = Box::pin(keep_up(&self.control, settings, &jobs)) => {}
+            () = Box::pin(run_periodic_jobs(&self.control, settings, &jobs)) => {}
             () = Box::pin(self.agents.serve(&self.context)) => {}
         }
         jobs.release().await;
@@ -269,14 +271,14 @@ impl Host {
     }
 
     async fn keep_recovering(&self) {
-        let mut was_away = false;
+        let mut was_unreachable = false;
         loop {
-            tokio::time::sleep(RECOVER).await;
-            // Leases run out while the database is away. Their owners get one round to renew them.
-            if was_away {
-                was_away = !self.control.job_leases().reaches_store().await;
+            tokio::time::sleep(RECOVERY_INTERVAL).await;
+            // Leases expire while the database is unreachable. Their owners get one round to renew them.
+            if was_unreachable {
+                was_unreachable = !self.control.job_leases().reaches_store().await;
             } else if let Err(error) = self.recover(false).await {
-                was_away = true;
+                was_unreachable = true;
                 tracing::warn!(
                     error = &error as &dyn std::error::Error,
                     "cannot look for interrupted operations"
@@ -285,12 +287,12 @@ impl Host {
         }
     }
 
-    /// Purges what its project keeps no longer.
+    /// Purges content that is past its project's retention period.
     pub(super) async fn purge(&self) {
         purge(&self.control).await;
     }
 
-    /// Brings what runs to rest, within a bound.
+    /// Stops the server, the agent runtime and the plugins. Work in flight gets a grace period.
     pub(super) fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(self.shut_down())
     }
@@ -329,7 +331,7 @@ impl Serving {
         Self { shutdown, task, url }
     }
 
-    /// Stops accepting, lets what is in flight finish within the grace period, stops the use cases.
+    /// Stops accepting connections, lets requests finish within the grace period, and shuts down `Control`.
     async fn stop(self) {
         self.shutdown.trigger();
         // A panic in it has been reported already; there is nothing left to stop then.
@@ -342,8 +344,8 @@ fn is_shared(settings: &Settings) -> bool {
     !matches!(&settings.database, Database::Sqlite(path) if *path == settings.data_dir.database())
 }
 
-/// What tells the data directory from others that share its store: on other machines, or on this one.
-fn home(settings: &Settings) -> String {
+/// A name that distinguishes the data directory from others that share its store, on any machine.
+fn data_dir_identity(settings: &Settings) -> String {
     if matches!(settings.database, Database::Sqlite(_)) {
         return "alone".to_owned();
     }
@@ -352,12 +354,12 @@ fn home(settings: &Settings) -> String {
     format!("{} {}", rustix::system::uname().nodename().to_string_lossy(), path.display())
 }
 
-/// Makes users possible as the settings say: what logins are signed with, and who is the first.
+/// Sets the secret that signs logins and creates the first administrator, if the settings have them.
 async fn prepare_users(control: &Control, settings: &Settings, resident: bool) -> Result<(), SessionError> {
     if let Some(secret) = &settings.jwt_secret {
         control.users().sign_logins_with(Secret::new(secret.expose().as_bytes().to_vec()));
     }
-    // A command that serves itself for a moment makes nothing that it was not asked for.
+    // Only the agent creates the user. A command must not create anything that it was not asked for.
     let Some((username, password)) = settings.first_admin.as_ref().filter(|_| resident) else {
         return Ok(());
     };
@@ -373,7 +375,7 @@ async fn recover(control: &Control, holder: Option<&Holder>) -> Result<Vec<Opera
     Ok(control.instance().recover(&is_dead).await?)
 }
 
-/// What is served outside of this process: the types that the operator registered, and those of plugins.
+/// Loads the types that other processes implement: those that the operator registered, and those of plugins.
 async fn outside_types(
     context: &Context,
     custom: CustomTypes,
@@ -393,14 +395,15 @@ fn custom_types(settings: &Settings) -> Result<CustomTypes, SessionError> {
     Ok(CustomTypes::load(file, &surroundings)?)
 }
 
-/// Opens the use cases, and the runtime of deployed agents above them.
+/// Opens `Control`, and the runtime of deployed agents on top of it.
 async fn open_with(
     store: Arc<dyn Store>,
     key: InstanceKey,
     options: ControlOptions,
     types: OutsideTypes,
 ) -> Result<(Arc<Control>, Agents), SessionError> {
-    let (clock, owner) = (Arc::new(SystemClock), options.engine.owner.clone());
+    let clock = Arc::new(SystemClock);
+    let owner = options.engine.owner.clone();
     let control = Control::open_with(store.clone(), key.clone(), clock, options, types).await?;
     let agents = Agents::new(&control, store, key, owner);
     Ok((control, agents))

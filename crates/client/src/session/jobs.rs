@@ -47,7 +47,7 @@ impl<'c> Jobs<'c> {
     /// Takes and renews the leases of the jobs that were passed to [`run`](Self::run), until it is dropped.
     pub(super) async fn keep_leases(&self) {
         let Some(owner) = &self.owner else { return };
-        // The jobs that start together with this have then said that they are wanted.
+        // Lets the jobs that start together with this register as wanted first.
         sleep(Duration::from_millis(1)).await;
         let mut ends = Instant::now();
         loop {
@@ -58,6 +58,7 @@ impl<'c> Jobs<'c> {
             };
             match self.expiring(ends, renew).await {
                 (asked, Ok(held)) => {
+                    // Counted from the request, so that this agent never overestimates its lease.
                     ends = asked + Duration::from_millis(LEASE_MILLIS);
                     self.held.send_replace(held);
                 }

@@ -1,4 +1,4 @@
-//! The instance key: where it is, and whether it is the store's.
+//! Finds the instance key, and checks that the store is encrypted with it.
 
 use crate::error::SessionError;
 use formwork_config::{Settings, name};
@@ -29,11 +29,11 @@ pub fn configured(settings: &Settings) -> Result<Option<InstanceKey>, SessionErr
     })
 }
 
-/// The key that a store names. For a store that names none, it is created if there is none. The caller holds the data
-/// directory's lock.
+/// Returns the key with the id that the store records. A store that records none gets the configured key, or else a new
+/// one. The caller holds the data directory's lock.
 ///
 /// # Errors
-/// It can't be read or made, or it is not the store's.
+/// The key cannot be read or created, or it is not the store's.
 pub fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey, SessionError> {
     let path = settings.data_dir.instance_key();
     let (key, id) = match (configured(settings)?, named) {
@@ -42,7 +42,7 @@ pub fn of_store(settings: &Settings, named: Option<KeyId>) -> Result<InstanceKey
         (Some(key), Some(id)) if key.id() == id => return Ok(key),
         (key, Some(id)) => (key, id),
     };
-    // A rotation has changed the store, and its last step is due.
+    // An interrupted rotation has changed the store's key, but has not renamed the key file yet.
     if settings.instance_key.is_none()
         && let Some(new) = InstanceKey::load(&pending(settings))?.filter(|new| new.id() == id)
     {

@@ -15,27 +15,28 @@ use std::time::Duration;
 use tokio::net::UnixStream;
 use tokio::sync::SetOnce;
 
-/// How often the lock of a data directory is tried, while another process starts or leaves.
-const TRIES: u32 = 500;
+/// The maximum number of attempts to find or become the server, while another process starts or exits.
+const MAX_TRIES: u32 = 500;
 /// The pause between two tries.
 const PAUSE: Duration = Duration::from_millis(10);
 /// How long the process that holds it may take to accept a connection.
-const ANSWER: Duration = Duration::from_secs(2);
-/// For how many of them a process that only reads is waited for, before it is used as it is.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The number of attempts spent waiting for a read-only server to exit. After that it is used, although it recovers no
+/// operations.
 const TRIES_TO_RECOVER: u32 = 300;
 
-/// A data directory, and what a command needs of it.
-pub(super) struct Site {
+/// The server of a data directory, which is another process or this one.
+pub(super) struct LocalServer {
     context: Context,
     settings: Settings,
     need: Need,
     /// This process, once it has become the server.
     host: SetOnce<Host>,
-    /// Whether it has been found once: what is found later takes the place of a process that died.
+    /// Whether a server has been found once. Any later one replaces a process that has gone.
     entered: AtomicBool,
 }
 
-impl Site {
+impl LocalServer {
     pub(super) fn new(context: Context, settings: Settings, need: Need) -> Self {
         Self { context, settings, need, host: SetOnce::new(), entered: AtomicBool::new(false) }
     }
@@ -44,12 +45,12 @@ impl Site {
         self.host.get()
     }
 
-    /// This process as the server, once it is; for ever if it never has to be.
+    /// Waits until this process is the server. It never returns if another process stays the server.
     pub(super) async fn hosting(&self) -> &Host {
         self.host.wait().await
     }
 
-    /// What requests are sent with: the given token, or the administrator's of the data directory.
+    /// The bearer token for requests: the given one, or else that of the data directory's administrator.
     pub(super) fn token(
         &self,
         given: Option<Secret<String>>,
@@ -61,11 +62,11 @@ impl Site {
         }
     }
 
-    /// Finds who serves the directory, which may be this process from now on. As the first to change
-    /// something, it finishes what dead processes left before anything else.
+    /// Finds the directory's server, or becomes it. If this process becomes the server in order to write, it first
+    /// finishes the operations that dead processes left.
     ///
     /// # Errors
-    /// This process can't serve it, or another one holds it without answering.
+    /// This process cannot serve the directory, or another one holds its lock and does not respond.
     pub(super) async fn enter(&self) -> Result<(), SessionError> {
         self.client().await?;
         self.entered.store(true, Ordering::Relaxed);
@@ -76,16 +77,16 @@ impl Site {
     }
 
     async fn client(&self) -> Result<Client, SessionError> {
-        for tries in 0..TRIES {
+        for tries in 0..MAX_TRIES {
             if let Some(host) = self.host() {
                 return Ok(host.client().clone());
             }
-            let demanding = self.need.recovers() && tries < TRIES_TO_RECOVER;
-            if let Some(client) = self.neighbour(demanding).await? {
+            let must_recover = self.need.recovers() && tries < TRIES_TO_RECOVER;
+            if let Some(client) = self.other_process(must_recover).await? {
                 return Ok(client);
             }
             match Host::open(&self.context, &self.settings, self.need).await? {
-                Some(host) => self.settle(host).await?,
+                Some(host) => self.become_server(host).await?,
                 // Another process is just starting or leaving.
                 None => tokio::time::sleep(PAUSE).await,
             }
@@ -93,46 +94,47 @@ impl Site {
         Err(SessionError::Busy { path: self.settings.data_dir.path().to_owned() })
     }
 
-    /// Becomes the server. What it is to follow goes on at once, and is not waited for: it is followed.
-    async fn settle(&self, host: Host) -> Result<(), SessionError> {
+    /// Makes this process the server. If the command follows an operation, interrupted ones are resumed at once. They
+    /// are not awaited here, since the command itself follows them.
+    async fn become_server(&self, host: Host) -> Result<(), SessionError> {
         let replaces = self.entered.load(Ordering::Relaxed);
-        let goes_on = self.need == Need::Follow || self.need.recovers() && replaces;
-        let recovered = if goes_on { host.recover(false).await } else { Ok(()) };
+        let resumes = self.need == Need::Follow || self.need.recovers() && replaces;
+        let recovered = if resumes { host.recover(false).await } else { Ok(()) };
         if let Err(error) = recovered {
             host.stop().await;
             return Err(error);
         }
-        // Another request of this command can't have been first: the lock is ours alone.
+        // No other request of this command can have set it, since the lock is exclusive.
         let _ = self.host.set(host);
         Ok(())
     }
 
-    /// A client of the other process that serves the data directory, if one does; `demanding`: and if it
-    /// has taken over what dead processes left.
-    async fn neighbour(&self, demanding: bool) -> Result<Option<Client>, SessionError> {
+    /// A client of the other process that serves the data directory, if there is one. With `must_recover`, a process
+    /// that does not recover interrupted operations is ignored.
+    async fn other_process(&self, must_recover: bool) -> Result<Option<Client>, SessionError> {
         let path = self.settings.data_dir.agent_lock();
         let holder = current(&path).map_err(|source| SessionError::Lock { path, source })?;
         let socket = self.settings.data_dir.agent_socket();
-        if holder.is_none_or(|holder| demanding && !holder.recovers) || !socket.exists() {
+        if holder.is_none_or(|holder| must_recover && !holder.recovers) || !socket.exists() {
             return Ok(None);
         }
-        // Between the lock and the socket the agent may still be starting: only what answers counts.
-        let answers = tokio::time::timeout(ANSWER, UnixStream::connect(&socket)).await;
-        if !answers.is_ok_and(|connected| connected.is_ok()) {
+        // An agent takes the lock before it listens, so only a successful connection shows that it is ready.
+        let connection = tokio::time::timeout(CONNECT_TIMEOUT, UnixStream::connect(&socket)).await;
+        if !connection.is_ok_and(|connected| connected.is_ok()) {
             return Ok(None);
         }
         Ok(Some(Client::new(&Endpoint::unix(socket))))
     }
 }
 
-/// The site of a command's requests.
-pub(super) struct Requests(pub(super) Arc<Site>);
+/// Locates the server for each request of a command.
+pub(super) struct Requests(pub(super) Arc<LocalServer>);
 
 impl Locate for Requests {
     fn locate(&self) -> Located<'_> {
-        let site = self.0.clone();
-        // A request may be given up while this process takes the place; that it finishes all the same.
-        let found = tokio::spawn(async move { site.client().await });
+        let server = self.0.clone();
+        // A separate task, so that becoming the server completes even if the request is cancelled.
+        let found = tokio::spawn(async move { server.client().await });
         Box::pin(async {
             let found = found.await.map_err(|panic| TransportError::Locate { source: panic.into() })?;
             found.map_err(|error| TransportError::Locate { source: error.into() })

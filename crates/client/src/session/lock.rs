@@ -1,5 +1,5 @@
-//! The lock of a data directory: at most one process serves it. The operating system drops the lock
-//! with its process, so a dead owner's lock is free at once and there is nothing stale to judge.
+//! The lock of a data directory, which at most one process serves. The operating system releases the lock when its
+//! process exits, so it is never stale.
 
 use formwork_model::OwnerId;
 use rustix::fs::{FlockOperation, flock};
@@ -9,19 +9,19 @@ use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-/// Who holds a data directory.
+/// The process that holds a data directory's lock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Holder {
     /// The process id.
     pub pid: u32,
-    /// Which data directory: random, made once, and kept in the lock's file from holder to holder.
+    /// The data directory's random id. It is generated once, and passed from holder to holder in the lock file.
     #[serde(default)]
     pub directory: String,
     /// Milliseconds since the epoch.
     pub since: i64,
-    /// Whether it was started to stay (`agent start`).
+    /// Whether it is a long-running agent (`agent start`).
     pub resident: bool,
-    /// Whether it takes over what a dead process left unfinished; one that only reads does not.
+    /// Whether it recovers interrupted operations. A process that only reads does not.
     pub recovers: bool,
     /// The version of Formwork.
     pub version: String,
@@ -33,7 +33,7 @@ impl Holder {
         Self { resident: true, ..Self::command(since, true) }
     }
 
-    /// This process, for the time of one command.
+    /// This process, for the duration of one command.
     pub fn command(since: i64, recovers: bool) -> Self {
         Self {
             pid: std::process::id(),
@@ -45,21 +45,21 @@ impl Holder {
         }
     }
 
-    /// The owner under which it holds leases: never the same for two processes. Process ids alone
-    /// would not do: those of two containers that share a database can be the same.
+    /// The owner id of its leases, which is unique to this process. A process id alone is not: two containers that
+    /// share a database can have the same one.
     pub(super) fn owner(&self) -> OwnerId {
         OwnerId::from(format!("{}/{}@{}", self.directory, self.pid, self.since))
     }
 
-    /// Whether an owner served the same data directory before. It is dead then, since the lock is
-    /// ours now; owners of other directories can't be judged from here, so their leases must run out.
+    /// Whether an owner is an earlier holder of this data directory, and therefore dead, since this process has the
+    /// lock. Owners from other directories may be alive, so their leases must expire.
     pub(super) fn succeeds(&self, owner: &OwnerId) -> bool {
         let before = owner.as_str().split_once('/').map(|(directory, _)| directory);
         before == Some(self.directory.as_str()) && *owner != self.owner()
     }
 }
 
-/// A data directory that this process holds; given up when it is dropped.
+/// The lock of a data directory, held by this process until it is dropped.
 #[derive(Debug)]
 pub struct DataLock {
     file: File,
@@ -67,7 +67,7 @@ pub struct DataLock {
 }
 
 impl DataLock {
-    /// Takes the lock, or says who has it (`None`: it has not said yet).
+    /// Takes the lock, or returns its holder, which is `None` if that has not written its details yet.
     ///
     /// # Errors
     /// The file can't be opened or written.
@@ -84,13 +84,13 @@ impl DataLock {
         let directory =
             directory.unwrap_or_else(|| formwork_secret::hex(&formwork_secret::random_bytes::<12>()));
         let mut lock = Self { file, holder: Holder { directory, ..holder } };
-        lock.announce()?;
+        lock.write_holder()?;
         Ok(Ok(lock))
     }
 
     /// Makes the holder's name depend on the running kernel and on the lock's inode. A copy of the directory has the same
     /// id, but its lock says nothing about the original's process, which may be using the same store.
-    pub(super) fn bind_to_place(&mut self) {
+    pub(super) fn bind_to_inode(&mut self) {
         let machine = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
         let machine =
             machine.unwrap_or_else(|_| rustix::system::uname().nodename().to_string_lossy().into_owned());
@@ -101,7 +101,7 @@ impl DataLock {
         self.holder.directory = formwork_model::sha256_hex(place.as_bytes()).chars().take(24).collect();
     }
 
-    fn announce(&mut self) -> io::Result<()> {
+    fn write_holder(&mut self) -> io::Result<()> {
         let text = serde_json::to_vec(&self.holder)?;
         self.file.set_len(0)?;
         self.file.rewind()?;
@@ -110,7 +110,7 @@ impl DataLock {
     }
 }
 
-/// Who holds a data directory now; `None` if nobody does.
+/// The current holder of a data directory's lock, if any.
 ///
 /// # Errors
 /// The file can't be opened.
@@ -120,6 +120,7 @@ pub fn current(path: &Path) -> io::Result<Option<Holder>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         Err(error) => return Err(error),
     };
+    // The file outlives its holder, so its content counts only while it is locked.
     match flock(&file, FlockOperation::NonBlockingLockShared) {
         Ok(()) => Ok(None),
         Err(rustix::io::Errno::WOULDBLOCK) => Ok(read_holder(&mut file)),
@@ -157,7 +158,7 @@ mod tests {
         let [original, copy] = ["original", "copy"].map(|name| directory.path().join(name));
         let take = |path, since| {
             let mut lock = DataLock::take(path, Holder::resident(since)).expect("writable").expect("free");
-            lock.bind_to_place();
+            lock.bind_to_inode();
             lock.holder
         };
         let first = take(&original, 1).owner();

@@ -1,5 +1,5 @@
-//! Where a command's requests go: to a server elsewhere, to the agent of the data directory, or to
-//! this process, which becomes that agent for as long as it is needed (architecture, "Edges").
+//! Routes a command's requests: to a remote server, to the agent of the data directory, or to this process, which
+//! serves the directory for as long as it is needed.
 
 mod agents;
 mod background;
@@ -24,27 +24,27 @@ use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
 use formwork_api::Client;
 use formwork_config::{Connection, ConnectionRequest, Environment, Profiles, Settings};
-use locator::{Requests, Site};
+use locator::{LocalServer, Requests};
 use std::sync::Arc;
 
 /// A connection to a server. Call [`Session::leave`] before dropping it, or its operations are interrupted.
 pub struct Session {
     client: Client,
-    place: Place,
+    location: Server,
 }
 
-enum Place {
-    /// A server that somebody else runs.
-    Elsewhere,
+enum Server {
+    /// A server at a configured address.
+    Remote,
     /// The data directory: its agent, another command's process, or this one.
-    Here(Arc<Site>),
+    Local(Arc<LocalServer>),
 }
 
 impl Session {
-    /// Connects as the configuration says.
+    /// Connects to the configured server, or else to that of the data directory.
     ///
     /// # Errors
-    /// The configuration can't be used, or this process can't serve itself.
+    /// The configuration cannot be used, or this process cannot serve the data directory.
     pub fn connect(context: &Context, need: Need) -> BoxFuture<'_, Result<Self, SessionError>> {
         Box::pin(Self::open(context, need))
     }
@@ -56,20 +56,20 @@ impl Session {
         let token = match Connection::resolve(request, &environment, &profiles)? {
             Connection::Remote { base_url, token, ca_cert } => {
                 let client = remote::Remote::new(&base_url, token, ca_cert.as_deref(), &environment)?.client;
-                return Ok(Self::new(client, Place::Elsewhere));
+                return Ok(Self::new(client, Server::Remote));
             }
             Connection::Local { token } => token,
         };
         let settings = Settings::from_environment(&environment)?;
-        let site = Arc::new(Site::new(context.clone(), settings, need));
-        site.enter().await?;
-        let client = Client::located(Arc::new(Requests(site.clone()))).with_bearer(site.token(token)?);
-        Ok(Self::new(client, Place::Here(site)))
+        let server = Arc::new(LocalServer::new(context.clone(), settings, need));
+        server.enter().await?;
+        let client = Client::located(Arc::new(Requests(server.clone()))).with_bearer(server.token(token)?);
+        Ok(Self::new(client, Server::Local(server)))
     }
 
-    fn new(client: Client, place: Place) -> Self {
+    fn new(client: Client, location: Server) -> Self {
         let client = client.with_traceparent(telemetry::traceparent());
-        Self { client, place }
+        Self { client, location }
     }
 
     /// The client that sends the session's requests.
@@ -77,30 +77,30 @@ impl Session {
         &self.client
     }
 
-    /// Whether there is no store: what was planned in it can't be carried out elsewhere.
+    /// Whether the store is in memory only, so that a plan of this session cannot be applied by another.
     pub fn keeps_nothing(&self) -> bool {
         self.host().is_some_and(Host::keeps_nothing)
     }
 
-    /// Whether this process carries out what it asks for.
+    /// Whether this process runs the operations that it requests.
     pub fn is_embedded(&self) -> bool {
         self.host().is_some()
     }
 
-    /// What this process serves, if it does.
+    /// The server in this process, if there is one.
     fn host(&self) -> Option<&Host> {
-        match &self.place {
-            Place::Elsewhere => None,
-            Place::Here(site) => site.host(),
+        match &self.location {
+            Server::Remote => None,
+            Server::Local(server) => server.host(),
         }
     }
 
-    /// Waits until this process gives an operation up that it carries out; for ever if it ends, or
-    /// is carried out elsewhere.
+    /// Waits until this process abandons an operation that it runs. It never returns if the operation ends, or runs in
+    /// another process.
     pub async fn given_up(&self, operation: &str) -> SessionError {
-        match &self.place {
-            Place::Elsewhere => std::future::pending().await,
-            Place::Here(site) => site.hosting().await.given_up(operation).await,
+        match &self.location {
+            Server::Remote => std::future::pending().await,
+            Server::Local(server) => server.hosting().await.given_up(operation).await,
         }
         SessionError::GivenUp { operation: operation.to_owned() }
     }

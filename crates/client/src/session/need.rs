@@ -1,20 +1,20 @@
 //! The access to the store that a session needs.
 
-/// What a command needs.
+/// The access to the store that a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// No store at all: it only checks.
+    /// No store: the command only validates.
     Nothing,
-    /// What is stored, unchanged: on no store it creates none.
+    /// Read access. A missing store is not created.
     Read,
-    /// What is stored, and that operations go on whose process is dead.
+    /// Read access, and the recovery of operations whose process has died.
     Follow,
-    /// To change something.
+    /// Write access.
     Write,
 }
 
 impl Need {
-    /// Whether a process that serves itself for this takes over what a dead one left unfinished.
+    /// Whether a process that becomes the server for this need recovers interrupted operations.
     pub(super) fn recovers(self) -> bool {
         matches!(self, Self::Follow | Self::Write)
     }

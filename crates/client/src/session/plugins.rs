@@ -1,4 +1,4 @@
-//! The plugins of this machine, as the environment and the operator's file say.
+//! The plugins of this machine, as configured by the environment and `plugins.json`.
 
 use crate::context::{BoxFuture, Context};
 use crate::error::SessionError;
@@ -15,10 +15,10 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Looks what is installed. What is found out is kept in the data directory, if there is one.
+/// Loads the installed plugins. The results are cached in the data directory, if it exists.
 ///
 /// # Errors
-/// The operator's file can't be used. What is wrong with a plugin is for the plugin to say.
+/// `plugins.json` cannot be used. A faulty plugin is not an error: it reports its own faults.
 pub fn load<'a>(
     context: &'a Context,
     data_dir: &'a DataDir,
@@ -31,11 +31,11 @@ pub fn load<'a>(
     })
 }
 
-/// Looks at one plugin in a directory of its own, of which nothing is kept. It gets some variables besides those that
-/// the operator's file says, and what it writes is heard.
+/// Loads one plugin from its own directory, without caching. It gets `variables` besides those in `plugins.json`, and
+/// its output goes to `overhear`.
 ///
 /// # Errors
-/// As of [`load`].
+/// The same as [`load`].
 pub fn load_from<'a>(
     data_dir: &'a DataDir,
     directory: &'a Path,
@@ -57,7 +57,7 @@ pub fn load_from<'a>(
 /// The names of the plugins that `plugins.json` has entries for.
 ///
 /// # Errors
-/// As of [`load`].
+/// The same as [`load`].
 pub fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError> {
     Ok(settings(data_dir)?.plugins.into_keys().collect())
 }
@@ -65,7 +65,7 @@ pub fn configured(data_dir: &DataDir) -> Result<Vec<String>, SessionError> {
 /// The directories of installed plugins, the user's first.
 ///
 /// # Errors
-/// As of [`load`].
+/// The same as [`load`].
 pub fn directories(data_dir: &DataDir) -> Result<Vec<PathBuf>, SessionError> {
     Ok(settings(data_dir)?.directories)
 }
@@ -127,7 +127,7 @@ fn options(entry: PluginEntry) -> PluginOptions {
     }
 }
 
-/// Their types, as the use cases take them.
+/// The plugins' resource types, in the form that `Control` takes.
 pub(super) fn types(plugins: &Arc<Plugins>) -> PluginTypes {
     let schemas = Arc::new(plugins.schemas());
     PluginTypes {
@@ -153,7 +153,7 @@ fn installed(plugin: &Plugin) -> InstalledPlugin {
 /// The installed and built-in schemas with these names that a project can depend on, without starting a plugin.
 ///
 /// # Errors
-/// As of [`load`].
+/// The same as [`load`].
 pub(crate) fn installed_schemas(
     context: &Context,
     data_dir: &DataDir,
@@ -166,7 +166,7 @@ pub(crate) fn installed_schemas(
 /// The installed and built-in schema packages that have versions, without starting a plugin.
 ///
 /// # Errors
-/// As of [`load`].
+/// The same as [`load`].
 pub(crate) fn versioned_schemas(
     context: &Context,
     data_dir: &DataDir,

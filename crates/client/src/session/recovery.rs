@@ -1,4 +1,4 @@
-//! What an operation that is recovered waits for, said once each: until when, and for what.
+//! Reports each long wait of a recovered operation once, with its reason and its deadline.
 
 use formwork_api::Time;
 use formwork_diagnostics::clean;
@@ -6,20 +6,20 @@ use formwork_engine::{Waiting, WaitsFor};
 use formwork_model::{StepId, Timestamp};
 use std::collections::BTreeSet;
 
-/// What is over sooner is not worth a word, in milliseconds.
-const SOON: u64 = 1_500;
+/// Shorter waits are not reported.
+const MIN_WAIT_MILLIS: u64 = 1_500;
 
-/// What was said already.
+/// The waits that have been reported, by step, rollback flag and deadline.
 #[derive(Debug, Default)]
-pub(super) struct Awaited(BTreeSet<(StepId, bool, Timestamp)>);
+pub(super) struct WaitReporter(BTreeSet<(StepId, bool, Timestamp)>);
 
-impl Awaited {
-    /// A line for each step that waits for long, and of which that was not said yet.
-    pub(super) fn news(&mut self, waiting: &[Waiting], now: Timestamp) -> Vec<String> {
+impl WaitReporter {
+    /// Returns a line for each long wait that has not been reported yet.
+    pub(super) fn new_lines(&mut self, waiting: &[Waiting], now: Timestamp) -> Vec<String> {
         let long = waiting.iter().filter_map(|step| {
             let (until, for_what) = awaited(step.on)?;
             let left = until.since(now);
-            (left >= SOON).then_some((step, until, left, for_what))
+            (left >= MIN_WAIT_MILLIS).then_some((step, until, left, for_what))
         });
         let new = long.filter(|(step, until, ..)| self.0.insert((step.step, step.undo, *until)));
         new.map(|(step, until, left, for_what)| {
@@ -32,7 +32,7 @@ impl Awaited {
     }
 }
 
-/// Until when something is awaited, and what.
+/// The deadline and the reason of a wait, if it has a deadline.
 fn awaited(on: WaitsFor) -> Option<(Timestamp, &'static str)> {
     match on {
         WaitsFor::Permit | WaitsFor::Read => None,
@@ -65,16 +65,16 @@ mod tests {
 
     #[test]
     fn what_takes_long_is_said_once_with_its_end() {
-        let mut awaited = Awaited::default();
+        let mut awaited = WaitReporter::default();
         let doubt = waiting(1, WaitsFor::Resolution(Timestamp(60_000)));
         let all = [doubt, waiting(2, WaitsFor::Read), waiting(3, WaitsFor::Retry(Timestamp(1_000)))];
         assert_eq!(
-            awaited.news(&all, Timestamp(400)),
+            awaited.new_lines(&all, Timestamp(400)),
             ["… update FAKE::Storage::Bucket One␊: waiting until 1970-01-01T00:01:00.000Z, 60 s at most, \
                  for the interrupted call to expire before checking whether it took effect"]
         );
-        assert_eq!(awaited.news(&all, Timestamp(500)), Vec::<String>::new());
+        assert_eq!(awaited.new_lines(&all, Timestamp(500)), Vec::<String>::new());
         let later = [waiting(3, WaitsFor::Provider(Timestamp(9_000)))];
-        assert_eq!(awaited.news(&later, Timestamp(500)).len(), 1);
+        assert_eq!(awaited.new_lines(&later, Timestamp(500)).len(), 1);
     }
 }

@@ -11,7 +11,7 @@ use formwork_model::Secret;
 use serde::de::DeserializeOwned;
 use std::path::Path;
 
-/// A server that somebody else runs.
+/// A server at a configured address.
 pub struct Remote {
     /// Its address.
     pub url: ServerUrl,
@@ -46,7 +46,7 @@ impl Remote {
         }
     }
 
-    /// Reads a route. It blocks on a thread of its own, so it works both inside and outside a runtime.
+    /// Sends a `GET` request. It blocks on a thread of its own, so it works both inside and outside a runtime.
     ///
     /// # Errors
     /// [`ClientError`].

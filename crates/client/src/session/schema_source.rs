@@ -9,7 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::{fmt, fs, io};
 
-/// The most bytes of a schema's files together.
+/// The maximum total size of a schema's files.
 const MAX_SCHEMA: u64 = 128 << 20;
 
 pub(super) struct InstalledSchemas(pub(super) Arc<Plugins>);
@@ -34,6 +34,7 @@ impl SchemaSource for InstalledSchemas {
         (schema.version, schema.namespace) = (plugin.version.clone(), plugin.namespace.clone());
         schema.target_configs = plugin.target_configs().iter().map(|config| json!(config)).collect();
         let index = PluginIndex::read(&directory).map_err(|error| io::Error::other(error.to_string()))?;
+        // A client that sends the current digest has the files already.
         if index.as_ref().is_none_or(|index| Some(index.digest.as_str()) != digest) {
             schema.files = texts(&root, MAX_SCHEMA)?;
         }
@@ -44,7 +45,9 @@ impl SchemaSource for InstalledSchemas {
 
 /// The UTF-8 files below a directory. Links and hidden files are left out: they may be or lead to something else.
 fn texts(root: &Path, limit: u64) -> io::Result<BTreeMap<String, String>> {
-    let (mut files, mut size, mut pending) = (BTreeMap::new(), 0, vec![String::new()]);
+    let mut files = BTreeMap::new();
+    let mut size = 0;
+    let mut pending = vec![String::new()];
     while let Some(within) = pending.pop() {
         for entry in fs::read_dir(root.join(&within))? {
             let entry = entry?;

@@ -23,7 +23,7 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
         }
         Database::Postgres(url) => {
             let store = PostgresStore::open(url.expose(), &PostgresOptions::default()).await?;
-            // Only a warning depends on it.
+            // A failure is ignored: the marker only enables a warning.
             drop(
                 File::options()
                     .append(true)
@@ -39,7 +39,7 @@ pub(super) async fn open(context: &Context, settings: &Settings) -> Result<Arc<d
 /// Checks that a SQLite store is not a partial or an outdated copy. This process must not have it open.
 ///
 /// # Errors
-/// It is one.
+/// The store is a partial or an outdated copy.
 pub fn check_files(context: &Context, settings: &Settings) -> Result<(), SessionError> {
     let Database::Sqlite(path) = &settings.database else { return Ok(()) };
     let marker = settings.data_dir.postgres_marker();
@@ -49,16 +49,16 @@ pub fn check_files(context: &Context, settings: &Settings) -> Result<(), Session
     Ok(SqliteStore::check_files(path, settings.data_dir.instance_key().exists())?)
 }
 
-/// A store for a process that keeps nothing: it checks, or there is nothing to read.
-pub(super) fn nowhere() -> Arc<dyn Store> {
+/// An empty store in memory, for a command that only validates or has no stored data to read.
+pub(super) fn in_memory() -> Arc<dyn Store> {
     Arc::new(MemStore::new(MemOptions::default()))
 }
 
-/// The instance key: of the environment, else the file, made if there is none and the store belongs to
-/// none yet.
+/// Loads the instance key from the environment, or else from its file. The file is created if there is no key and the
+/// store records none yet.
 ///
 /// # Errors
-/// It can't be read or made, or it is not the store's.
+/// The key cannot be read or created, or it is not the store's.
 pub(super) async fn instance_key(
     settings: &Settings,
     store: &dyn Store,

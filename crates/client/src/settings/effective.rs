@@ -1,10 +1,9 @@
-//! What programs may read and how long they may take: what the flags say, else the settings of the project,
-//! else those of the person.
+//! The evaluator's effective settings: flags override the project's settings, which override the user's.
 
 use super::environment;
 use super::headers::Headers;
 use super::options::{Assignment, EvalOptions, ExternalReader};
-use super::user_settings::Person;
+use super::user_settings::UserSettings;
 use crate::files::normal;
 use indexmap::IndexMap;
 use pkl_external::Command;
@@ -13,8 +12,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// What a bare `--property NAME` says.
-const SET: &str = "true";
+/// The value of `--property NAME` without `=VALUE`.
+const BARE_PROPERTY_VALUE: &str = "true";
 
 /// How modules are evaluated. Paths are absolute.
 #[derive(Clone, Debug)]
@@ -24,7 +23,7 @@ pub(crate) struct Effective {
     pub(crate) root: Option<PathBuf>,
     pub(crate) module_path: Vec<PathBuf>,
     pub(crate) properties: BTreeMap<String, String>,
-    /// `None` for those of the process.
+    /// `None` to use the process's environment.
     pub(crate) environment: Option<BTreeMap<String, String>>,
     pub(crate) timeout: Option<Duration>,
     /// `None` to keep packages in memory only.
@@ -39,61 +38,63 @@ pub(crate) struct Effective {
     /// Processes that read the resources of a scheme.
     pub(crate) resource_readers: BTreeMap<String, Command>,
     pub(crate) trace_mode: pkl_core::host::TraceMode,
-    /// Whether the program's own `formae` package stands for all others.
+    /// Whether the built-in `formae` package replaces all others.
     pub(crate) mirrors: bool,
     /// Whether a project without an up-to-date `PklProject.deps.json` is resolved in memory.
     pub(crate) resolves: bool,
 }
 
 impl Effective {
-    /// What the flags say, else the settings of the project, which is in a directory, else those of the person.
+    /// Merges the flags, the project's settings (given with its root) and the user's, in that order of precedence.
     pub(crate) fn new(
         options: &EvalOptions,
         directory: &Path,
         project: Option<(&Settings, &Path)>,
-        person: &Person,
+        user: &UserSettings,
     ) -> Self {
-        let said = Said::by_flags(options, directory);
-        let said = project.map_or(said.clone(), |(settings, root)| said.or(Said::by_project(settings, root)));
-        let said = said.or(Said::by_person(person));
-        let cache =
-            said.cache.unwrap_or_else(|| environment::shared("cache").map_or(Keep::Nowhere, Keep::In));
+        let merged = Layer::of_flags(options, directory);
+        let merged =
+            project.map_or(merged.clone(), |(settings, root)| merged.or(Layer::of_project(settings, root)));
+        let merged = merged.or(Layer::of_user(user));
+        let cache = merged.cache.unwrap_or_else(|| {
+            environment::shared("cache").map_or(CacheLocation::Disabled, CacheLocation::In)
+        });
         Self {
-            allowed_modules: said.allowed_modules,
-            allowed_resources: said.allowed_resources,
-            root: said.root,
-            module_path: said.module_path.unwrap_or_default(),
-            properties: said.properties.unwrap_or_default(),
-            environment: said.environment,
-            timeout: said.timeout,
+            allowed_modules: merged.allowed_modules,
+            allowed_resources: merged.allowed_resources,
+            root: merged.root,
+            module_path: merged.module_path.unwrap_or_default(),
+            properties: merged.properties.unwrap_or_default(),
+            environment: merged.environment,
+            timeout: merged.timeout,
             cache: match cache {
-                Keep::In(directory) => Some(directory),
-                Keep::Nowhere => None,
+                CacheLocation::In(directory) => Some(directory),
+                CacheLocation::Disabled => None,
             },
-            proxy: said.proxy,
-            no_proxy: said.no_proxy.unwrap_or_default(),
-            rewrites: said.rewrites.unwrap_or_default(),
-            headers: said.headers.unwrap_or_default(),
+            proxy: merged.proxy,
+            no_proxy: merged.no_proxy.unwrap_or_default(),
+            rewrites: merged.rewrites.unwrap_or_default(),
+            headers: merged.headers.unwrap_or_default(),
             authorities: authorities(&options.ca_certificates, directory),
-            module_readers: said.module_readers.unwrap_or_default(),
-            resource_readers: said.resource_readers.unwrap_or_default(),
-            trace_mode: said.trace_mode.unwrap_or_default(),
+            module_readers: merged.module_readers.unwrap_or_default(),
+            resource_readers: merged.resource_readers.unwrap_or_default(),
+            trace_mode: merged.trace_mode.unwrap_or_default(),
             mirrors: !options.no_mirror,
             resolves: false,
         }
     }
 }
 
-/// Where packages are kept.
+/// The directory of the package cache, or none.
 #[derive(Clone, Debug)]
-enum Keep {
+enum CacheLocation {
     In(PathBuf),
-    Nowhere,
+    Disabled,
 }
 
-/// What one side says. What it doesn't is `None`.
+/// The settings from one source. Those that it does not set are `None`.
 #[derive(Clone, Debug, Default)]
-struct Said {
+struct Layer {
     allowed_modules: Option<Vec<String>>,
     allowed_resources: Option<Vec<String>>,
     root: Option<PathBuf>,
@@ -101,7 +102,7 @@ struct Said {
     properties: Option<BTreeMap<String, String>>,
     environment: Option<BTreeMap<String, String>>,
     timeout: Option<Duration>,
-    cache: Option<Keep>,
+    cache: Option<CacheLocation>,
     proxy: Option<String>,
     no_proxy: Option<Vec<String>>,
     rewrites: Option<Vec<(String, String)>>,
@@ -111,19 +112,19 @@ struct Said {
     trace_mode: Option<pkl_core::host::TraceMode>,
 }
 
-impl Said {
-    fn by_flags(options: &EvalOptions, directory: &Path) -> Self {
+impl Layer {
+    fn of_flags(options: &EvalOptions, directory: &Path) -> Self {
         let absolute = |path: &PathBuf| normal(&directory.join(path));
-        let in_cache = options.cache_dir.as_ref().map(|path| Keep::In(absolute(path)));
+        let in_cache = options.cache_dir.as_ref().map(|path| CacheLocation::In(absolute(path)));
         Self {
             allowed_modules: options.allowed_modules.clone(),
             allowed_resources: options.allowed_resources.clone(),
             root: options.root_dir.as_ref().map(absolute),
             module_path: unless_empty(&options.module_path, |paths| paths.iter().map(absolute).collect()),
-            properties: unless_empty(&options.property, |given| assignments(given, SET)),
+            properties: unless_empty(&options.property, |given| assignments(given, BARE_PROPERTY_VALUE)),
             environment: unless_empty(&options.env_var, |given| assignments(given, "")),
             timeout: options.timeout,
-            cache: if options.no_cache { Some(Keep::Nowhere) } else { in_cache },
+            cache: if options.no_cache { Some(CacheLocation::Disabled) } else { in_cache },
             proxy: options.http_proxy.clone(),
             no_proxy: options.http_no_proxy.clone(),
             rewrites: unless_empty(&options.http_rewrite, <[_]>::to_vec),
@@ -134,10 +135,10 @@ impl Said {
         }
     }
 
-    fn by_project(settings: &Settings, root: &Path) -> Self {
+    fn of_project(settings: &Settings, root: &Path) -> Self {
         let absolute = |path: &String| normal(&root.join(path));
         let pairs = |map: &IndexMap<String, String>| map.clone().into_iter().collect();
-        let in_cache = settings.module_cache_dir.as_ref().map(|path| Keep::In(absolute(path)));
+        let in_cache = settings.module_cache_dir.as_ref().map(|path| CacheLocation::In(absolute(path)));
         let http = settings.http.clone().unwrap_or_default();
         Self {
             allowed_modules: settings.allowed_modules.clone(),
@@ -147,7 +148,7 @@ impl Said {
             properties: settings.external_properties.as_ref().map(pairs),
             environment: settings.env.as_ref().map(pairs),
             timeout: settings.timeout.as_ref().and_then(pkl_project::Time::duration),
-            cache: if settings.no_cache == Some(true) { Some(Keep::Nowhere) } else { in_cache },
+            cache: if settings.no_cache == Some(true) { Some(CacheLocation::Disabled) } else { in_cache },
             module_readers: settings.external_module_readers.as_ref().map(|given| readers_of(given, root)),
             resource_readers: settings
                 .external_resource_readers
@@ -157,15 +158,15 @@ impl Said {
                 "pretty" => pkl_core::host::TraceMode::Pretty,
                 _ => pkl_core::host::TraceMode::Compact,
             }),
-            ..Self::by_http(http)
+            ..Self::of_http(http)
         }
     }
 
-    fn by_person(person: &Person) -> Self {
-        Self::by_http(person.http.clone())
+    fn of_user(user: &UserSettings) -> Self {
+        Self::of_http(user.http.clone())
     }
 
-    fn by_http(http: Http) -> Self {
+    fn of_http(http: Http) -> Self {
         let (proxy, no_proxy) = match http.proxy {
             Some(proxy) => (proxy.address, Some(proxy.no_proxy)),
             None => (None, None),
@@ -174,7 +175,7 @@ impl Said {
         Self { proxy, no_proxy, rewrites, headers: http.headers.map(Headers::of_settings), ..Self::default() }
     }
 
-    /// What this side says, and where it doesn't the other one.
+    /// Fills the unset values from another layer.
     fn or(self, other: Self) -> Self {
         Self {
             allowed_modules: self.allowed_modules.or(other.allowed_modules),
@@ -200,7 +201,7 @@ fn unless_empty<T, U>(given: &[T], made: impl FnOnce(&[T]) -> U) -> Option<U> {
     (!given.is_empty()).then(|| made(given))
 }
 
-/// Readers by their schemes; the last one counts.
+/// Readers by their schemes; the last one wins.
 fn readers(given: &[ExternalReader]) -> BTreeMap<String, Command> {
     let command = |reader: &ExternalReader| {
         let (executable, arguments) = (reader.executable.clone(), reader.arguments.clone());
@@ -209,7 +210,8 @@ fn readers(given: &[ExternalReader]) -> BTreeMap<String, Command> {
     given.iter().map(command).collect()
 }
 
-/// The readers of a project by their schemes. Paths begin at its root, where they also run unless they say otherwise.
+/// The readers of a project by their schemes. Paths are relative to its root, which is also their default working
+/// directory.
 fn readers_of(
     given: &IndexMap<String, pkl_project::ExternalReader>,
     root: &Path,
@@ -226,7 +228,7 @@ fn readers_of(
     given.iter().map(command).collect()
 }
 
-/// The certificate authorities that are named, or those that a person keeps for all evaluators of Pkl.
+/// The given certificate authorities, or else those in `~/.pkl/cacerts`.
 fn authorities(given: &[PathBuf], directory: &Path) -> Vec<PathBuf> {
     if !given.is_empty() {
         return given.iter().map(|path| directory.join(path)).collect();
@@ -236,7 +238,7 @@ fn authorities(given: &[PathBuf], directory: &Path) -> Vec<PathBuf> {
     kept.filter(is_used).into_iter().collect()
 }
 
-/// Assignments by name; the last one counts. A bare name is given `bare`.
+/// Assignments by name; the last one wins. A name without a value gets `bare`.
 fn assignments(given: &[Assignment], bare: &str) -> BTreeMap<String, String> {
     let pair =
         |given: &Assignment| (given.name.clone(), given.value.clone().unwrap_or_else(|| bare.to_owned()));
@@ -260,15 +262,18 @@ mod tests {
         };
         let proxy = pkl_project::Proxy { address: Some("http://p".to_owned()), no_proxy: Vec::new() };
         let rewrites = IndexMap::from([("a".to_owned(), "c".to_owned())]);
-        let person = Said::by_http(Http { proxy: Some(proxy), rewrites: Some(rewrites), headers: None });
-        let flags = Said { timeout: Some(Duration::from_secs(1)), ..Said::default() };
-        let said = flags.clone().or(Said::by_project(&settings, Path::new("/p"))).or(person.clone());
-        assert_eq!(said.root.as_deref(), Some(Path::new("/p/inner")));
-        assert_eq!(said.timeout, Some(Duration::from_secs(1)));
-        assert_eq!(said.rewrites, Some(vec![("a".to_owned(), "b".to_owned())]));
-        assert_eq!(said.proxy.as_deref(), Some("http://p"));
-        assert!(matches!(said.cache, Some(Keep::Nowhere)));
-        let kept = Said { cache: Some(Keep::In("/c".into())), ..flags };
-        assert!(matches!(kept.or(Said::by_project(&settings, Path::new("/p"))).cache, Some(Keep::In(_))));
+        let user = Layer::of_http(Http { proxy: Some(proxy), rewrites: Some(rewrites), headers: None });
+        let flags = Layer { timeout: Some(Duration::from_secs(1)), ..Layer::default() };
+        let merged = flags.clone().or(Layer::of_project(&settings, Path::new("/p"))).or(user.clone());
+        assert_eq!(merged.root.as_deref(), Some(Path::new("/p/inner")));
+        assert_eq!(merged.timeout, Some(Duration::from_secs(1)));
+        assert_eq!(merged.rewrites, Some(vec![("a".to_owned(), "b".to_owned())]));
+        assert_eq!(merged.proxy.as_deref(), Some("http://p"));
+        assert!(matches!(merged.cache, Some(CacheLocation::Disabled)));
+        let kept = Layer { cache: Some(CacheLocation::In("/c".into())), ..flags };
+        assert!(matches!(
+            kept.or(Layer::of_project(&settings, Path::new("/p"))).cache,
+            Some(CacheLocation::In(_))
+        ));
     }
 }

@@ -1,16 +1,17 @@
-//! The headers that flags and settings ask for.
+//! The HTTP headers that flags and settings add to requests.
 
 use crate::error::EvalError;
 use formwork_pkl_http::Header;
 use indexmap::IndexMap;
 use pkl_project::HeaderValues;
 
-/// Headers, or what is wrong with each.
+/// A list of headers, in which each invalid one is an error message.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Headers(Vec<Result<Header, String>>);
 
 impl Headers {
-    /// Those of `--http-header`. They are not parsed with the other flags, whose errors repeat what was typed.
+    /// Parses the values of `--http-header`. The argument parser does not, because its errors quote the value, which
+    /// may be a secret.
     pub(crate) fn of_flags(given: &[String]) -> Self {
         let header = |text: &String| {
             let parts =
@@ -21,7 +22,7 @@ impl Headers {
         Self(given.iter().map(header).collect())
     }
 
-    /// Those of `http.headers`.
+    /// Converts the setting `http.headers`.
     pub(crate) fn of_settings(given: IndexMap<String, IndexMap<String, HeaderValues>>) -> Self {
         let mut all = Vec::new();
         for (pattern, headers) in given {
@@ -36,7 +37,7 @@ impl Headers {
         Self(all)
     }
 
-    /// All of them.
+    /// Returns all the headers.
     ///
     /// # Errors
     /// One is invalid.

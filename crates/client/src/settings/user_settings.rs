@@ -8,17 +8,17 @@ use pkl_project::Http;
 use serde::Deserialize;
 use std::path::Path;
 
-/// What a person has set.
+/// The content of the user's settings module.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
-pub(crate) struct Person {
-    /// How requests are made.
+pub(crate) struct UserSettings {
+    /// The HTTP settings.
     #[serde(deserialize_with = "or_default")]
     pub(crate) http: Http,
     editor: Option<Editor>,
 }
 
-/// What opens places.
+/// The editor that source locations link to.
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Editor {
@@ -29,11 +29,11 @@ fn or_default<'de, D: serde::Deserializer<'de>>(value: D) -> Result<Http, D::Err
     Ok(Option::deserialize(value)?.unwrap_or_default())
 }
 
-impl Person {
-    /// The settings in the module that is named, else in `~/.pkl/settings.pkl`, if there is one.
+impl UserSettings {
+    /// Loads the given module, or else `~/.pkl/settings.pkl` if it exists.
     ///
     /// # Errors
-    /// They can't be evaluated, or the module is no settings module.
+    /// The module cannot be evaluated, or is not a settings module.
     pub(crate) fn load(given: Option<&str>, directory: &Path) -> Result<Self, EvalError> {
         let read = |source| EvalError::Read { name: "the settings".to_owned(), source };
         let module = match given {
@@ -50,7 +50,7 @@ impl Person {
             let settings = session.module();
             let class = session.class_of(settings)?;
             if &*class.module != "pkl.settings" {
-                return Err(no_settings(session.uri(), &class.module));
+                return Err(not_a_settings_module(session.uri(), &class.module));
             }
             let tree = session.export(settings)?;
             from_tree(&tree).map_err(|error| invalid(error.to_string()))
@@ -58,7 +58,7 @@ impl Person {
         Ok(loaded?)
     }
 
-    /// An error whose places are shown so that the person's editor opens them.
+    /// Adds links to an error's source locations that open them in the user's editor.
     pub(crate) fn linked(&self, mut error: Error) -> Error {
         if let Some(editor) = &self.editor {
             for frame in &mut error.trace {
@@ -88,7 +88,7 @@ impl Editor {
     }
 }
 
-fn no_settings(module: &str, name: &str) -> Error {
+fn not_a_settings_module(module: &str, name: &str) -> Error {
     let message = format!(
         "Expected `output.value` of module `{module}` to be of type `pkl.settings`, but got type `{name}`."
     );

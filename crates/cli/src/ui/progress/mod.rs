@@ -19,14 +19,14 @@ use std::time::{Duration, Instant};
 
 /// How often the ages of active steps are redrawn.
 const REDRAW: Duration = Duration::from_millis(100);
-/// How long a view of plain lines may say nothing.
-const QUIET: Duration = Duration::from_secs(15);
-/// How many active steps are drawn.
-const MOST_ACTIVE: usize = 12;
+/// How long plain output may be silent before it prints a heartbeat.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
+/// The maximum number of active steps that are drawn.
+const MAX_ACTIVE: usize = 12;
 
-/// How progress is shown, decided.
+/// The progress mode, with `auto` resolved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Form {
+enum Mode {
     Live,
     Plain,
     Json,
@@ -35,11 +35,11 @@ enum Form {
 
 /// An operation's progress.
 pub(crate) struct Progress {
-    form: Form,
+    mode: Mode,
     style: Styles,
     screen: Screen,
     started: Instant,
-    said: Instant,
+    last_printed: Instant,
     active: IndexMap<String, Active>,
     counts: Counts,
     bar: Bar,
@@ -51,7 +51,7 @@ pub(crate) struct Progress {
     ticker: tokio::time::Interval,
 }
 
-/// What came of the steps so far.
+/// The number of finished steps, by outcome.
 #[derive(Debug, Default)]
 struct Counts {
     done: usize,
@@ -68,43 +68,43 @@ struct Active {
     note: Option<String>,
 }
 
-/// What to do after an operation that failed.
+/// The suggested next step after a failed operation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Next<'a> {
     /// Run this.
     Command(&'a str),
     /// Run this, which writes a plan file, and apply that.
     Replan(&'a str),
-    /// Run what was run: to repeat it here would show what may be secret.
+    /// Run the same command again. It is not quoted, because it may contain secrets.
     Same,
 }
 
 /// How the view ends.
 pub(crate) enum Ending<'a> {
-    /// The operation is over; what to run if it failed.
+    /// The operation has ended. `next` is suggested if it failed.
     Over { end: &'a OperationEnd, next: Option<Next<'a>> },
-    /// The person left before it was, and it goes on in the agent.
+    /// The user stopped following the operation, which continues in the agent.
     Detached { operation: &'a str, program: &'a str },
-    /// The person left before it was, and with them the process that carried it out.
+    /// The user ended the process that was running the operation.
     Interrupted { operation: &'a str },
 }
 
 impl Progress {
     pub(crate) fn new(how: args::Progress) -> Self {
-        let form = match how {
-            args::Progress::Auto if stderr().is_terminal() => Form::Live,
-            args::Progress::Auto | args::Progress::Plain => Form::Plain,
-            args::Progress::Json => Form::Json,
-            args::Progress::None => Form::None,
+        let mode = match how {
+            args::Progress::Auto if stderr().is_terminal() => Mode::Live,
+            args::Progress::Auto | args::Progress::Plain => Mode::Plain,
+            args::Progress::Json => Mode::Json,
+            args::Progress::None => Mode::None,
         };
         let mut ticker = tokio::time::interval(REDRAW);
         ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Skip);
         Self {
-            form,
+            mode,
             style: Styles::new(),
             screen: Screen::default(),
             started: Instant::now(),
-            said: Instant::now(),
+            last_printed: Instant::now(),
             active: IndexMap::new(),
             counts: Counts::default(),
             bar: Bar::default(),
@@ -117,7 +117,7 @@ impl Progress {
 
     /// Whether the view is drawn on a terminal, where it has a bar.
     pub(crate) fn is_live(&self) -> bool {
-        self.form == Form::Live
+        self.mode == Mode::Live
     }
 
     /// Sets the steps that the bar counts. Call it before the first event.
@@ -127,7 +127,7 @@ impl Progress {
 
     /// Whether [`Self::locate`] should be called before an event.
     pub(crate) fn needs_places(&self, event: &OperationEvent) -> bool {
-        let is_shown = matches!(self.form, Form::Live | Form::Plain);
+        let is_shown = matches!(self.mode, Mode::Live | Mode::Plain);
         is_shown && self.places.is_none() && event.status == EventStatus::Failed && event.logical_id.is_some()
     }
 
@@ -140,58 +140,58 @@ impl Progress {
         self.places = Some(steps.into_iter().filter_map(place).collect());
     }
 
-    /// Redraws when it is time, or says that there is nothing new; for ever pending where nothing is
-    /// shown.
+    /// Waits for the next tick, then redraws or prints a heartbeat if one is due. It never returns in the JSON and
+    /// silent modes.
     pub(crate) async fn tick(&mut self) {
-        if !matches!(self.form, Form::Live | Form::Plain) {
+        if !matches!(self.mode, Mode::Live | Mode::Plain) {
             return std::future::pending().await;
         }
         self.ticker.tick().await;
-        if self.form == Form::Plain && self.said.elapsed() >= QUIET {
+        if self.mode == Mode::Plain && self.last_printed.elapsed() >= HEARTBEAT_INTERVAL {
             self.say(&Line::plain(still_running(&self.active, self.started.elapsed())));
         }
         self.redraw();
     }
 
-    /// Something happened.
+    /// Shows an event of the operation.
     pub(crate) fn event(&mut self, event: &OperationEvent) {
-        match self.form {
-            Form::None => return,
-            Form::Json => {
+        match self.mode {
+            Mode::None => return,
+            Mode::Json => {
                 if let Ok(line) = serde_json::to_string(event) {
                     crate::ui::say(format_args!("{}", text::json(line)));
                 }
                 return;
             }
-            Form::Plain | Form::Live => {}
+            Mode::Plain | Mode::Live => {}
         }
         let Some(label) = &event.logical_id else { return };
         let kind = event.resource_type.as_deref().unwrap_or_default();
         let subject = clean(&format!("{} {kind} {label}", action_name(event.action)));
         match event.status {
-            EventStatus::Started => self.begun(event, subject),
-            EventStatus::Waiting => self.delayed(event, &subject),
+            EventStatus::Started => self.step_started(event, subject),
+            EventStatus::Waiting => self.step_waiting(event, &subject),
             EventStatus::Succeeded | EventStatus::Failed | EventStatus::Skipped => {
                 let age = self.active.shift_remove(&subject).map(|active| active.since.elapsed());
                 self.bar.finish(event);
-                self.settled(event, &subject, age);
+                self.step_ended(event, &subject, age);
             }
         }
         self.redraw();
     }
 
-    fn begun(&mut self, event: &OperationEvent, subject: String) {
+    fn step_started(&mut self, event: &OperationEvent, subject: String) {
         let attempt = event.attempt.unwrap_or(1);
-        if self.form == Form::Plain && attempt <= 1 {
+        if self.mode == Mode::Plain && attempt <= 1 {
             self.marked("…", self.style.active, &subject);
         }
         let active = Active { line: subject.clone(), since: Instant::now(), attempt, note: None };
         self.active.insert(subject, active);
     }
 
-    fn delayed(&mut self, event: &OperationEvent, subject: &str) {
+    fn step_waiting(&mut self, event: &OperationEvent, subject: &str) {
         let note = clean(event.note.as_deref().unwrap_or("waiting"));
-        if self.form == Form::Plain {
+        if self.mode == Mode::Plain {
             self.marked("…", self.style.active, &format!("{subject}: {note}"));
         }
         if let Some(active) = self.active.get_mut(subject) {
@@ -199,7 +199,7 @@ impl Progress {
         }
     }
 
-    fn settled(&mut self, event: &OperationEvent, subject: &str, age: Option<Duration>) {
+    fn step_ended(&mut self, event: &OperationEvent, subject: &str, age: Option<Duration>) {
         let took = age
             .filter(|age| age.as_millis() >= 100)
             .map(|age| format!("  {}", seconds(age)))
@@ -219,7 +219,7 @@ impl Progress {
                 self.counts.skipped += 1;
                 let why = event.note.as_deref().or(event.error.as_ref().map(|error| error.message.as_str()));
                 let why = clean(why.unwrap_or("a step before it failed"));
-                // "rollback-skipped" says it already.
+                // The action's name, "rollback-skipped", already has the word.
                 let skipped = if event.action == EventAction::RollbackSkipped { "" } else { " skipped" };
                 self.marked("-", self.style.quiet, &format!("{subject}{skipped}: {why}"));
             }
@@ -239,9 +239,9 @@ impl Progress {
         }
     }
 
-    /// A heartbeat of the server: what is awaited, said where nothing else would be for a while.
+    /// Prints the waiting steps from a server's heartbeat. Only plain output needs this, since it is otherwise silent.
     pub(crate) fn waiting(&mut self, waiting: &[WaitingFor]) {
-        if self.form != Form::Plain || waiting.is_empty() {
+        if self.mode != Mode::Plain || waiting.is_empty() {
             return;
         }
         let named: Vec<_> =
@@ -255,22 +255,22 @@ impl Progress {
         self.marked("…", self.style.active, &text);
     }
 
-    /// Says something beside the events.
+    /// Prints a message between the events.
     pub(crate) fn note(&mut self, text: &str) {
-        if matches!(self.form, Form::Plain | Form::Live) {
+        if matches!(self.mode, Mode::Plain | Mode::Live) {
             self.say(&Line::plain(text));
             self.redraw();
         }
     }
 
-    /// The last words: done, failed, skipped, and what to do next.
+    /// Prints the summary: the counts of outcomes, and the next step.
     pub(crate) fn end(&mut self, ending: &Ending<'_>) {
         self.screen.draw(&[]);
-        if matches!(self.form, Form::None | Form::Json) {
+        if matches!(self.mode, Mode::None | Mode::Json) {
             return;
         }
         match ending {
-            Ending::Over { end, next } => self.over(end, *next),
+            Ending::Over { end, next } => self.print_summary(end, *next),
             Ending::Interrupted { operation } => self.say(&Line::plain(format!(
                 "exiting: operation {operation} is interrupted; the next command that changes something recovers it"
             ))),
@@ -282,7 +282,7 @@ impl Progress {
         }
     }
 
-    fn over(&mut self, end: &OperationEnd, next: Option<Next<'_>>) {
+    fn print_summary(&mut self, end: &OperationEnd, next: Option<Next<'_>>) {
         let took = seconds(self.started.elapsed());
         let counts = self.counts.to_string();
         if end.status == OperationStatus::Succeeded {
@@ -317,18 +317,18 @@ impl Progress {
     }
 
     fn say(&mut self, line: &Line) {
-        self.said = Instant::now();
+        self.last_printed = Instant::now();
         self.screen.say(line);
     }
 
     fn redraw(&mut self) {
-        if self.form != Form::Live {
+        if self.mode != Mode::Live {
             return;
         }
         let mut lines: Vec<_> =
-            self.active.values().take(MOST_ACTIVE).map(|active| self.active_line(active)).collect();
-        if self.active.len() > MOST_ACTIVE {
-            lines.push(Line::plain(format!("  … and {} more", self.active.len() - MOST_ACTIVE)));
+            self.active.values().take(MAX_ACTIVE).map(|active| self.active_line(active)).collect();
+        if self.active.len() > MAX_ACTIVE {
+            lines.push(Line::plain(format!("  … and {} more", self.active.len() - MAX_ACTIVE)));
         }
         let elapsed = seconds(self.started.elapsed());
         lines.extend(self.bar.line().map(|bar| Line::plain(format!("{bar}  {elapsed}"))));
@@ -364,7 +364,7 @@ impl std::fmt::Display for Counts {
     }
 }
 
-/// The heartbeat of a view of plain lines.
+/// The heartbeat line of plain output.
 fn still_running(active: &IndexMap<String, Active>, elapsed: Duration) -> String {
     let named: Vec<_> = active.values().take(3).map(|active| active.line.as_str()).collect();
     if named.is_empty() {

@@ -1,15 +1,14 @@
-//! The part of a terminal that is drawn again and again: the steps that are under way, below
-//! everything that has been said.
+//! The live area of the terminal: the active steps, redrawn below the permanent output.
 
 use crate::ui::text::{columns, fitted, terminal_width};
 use owo_colors::{OwoColorize as _, Style};
 use std::fmt::Write as _;
 use std::io::stderr;
 
-/// What is assumed of a terminal that does not say how wide it is.
+/// The width to assume if the terminal does not report one.
 const WIDTH: usize = 80;
 
-/// A line: a mark in its own style, then text, which is clean already.
+/// A line: a styled mark, then text that is already safe for a terminal.
 #[derive(Clone, Debug)]
 pub(super) struct Line {
     pub(super) mark: &'static str,
@@ -31,22 +30,22 @@ impl Line {
     }
 }
 
-/// What is drawn now, by the columns each line takes.
+/// The live area, as the width in columns of each drawn line.
 #[derive(Debug, Default)]
 pub(super) struct Screen {
     drawn: Vec<usize>,
 }
 
 impl Screen {
-    /// Says a line for good, above what is drawn, which is taken away.
+    /// Erases the live area and prints a permanent line.
     pub(super) fn say(&mut self, line: &Line) {
         let mut out = self.erasure(width());
         line.push_to(&mut out, &line.text);
         crate::ui::write(format_args!("{out}"));
     }
 
-    /// Draws these lines in place of those that are drawn. None is longer than the terminal is wide,
-    /// so that it is known how many rows to take away.
+    /// Replaces the live area with these lines. They are truncated to the terminal's width, so that the number of rows
+    /// to erase is known.
     pub(super) fn draw(&mut self, lines: &[Line]) {
         let width = width();
         let mut out = self.erasure(width);
@@ -63,7 +62,7 @@ impl Screen {
         }
     }
 
-    /// What takes the drawn lines away. A terminal that became narrower has wrapped them.
+    /// The escape sequence that erases the live area. If the terminal has become narrower, lines may have wrapped.
     fn erasure(&mut self, width: usize) -> String {
         let rows: usize = self.drawn.drain(..).map(|columns| columns.div_ceil(width).max(1)).sum();
         if rows == 0 { String::new() } else { format!("\u{1b}[{rows}A\u{1b}[J") }

@@ -1,4 +1,4 @@
-//! What to run after a create whose outcome is unknown.
+//! Advice after a create whose outcome is unknown.
 
 use super::Next;
 use crate::ui::text::shell_word;

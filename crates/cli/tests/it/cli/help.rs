@@ -1,4 +1,4 @@
-//! What the commands say of themselves.
+//! The commands' help texts.
 
 use crate::common::Home;
 use crate::golden;

@@ -65,7 +65,7 @@ fn the_second_ctrl_c_leaves_now_and_the_next_command_recovers() {
         assert!(rest.contains("the next command that changes something recovers it"), "{rest}");
 
         let next = home.run(&["create-document", "--title", "t", "--content", "c"]).ok();
-        // What takes a while is said in between.
+        // A slow rollback prints progress lines in between.
         let lines = next.stderr.lines().filter(|line| !line.starts_with("… rollback "));
         let expected = [
             format!("recovering operation {operation}, which was interrupted"),

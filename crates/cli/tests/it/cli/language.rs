@@ -1,5 +1,5 @@
-//! What the template language offers for safety: constraints on parameters, protection,
-//! keeping what a failed deploy made, and its JSON Schema.
+//! The template language's safety features: constraints on parameters, protection, keeping the resources of a failed
+//! deploy, and its JSON Schema.
 
 use crate::common::{Home, pairs, text};
 use crate::golden;

@@ -295,7 +295,7 @@ fn what_cannot_be_formatted_is_told_and_the_rest_is_done() {
     assert_eq!((read(&home, "src/a.pkl"), read(&home, "src/b.pkl")), ("a = (\n".into(), "b = 1\n".into()));
 }
 
-/// What both commands answer to the same line, in the same directory: exit code and stdout.
+/// Compares the exit code and stdout of both commands, for the same arguments in the same directory.
 #[test]
 fn lines_answer_as_the_official_command_does() {
     let Some(oracle) = oracle() else { return };

@@ -1,4 +1,4 @@
-//! What `formwork pkl` is told of how a person works: settings, the form of traces, archives of modules.
+//! User preferences in `formwork pkl`: settings, the format of traces, and module archives.
 
 use crate::common::{Home, Ran};
 use pkl_corpus::named_oracle as oracle;
@@ -23,7 +23,7 @@ fn pkl(home: &Home, arguments: &[&str]) -> Ran {
     home.run(&[&["pkl"], arguments].concat())
 }
 
-/// What the official command says on stderr.
+/// The stderr of the official command.
 fn official(home: &Home, arguments: &[&str]) -> Option<String> {
     let ran = Command::new(oracle()?).args(arguments).current_dir(home.path()).output().expect("it runs");
     Some(String::from_utf8_lossy(&ran.stderr).into_owned())

@@ -1,4 +1,4 @@
-//! What was asked for, and what else items can do, by their commands.
+//! The commands that list records, and those for the other actions on items.
 
 use crate::common::{Home, text};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! What is not drift, and secrets.
+//! Changes that are not drift, and the handling of secrets.
 
 use super::{Project, assert_shows, container, deployment, webhook};
 use crate::common::wait_for;

@@ -10,7 +10,7 @@ fn spellings(canary: &str) -> Vec<Vec<u8>> {
     let hex = canary.bytes().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat();
     let mut all = vec![canary.as_bytes().to_vec(), hex.to_uppercase().into_bytes(), hex.into_bytes()];
     for shift in 0..3 {
-        // What comes before moves the groups; the first and the last also hold bits of neighbours.
+        // Preceding bytes shift the Base64 groups; the first and the last group also hold bits of neighbouring bytes.
         let shifted = [&b"\0\0"[..shift], canary.as_bytes()].concat();
         for encoded in [STANDARD_NO_PAD.encode(&shifted), URL_SAFE_NO_PAD.encode(&shifted)] {
             all.push(encoded.as_bytes()[4..encoded.len() - 4].to_vec());

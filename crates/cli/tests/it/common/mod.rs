@@ -37,7 +37,7 @@ pub struct Home {
     environment: Vec<(&'static str, String)>,
 }
 
-/// What a command did.
+/// The exit code and output of a command.
 #[derive(Debug)]
 pub struct Ran {
     pub code: Option<i32>,
@@ -260,7 +260,7 @@ impl Ran {
             .unwrap_or_else(|error| panic!("{error} in stdout:\n{}\nstderr:\n{}", self.stdout, self.stderr))
     }
 
-    /// What goldens show of it.
+    /// The result as it appears in goldens.
     pub fn shown(&self) -> String {
         let code = self.code.map_or_else(|| "killed".to_owned(), |code| code.to_string());
         let section = |name: &str, text: &str| {
@@ -383,7 +383,7 @@ pub fn many(count: usize) -> String {
     serde_json::json!({ "resources": resources }).to_string()
 }
 
-/// What differs from run to run, made the same.
+/// Snapshot settings that mask the values that differ between runs.
 pub fn scrubbed() -> insta::Settings {
     let mut settings = insta::Settings::clone_current();
     let ids = r"\b(form_op|form_res|form|proj|sec|mem_entry|mem|doc|tool|aip|agent|token)_[A-Za-z0-9]{16}\b";

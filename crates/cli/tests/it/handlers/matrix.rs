@@ -44,7 +44,7 @@ fn template(name: &str, kind: &str) -> Value {
     })
 }
 
-/// What one case comes to.
+/// The state of one test case.
 struct Case<'w> {
     world: &'w World,
     asked: usize,

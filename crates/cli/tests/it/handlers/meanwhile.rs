@@ -1,4 +1,4 @@
-//! What others do between the moment that a deploy is decided and the moment that its step runs.
+//! Concurrent changes between the authorisation of a deploy and the execution of its step.
 
 use crate::common::{finish, text, wait_for};
 use crate::handlers::world::World;

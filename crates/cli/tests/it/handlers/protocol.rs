@@ -1,4 +1,4 @@
-//! What reaches a handler: who is asked for what, under which key, and when it is left in peace.
+//! The requests that a handler receives: their kinds, their keys, and the cases in which none is sent.
 
 use crate::common::text;
 use crate::handlers::world::{CANARY, World, one};

@@ -1,5 +1,4 @@
-//! What is wrong with a declaration is said before anything is done: by the schema, then by the
-//! handler.
+//! An invalid declaration is reported before anything changes: first by the schema, then by the handler.
 
 use crate::common::text;
 use crate::golden;

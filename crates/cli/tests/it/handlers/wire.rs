@@ -23,11 +23,11 @@ const CHANNEL: &str = r#"{"resources": {"SupportChannel": {
   "type": "channel", "properties": {"name": "Support WhatsApp", "kind": "whatsapp"}
 }}}"#;
 
-/// What came in, as it came.
+/// The raw requests that were received.
 #[derive(Default)]
 struct Recorder {
     calls: Mutex<Vec<(HeaderMap, Bytes)>>,
-    /// What was sent last, which is what is read back.
+    /// The properties that were last sent, which a read returns.
     properties: Mutex<Value>,
 }
 

@@ -63,7 +63,7 @@ fn what_somebody_else_made_is_taken_over_without_a_change() {
     assert_eq!(server.ask("postgres", limit), "25");
 }
 
-/// What identifies each row of the catalogs that the example touches: a change makes another one.
+/// A query for the version of each catalog row that the example touches. Any write changes the result.
 const STATE: &str = "SELECT string_agg(row, E'\\n' ORDER BY row) FROM (\
     SELECT 'role ' || rolname || ' ' || xmin FROM pg_authid \
     UNION ALL SELECT 'database ' || datname || ' ' || xmin FROM pg_database \

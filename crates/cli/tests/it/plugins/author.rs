@@ -1,4 +1,4 @@
-//! What a plugin's author begins with: a source, and what is wrong with its schema.
+//! A plugin author's first steps: generating the source, and verifying its schema.
 
 use crate::common::Home;
 use crate::plugins::processes::{SCHEMA, repository};
@@ -147,7 +147,7 @@ fn versions_of_a_schema_are_compared() {
     let built_in = home.run(&["schema", "diff", "v1", "v2"]).exits(1);
     assert!(built_in.stderr.contains("available versions: v1.29, v1.30"), "{}", built_in.stderr);
 
-    // What makes trouble to those who write formae with it.
+    // Schema problems that would affect the authors of formae.
     fs::write(place.join("schema/pkl/pod.pkl"), "module fake.root\n").expect("written");
     fs::create_dir(place.join("schema/pkl/1.11")).expect("made");
     fs::write(place.join("schema/pkl/1.11/other.pkl"), "module fake.other\n").expect("written");

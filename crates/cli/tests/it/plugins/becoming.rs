@@ -58,7 +58,7 @@ fn a_target_stays_while_something_lives_there_that_may_not_move() {
     assert_eq!(world.names("a"), ["Kept", "One"]);
     assert_eq!(world.names("b"), Vec::<String>::new());
 
-    // What is given up does not stand in the way.
+    // A resource that is removed from the template does not block the change.
     world.home.write("t.json", template(&world, "b", "token-1", &resources[..1]));
     world.home.redeploy(&id, "t.json", &[]);
     assert_eq!(world.names("a"), Vec::<String>::new());

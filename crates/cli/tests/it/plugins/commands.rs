@@ -270,7 +270,7 @@ fn what_was_canceled_is_over_and_holds_nobody_up() {
     drop(agent);
 }
 
-/// What would apply something else must not be offered, and what may be secret must not be repeated.
+/// The suggested command must not apply something else, and must not repeat values that may be secret.
 #[test]
 fn the_next_command_is_the_one_that_failed() {
     let (home, cloud) = project();
@@ -481,7 +481,7 @@ fn a_wrong_configuration_is_refused_at_its_place() {
     home.run(&["apply", "p/main.pkl", "--mode", "reconcile", "--simulate"]).ok();
 }
 
-/// What LOCAL refuses for certain is refused before anything is done.
+/// A change that LOCAL is certain to reject fails before anything is applied.
 #[test]
 fn what_a_plugin_refuses_for_certain_is_no_plan() {
     let (home, _root) = real::world();

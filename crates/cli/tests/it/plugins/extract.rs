@@ -1,4 +1,4 @@
-//! What exists, written as a forma: it applies without a change, whoever made what it declares.
+//! Extracting existing resources as a forma, which applies without changes however they were created.
 
 use crate::common::{pairs, text};
 use crate::plugins::reach::{World, one, resource};
@@ -11,7 +11,7 @@ fn read(world: &World, file: &str) -> String {
     fs::read_to_string(world.home.path().join(file)).expect("it is there")
 }
 
-/// What a file says, without where the test runs.
+/// A file's content, with the test's directory masked.
 fn shown(world: &World, file: &str) -> String {
     read(world, file).replace(&world.home.path().display().to_string(), "<home>")
 }

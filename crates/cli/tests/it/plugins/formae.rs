@@ -222,7 +222,7 @@ fn a_secret_is_shown_nowhere() {
     assert!(!plan.windows(15).any(|window| window == b"canary-password"));
 }
 
-/// Whatever is in a directory does not have the text in it.
+/// Asserts that no file in a directory contains the text.
 pub(crate) fn assert_not_in(directory: &std::path::Path, text: &str) {
     for entry in walk(directory) {
         let bytes = fs::read(&entry).unwrap_or_default();
@@ -308,7 +308,7 @@ fn what_is_said_of_stacks_and_targets_is_kept_and_converges() {
     let policies = patched["Policies"].as_array().expect("policies");
     assert_eq!((policies.len(), &policies[0]["TTLSeconds"]), (2, &json!(3600)), "{policies:?}");
 
-    // What is reconciled has what is declared, but for a description that is not given.
+    // Reconciling makes the stack match its declaration, except that an omitted description is kept.
     write("label = \"site\"", "", "");
     apply(&home, &[]).ok();
     let reconciled = &inventory(&home, "stacks")[0];

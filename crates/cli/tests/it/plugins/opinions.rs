@@ -1,4 +1,4 @@
-//! What users see of a real provider's opinions: its changes, its problems, and its data sources, in formae and templates.
+//! A real provider's planned changes, diagnostics and data sources, as users see them in formae and templates.
 
 use formwork_rig::{Project, or_skip};
 use std::fs;

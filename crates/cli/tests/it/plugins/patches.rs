@@ -1,4 +1,4 @@
-//! What a patch, or a policy, does not declare stays as it is.
+//! A patch or a policy leaves everything that it does not declare unchanged.
 
 use crate::plugins::policies::{ask, write};
 use crate::plugins::reach::{ELSEWHERE, World, one, resource};

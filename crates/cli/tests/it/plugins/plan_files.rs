@@ -53,7 +53,7 @@ fn the_plan_that_was_shown_is_carried_out_once() {
     assert!(cloud.snapshot().log.is_empty(), "nothing was done");
     let hash = text(&document(&home), "plan_hash").to_owned();
 
-    // What the module would say now does not matter any more.
+    // A saved plan does not depend on the module's current content.
     home.write("main.pkl", "this is no module\n");
     let shown = home.run(&["apply", "--plan", "the.plan", "--simulate"]).ok();
     assert!(shown.stderr.contains(&hash) && shown.stderr.contains("2 to create"), "{}", shown.stderr);

@@ -1,4 +1,4 @@
-//! What a plan shows, through the binary.
+//! The text of plans, tested through the binary.
 
 use crate::plugins::formae::{apply, bucket, forma, inventory, names, project};
 use serde_json::json;

@@ -51,7 +51,7 @@ fn a_stack_ends_when_its_time_is_up() {
     write(&world, "app.pkl", "app", "", ELSEWHERE, &resource("three", &format!("value = {}", one())));
     world.apply("net.pkl", &[]).ok();
     world.apply("app.pkl", &[]).ok();
-    // What depends on it in another stack keeps it, until that is gone.
+    // A dependent resource in another stack blocks the deletion until it is gone.
     let _agent = world.home.ticking_agent(&[]);
     wait_for_a_refusal(&world);
     assert_eq!(world.names("a"), ["one", "three"]);
@@ -99,7 +99,7 @@ fn a_stack_goes_back_to_what_was_declared_last() {
         let kept = resource("kept", &format!("value = \"{value}\""));
         one + &kept
     };
-    // What a later reconcile took over from reality is what was declared last.
+    // Live values that a later reconcile accepted count as the latest declaration.
     write(&world, "net.pkl", "net", "", &target, &resources("first"));
     world.apply("net.pkl", &[]).ok();
     edit(&world, "one", "second");
@@ -121,7 +121,7 @@ fn a_stack_goes_back_to_what_was_declared_last() {
     });
     assert_eq!(actor(&world), ["policy:auto-reconcile", "auto-reconciler"]);
 
-    // What somebody destroyed is not brought back.
+    // A resource that a user destroyed is not recreated.
     let kept = format!("stack:net type:{RESOURCE} label:kept");
     wait_for("the policy's operation to make way", || {
         world.home.run(&["destroy", "--query", &kept, "--yes"]).code == Some(0)

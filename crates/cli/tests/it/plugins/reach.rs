@@ -1,5 +1,5 @@
-//! What formae reach beyond what they declare, over a provider that keeps what it has in a directory: targets that become
-//! others, what follows what is replaced, what was found and is adopted, and the order of replacements.
+//! The effects of formae beyond their own declarations, with a provider that stores its objects in a directory: changed
+//! targets, dependents of replaced resources, adoption of discovered ones, and the order of replacements.
 
 use crate::common::{Home, Ran, finish, wait_for};
 use crate::plugins::processes::{repository, script, write_program};
@@ -129,7 +129,7 @@ impl World {
         named.and_then(|object| object.properties.get(property).cloned()).unwrap_or_default()
     }
 
-    /// What happened in a cloud: created, updated and deleted objects, by their name or id.
+    /// The effects in a cloud: created, updated and deleted objects, by their name or id.
     pub(crate) fn effects(&self, cloud: &str) -> Vec<String> {
         let mut cloud = self.cloud(cloud);
         let (_, lines) = cloud.look().expect("it can be read");
@@ -184,7 +184,7 @@ pub(crate) fn one() -> String {
     reference(RESOURCE, "one", "net", "name")
 }
 
-/// What is made anew if what its zone is does.
+/// Declares a resource that is replaced whenever the source of its zone is.
 pub(crate) fn linked(label: &str, zone: &str) -> String {
     format!("  new cloud.Linked {{ label = \"{label}\"; name = \"{label}\"; zone = {zone} }}\n")
 }
@@ -282,7 +282,7 @@ fn what_depends_on_what_is_replaced_follows_beyond_the_named_stacks_only_if_aske
         assert!(again.stderr.contains("1 unchanged"), "{}", again.stderr);
     }
 
-    // What goes for good takes them along.
+    // A deletion without a replacement cascades to them.
     world.write("net.pkl", "net", &world.target("a", "t"), &resource("new", ""));
     let refused = world.apply("net.pkl", &[]).exits(1);
     assert!(refused.stderr.contains("delete `app/FAKE::Test::Named/kid`"), "{}", refused.stderr);

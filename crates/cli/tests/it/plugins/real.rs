@@ -65,7 +65,7 @@ fn with(targets: Value, resources: Value) -> String {
     json!({ "resources": all }).to_string()
 }
 
-/// What a query answers, as text.
+/// The result of a query, as text.
 fn ask(server: &TestPostgres, database: &str, query: &str) -> String {
     server.ask(database, query)
 }
@@ -229,7 +229,7 @@ fn an_attribute_that_is_none_is_an_error_with_its_place() {
     }
 }
 
-/// What a plan says of what somebody changed, and of a label that was changed without saying so.
+/// A plan reports drift, and a label that was changed without declaring the rename.
 #[test]
 fn a_plan_shows_what_is_there_and_what_looks_renamed() {
     let (home, root) = world();
@@ -263,7 +263,7 @@ fn a_plan_shows_what_is_there_and_what_looks_renamed() {
     let another = apply(&["--simulate"]).ok().stderr;
     assert!(!another.contains("looks-renamed") && another.contains("Plan for stack site"), "{another}");
 
-    // What leads out, and what is declared twice, is refused where it stands.
+    // A path that leaves the root, and a duplicate declaration, are rejected with their source locations.
     forma("home", "../index.html");
     let out = home.run(&["eval", "site/main.pkl"]).exits(1).stderr;
     assert!(out.contains("site/main.pkl:10:") && out.contains("RelativePath"), "{out}");

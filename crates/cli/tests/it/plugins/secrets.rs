@@ -18,7 +18,7 @@ const INNER: &str = "Yh6InNeRcAnArYo5zEm9Vs1L";
 const CHANGED: &str = "Uj7ChAnGeDcAnArYp2Lk5Bt";
 const CANARIES: [&str; 7] = [VALUE, ONCE, PLAIN, HELD, TOKEN, INNER, CHANGED];
 
-/// What holds a secret, as a provider's package declares it.
+/// A provider's schema module that declares a holder of a secret.
 const VAULT: &str = r#"module vault
 
 import "@formae/formae.pkl"
@@ -160,7 +160,7 @@ impl Watched {
     }
 }
 
-/// What a provider can do to a call, each with the secrets that it was sent in its mouth.
+/// The ways in which a provider can fail a call, each echoing the secrets that it was sent.
 fn troubles() -> Vec<(&'static str, Rule)> {
     let told = |code| Told { code, message: "refused: {password} {secret} {text} {value}".to_owned() };
     let rule = |id: &str, label: &str, outcome| Rule {
@@ -185,7 +185,7 @@ fn troubles() -> Vec<(&'static str, Rule)> {
 
 fn through_every_command(watched: &mut Watched) {
     watched.write("main.pkl", VALUE, "");
-    // What is wrong with a forma is shown with its line.
+    // An error in a forma is shown with its source line.
     let lacking = format!("  new generic.Resource {{\n    label = \"w\"\n    password = \"{PLAIN}\"\n  }}\n");
     watched.write("wrong.pkl", VALUE, &lacking);
     let wrong = watched.run(&["apply", "wrong.pkl", "--mode", "reconcile", "--yes"]).exits(1);

@@ -27,7 +27,7 @@ fn try_out(home: &Home, source: &str, name: &str, more: &[&str]) -> Ran {
     home.run(&[&["plugin", "test", &source, "--program", &program], more].concat())
 }
 
-/// What a report says was broken: contracts and phases by their names.
+/// The names of the contracts and phases that failed in a report.
 fn broken(report: &Value) -> BTreeSet<String> {
     let contracts = report["contracts"].as_array().expect("a list").iter();
     let scenarios = report["scenarios"].as_array().expect("a list").iter();
@@ -45,7 +45,7 @@ fn tried(report: &Value) -> BTreeSet<&str> {
     kept.map(|finding| finding["type"].as_str().expect("a type")).collect()
 }
 
-/// What a report says of a contract, type by type.
+/// A report's verdicts on a contract, by type.
 fn verdicts<'r>(report: &'r Value, contract: &str) -> Vec<(&'r str, &'r str)> {
     let found =
         report["contracts"].as_array().expect("a list").iter().filter(|it| it["contract"] == contract);
@@ -137,7 +137,7 @@ fn a_broken_plugin_fails_at_what_is_broken() {
     let shown = try_source(&home, &[]).exits(1).json();
     assert_eq!(
         broken(&shown),
-        // What shows a password to everybody shows it to whom it should not, too.
+        // A plugin that always returns the password also returns it when asked to redact.
         ["redacts-when-asked", "unknown-type-fails", "write-only-stays-away"].map(str::to_owned).into(),
         "{shown:#}"
     );

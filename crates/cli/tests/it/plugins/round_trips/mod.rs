@@ -55,14 +55,14 @@ fn extract(home: &Home, arguments: &[&str]) -> Vec<String> {
     reports.iter().filter_map(|it| Some(it["property"].as_str()?.to_owned())).collect()
 }
 
-/// What was applied is extracted, in one file or in several, and plans to nothing.
+/// Checks that the applied resources, extracted into one file or several, plan no changes.
 fn applied_comes_back(home: &Home, seed: u64) {
     let layouts: [&[&str]; 3] = [&["again"], &["again", "--split", "type"], &["again", "--split", "stack"]];
     extract(home, layouts[(seed % 3) as usize]);
     assert_unchanged(home, "again/main.pkl", &[]);
 }
 
-/// What somebody else made at a target is found, extracted and adopted, and `state` sees no change.
+/// Checks that a target's unmanaged objects are discovered, extracted and adopted without changing `state`.
 fn found_comes_back(home: &Home, seed: u64, (module, config): (&str, &str), state: impl Fn() -> String) {
     let forma = format!(
         "amends \"@formae/forma.pkl\"\nimport \"@formae/formae.pkl\"\nimport \"{module}\" as place\n\

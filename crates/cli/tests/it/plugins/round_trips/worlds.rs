@@ -1,4 +1,4 @@
-//! What somebody else made, by chance; and its state, which every write changes.
+//! Randomly generated unmanaged objects, and a record of their state that every write changes.
 
 use formwork_plugin_fake_cloud::{CHILD, Cloud, Event, GRAND_CHILD, RESOURCE, SERVICE};
 use formwork_sim::Chance;
@@ -8,7 +8,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::Path;
 
-/// What means something in Pkl, YAML, SQL or a template, and what is hard to see.
+/// Strings that are special in Pkl, YAML, SQL or a template, or are hard to see.
 const PIECES: [&str; 24] = [
     "a", "Web", "class", "forma", "null", "0", "1e3", " ", ".", "-", "\"", "'", "\\(x)", "${x}", "`", ": ",
     "#", "é", "e\u{301}", "İ", "日本", "😀", "\u{202e}", "\u{2028}",
