@@ -16,8 +16,8 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 /// How long an agent may take to stop.
-const STOP: Duration = Duration::from_secs(60);
-const PAUSE: Duration = Duration::from_millis(50);
+const STOP_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(crate) async fn run(_: &Global, command: Agent) -> Result<Exit, CommandError> {
     let settings = Settings::from_environment(&Environment::from_process())?;
@@ -51,7 +51,7 @@ fn listener(
 async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, CommandError> {
     let listen = listener(&settings, arguments)?;
     let mut stop = StopRequest::listen();
-    let mut said = false;
+    let mut has_announced_wait = false;
     // A command with an embedded server may hold the data directory. Wait for it to finish.
     let host = loop {
         if let Some(host) = Host::resident(&context(), &settings, listen.clone()).await? {
@@ -64,12 +64,12 @@ async fn start(settings: Settings, arguments: &AgentStart) -> Result<Exit, Comma
                     holder.pid
                 )));
             }
-            Some(holder) if !said => {
-                said = true;
+            Some(holder) if !has_announced_wait => {
+                has_announced_wait = true;
                 say(format_args!("agent: waiting for a command (pid {}) to end", holder.pid));
             }
             _ => tokio::select! {
-                () = tokio::time::sleep(PAUSE) => {}
+                () = tokio::time::sleep(POLL_INTERVAL) => {}
                 () = stop.wait() => return Ok(Exit::Interrupted),
             },
         }
@@ -123,11 +123,11 @@ async fn stop(settings: &Settings) -> Result<Exit, CommandError> {
         .map_err(|error| CommandError::Agent(format!("cannot signal process {}: {error}", running.pid)))?;
     let gone = async {
         while holder(settings)?.is_some_and(|holder| holder.pid == running.pid) {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok::<_, CommandError>(())
     };
-    match tokio::time::timeout(STOP, gone).await {
+    match tokio::time::timeout(STOP_TIMEOUT, gone).await {
         Ok(stopped) => stopped?,
         Err(_) => return Err(CommandError::Agent(format!("process {} did not stop in time", running.pid))),
     }

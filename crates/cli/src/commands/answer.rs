@@ -12,7 +12,7 @@ use serde_json::Value;
 use std::sync::Arc;
 
 /// Sends a request without a timeout. Errors are shown with excerpts from `drawn`.
-pub(super) async fn asked(
+pub(super) async fn send_request(
     session: &Session,
     method: HttpMethod,
     path: &str,
@@ -21,19 +21,19 @@ pub(super) async fn asked(
     drawn: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
     let client = session.client().clone().with_timeout(None);
-    answered(client.request(method, path, query, body).await, drawn)
+    response_body(client.request(method, path, query, body).await, drawn)
 }
 
 /// Returns the body of a response. Errors are shown with excerpts from `drawn`.
-pub(super) fn answered(
+pub(super) fn response_body(
     answer: Result<formwork_api::Answer, ClientError>,
     drawn: &Arc<SourceMap>,
 ) -> Result<Value, CommandError> {
-    Ok(answer.map_err(|error| refusal(error, drawn))?.body.unwrap_or_default())
+    Ok(answer.map_err(|error| request_error(error, drawn))?.body.unwrap_or_default())
 }
 
 /// Converts a request's error, whose source locations refer to the files in `drawn`.
-pub(super) fn refusal(error: ClientError, drawn: &Arc<SourceMap>) -> CommandError {
+pub(super) fn request_error(error: ClientError, drawn: &Arc<SourceMap>) -> CommandError {
     match error {
         ClientError::Api(error) => CommandError::Refused { error, map: Arc::clone(drawn) },
         ClientError::Transport(error) => error.into(),
@@ -41,13 +41,13 @@ pub(super) fn refusal(error: ClientError, drawn: &Arc<SourceMap>) -> CommandErro
 }
 
 /// Wraps a query as a source file, so that errors can point into it.
-pub(super) fn in_query(query: &str) -> Arc<SourceMap> {
+pub(super) fn query_source(query: &str) -> Arc<SourceMap> {
     Arc::new(SourceMap { files: vec![SourceFile::new("query", query)], ..SourceMap::default() })
 }
 
 /// Like [`print_output`], but decodes the response for human output. Machine output is the unchanged response,
 /// including members that this version does not know.
-pub(super) fn told_as<T: serde::de::DeserializeOwned>(
+pub(super) fn print_decoded<T: serde::de::DeserializeOwned>(
     output: &FormaOutput,
     response: &Value,
     person: impl FnOnce(T) -> std::io::Result<()>,
@@ -59,7 +59,7 @@ pub(super) fn told_as<T: serde::de::DeserializeOwned>(
 }
 
 /// Prints `document` for machine output, or calls `person` for human output.
-pub(super) fn told(
+pub(super) fn print_output(
     output: &FormaOutput,
     document: &Value,
     person: impl FnOnce() -> std::io::Result<()>,
@@ -71,7 +71,7 @@ pub(super) fn told(
 }
 
 /// The exit code for a finished operation. `failure` is its error code.
-pub(super) fn ended(session: &Session, succeeded: bool, failure: Option<&str>) -> Exit {
+pub(super) fn exit_code(session: &Session, succeeded: bool, failure: Option<&str>) -> Exit {
     match (succeeded, failure) {
         (true, _) => Exit::Done,
         (false, Some("DRIFTED")) => Exit::Drifted,

@@ -41,7 +41,10 @@ pub(crate) async fn show(
 }
 
 /// Prints a validation result. Errors and warnings quote `source`, if it is given.
-pub(crate) fn validated(validation: &Value, source: Option<&SourceText>) -> Result<Exit, CommandError> {
+pub(crate) fn print_validation(
+    validation: &Value,
+    source: Option<&SourceText>,
+) -> Result<Exit, CommandError> {
     json::print(validation)?;
     let Validation { valid, errors, warnings, left_out } = decode(validation)?;
     error::print_details(&warnings, Severity::Warning, source);

@@ -16,11 +16,11 @@ use std::io::{self, BufRead as _, IsTerminal as _, Read as _};
 const LONGEST_LINE: u64 = 1 << 20;
 
 pub(crate) async fn run(session: &Session, arguments: &Chat) -> Result<Exit, CommandError> {
-    converse(session, arguments).await.map_err(for_people)
+    converse(session, arguments).await.map_err(as_readable_error)
 }
 
 /// Makes a server error print as a sentence. The platform's other commands print it as JSON.
-fn for_people(error: CommandError) -> CommandError {
+fn as_readable_error(error: CommandError) -> CommandError {
     match error {
         CommandError::Api { error, .. } => CommandError::Refused { error, map: std::sync::Arc::default() },
         other => other,
@@ -33,25 +33,25 @@ async fn converse(session: &Session, arguments: &Chat) -> Result<Exit, CommandEr
         return Err(CommandError::Argument(problem.to_owned()));
     }
     let id = agent_id(session.client(), arguments).await?;
-    let mut talk = Talk {
+    let mut conversation = Conversation {
         client: session.client().clone().with_timeout(None),
         path: format!("/agents/{}/generate", Client::segment(&id)),
         messages: Vec::new(),
         is_interactive: io::stdin().is_terminal(),
     };
     if let Some(message) = &arguments.message {
-        return talk.turn(message).await.map(|()| Exit::Done);
+        return conversation.turn(message).await.map(|()| Exit::Done);
     }
-    if talk.is_interactive {
+    if conversation.is_interactive {
         ui::say(format_args!("Type a message and press Enter. Ctrl-D ends the chat."));
     }
-    while let Some(line) = talk.read("> ").await? {
+    while let Some(line) = conversation.read("> ").await? {
         if line.is_empty() {
             continue;
         }
-        match talk.turn(&line).await {
+        match conversation.turn(&line).await {
             // An interactive user can retry without losing the conversation.
-            Err(error) if talk.is_interactive => ui::error::print(&for_people(error)),
+            Err(error) if conversation.is_interactive => ui::error::print(&as_readable_error(error)),
             other => other?,
         }
     }
@@ -65,7 +65,8 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
     if name.strip_prefix("agent_").is_some_and(is_id) {
         return Ok(name.to_owned());
     }
-    let (mut found, mut seen) = (Vec::new(), 0_usize);
+    let mut found = Vec::new();
+    let mut seen = 0_usize;
     loop {
         let offset = seen.to_string();
         let mut query = vec![("limit", "100"), ("offset", offset.as_str())];
@@ -90,14 +91,14 @@ async fn agent_id(client: &Client, arguments: &Chat) -> Result<String, CommandEr
 }
 
 /// The conversation so far. It is held only in this process.
-struct Talk {
+struct Conversation {
     client: Client,
     path: String,
     messages: Vec<Value>,
     is_interactive: bool,
 }
 
-impl Talk {
+impl Conversation {
     /// The next line of standard input, trimmed; `None` at its end.
     async fn read(&self, prompt: &str) -> Result<Option<String>, CommandError> {
         if self.is_interactive {
@@ -129,7 +130,8 @@ impl Talk {
     }
 
     async fn answer(&self, messages: &[Value], transcript: &mut Transcript) -> Result<(), CommandError> {
-        let (mut path, mut body) = (self.path.clone(), json!({ "messages": messages, "stream": true }));
+        let mut path = self.path.clone();
+        let mut body = json!({ "messages": messages, "stream": true });
         loop {
             let mut events = self.client.post_for_events(&path, &[], &body).await?;
             let mut generation = Value::Null;

@@ -1,6 +1,6 @@
 //! `command status`, `command list`, `status command` and `cancel`.
 
-use super::answer::{asked, ended, in_query, told, told_as};
+use super::answer::{exit_code, print_decoded, print_output, query_source, send_request};
 use super::deploy::follow;
 use crate::args::{self, Cancel, CommandList, CommandStatus, Commands, Consumer, Layout, RecentCommands};
 use crate::error::CommandError;
@@ -23,7 +23,7 @@ pub(crate) async fn run(session: &Session, command: &Commands) -> Result<Exit, C
 async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, CommandError> {
     let id = match &arguments.id {
         Some(id) => id.clone(),
-        None => last(session, arguments.project_id.as_deref()).await?,
+        None => last_command_id(session, arguments.project_id.as_deref()).await?,
     };
     if arguments.watch
         && let Some(exit) = follow(session, &id, None).await?
@@ -31,37 +31,42 @@ async fn status(session: &Session, arguments: &CommandStatus) -> Result<Exit, Co
         return Ok(exit);
     }
     let found = fetch(session, &id).await?;
-    let command = only(&found)?;
-    told(&arguments.output, &found, || shown::print_one(&command, arguments.output_layout))?;
+    let command = single_command(&found)?;
+    print_output(&arguments.output, &found, || shown::print_one(&command, arguments.output_layout))?;
     if !arguments.watch {
         return Ok(Exit::Done);
     }
-    Ok(ended(session, command.state == "Success", command.error.as_ref().map(|error| error.code.as_str())))
+    Ok(exit_code(
+        session,
+        command.state == "Success",
+        command.error.as_ref().map(|error| error.code.as_str()),
+    ))
 }
 
 /// Fetches a command with the state of each resource. The response is a one-element list.
 async fn fetch(session: &Session, id: &str) -> Result<Value, CommandError> {
     let path = format!("/commands/{}/status", Client::segment(id));
-    asked(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
+    send_request(session, HttpMethod::Get, &path, &[], None, &Arc::default()).await
 }
 
 /// Decodes the command in a one-element list.
-fn only(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
+fn single_command(found: &Value) -> Result<formwork_api::CommandStatus, CommandError> {
     let command = decode::<CommandStatuses>(found)?.commands.pop();
     Ok(command.ok_or(TransportError::Unexpected { status: 200, source: None })?)
 }
 
 /// Prints a command with the state of each resource.
 pub(super) async fn print_detailed(session: &Session, id: &str) -> Result<(), CommandError> {
-    Ok(shown::print_one(&only(&fetch(session, id).await?)?, Layout::Detailed)?)
+    Ok(shown::print_one(&single_command(&fetch(session, id).await?)?, Layout::Detailed)?)
 }
 
 /// The id of the caller's most recent command.
-async fn last(session: &Session, project: Option<&str>) -> Result<String, CommandError> {
+async fn last_command_id(session: &Session, project: Option<&str>) -> Result<String, CommandError> {
     let mut parameters = vec![("query", "client:me"), ("max_results", "1")];
     parameters.extend(project.map(|project| ("project_id", project)));
     let found =
-        asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default()).await?;
+        send_request(session, HttpMethod::Get, "/commands/status", &parameters, None, &Arc::default())
+            .await?;
     let id = decode::<CommandStatuses>(&found)?.commands.into_iter().next().map(|it| it.command_id);
     id.ok_or_else(|| CommandError::Nothing("you have not run any command yet".to_owned()))
 }
@@ -71,7 +76,7 @@ async fn list(session: &Session, arguments: &CommandList) -> Result<Exit, Comman
     if arguments.output_layout == Layout::Detailed {
         fetch_details(session, &mut found).await?;
     }
-    told_as(&arguments.output, &found, |found| shown::print_all(&found, arguments.output_layout))?;
+    print_decoded(&arguments.output, &found, |found| shown::print_all(&found, arguments.output_layout))?;
     Ok(Exit::Done)
 }
 
@@ -88,7 +93,7 @@ pub(crate) async fn recent(session: &Session, arguments: &RecentCommands) -> Res
         }
     }
     fetch_details(session, &mut found).await?;
-    told_as(&list.output, &found, |found| shown::print_all(&found, list.output_layout))?;
+    print_decoded(&list.output, &found, |found| shown::print_all(&found, list.output_layout))?;
     Ok(Exit::Done)
 }
 
@@ -106,16 +111,16 @@ async fn search(session: &Session, arguments: &CommandList) -> Result<Value, Com
     let mut parameters = vec![("max_results", most.as_str())];
     parameters.extend(arguments.project_id.iter().map(|project| ("project_id", project.as_str())));
     parameters.extend(arguments.query.iter().map(|query| ("query", query.as_str())));
-    let source = in_query(arguments.query.as_deref().unwrap_or_default());
-    asked(session, HttpMethod::Get, "/commands/status", &parameters, None, &source).await
+    let source = query_source(arguments.query.as_deref().unwrap_or_default());
+    send_request(session, HttpMethod::Get, "/commands/status", &parameters, None, &source).await
 }
 
 pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit, CommandError> {
-    if arguments.force && !arguments.yes && !agreed()? {
+    if arguments.force && !arguments.yes && !confirm_force()? {
         say(format_args!("cancel: nothing was done"));
         return Ok(Exit::Failed);
     }
-    let source = in_query(arguments.query.as_deref().unwrap_or_default());
+    let source = query_source(arguments.query.as_deref().unwrap_or_default());
     let body = CancelCommands {
         project_id: arguments.project_id.clone(),
         command_id: arguments.id.clone(),
@@ -123,7 +128,8 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
         force: arguments.force,
     };
     let body = serde_json::to_value(body).unwrap_or_default();
-    let canceled = asked(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await?;
+    let canceled =
+        send_request(session, HttpMethod::Post, "/commands/cancel", &[], Some(&body), &source).await?;
     let CanceledCommands { command_ids, .. } = decode(&canceled)?;
     let ids = || command_ids.iter();
     for id in ids().filter(|_| arguments.watch) {
@@ -131,10 +137,10 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
             return Ok(exit);
         }
         if arguments.output.output_consumer == Consumer::Human {
-            shown::print_one(&only(&fetch(session, id).await?)?, arguments.status_output_layout)?;
+            shown::print_one(&single_command(&fetch(session, id).await?)?, arguments.status_output_layout)?;
         }
     }
-    told(&arguments.output, &canceled, || {
+    print_output(&arguments.output, &canceled, || {
         for id in ids().filter(|_| !arguments.watch) {
             let program = args::program();
             say(format_args!(
@@ -147,7 +153,7 @@ pub(crate) async fn cancel(session: &Session, arguments: &Cancel) -> Result<Exit
 }
 
 /// Asks the user to confirm a forced cancel, which skips the rollback.
-fn agreed() -> Result<bool, CommandError> {
+fn confirm_force() -> Result<bool, CommandError> {
     if !std::io::stdin().is_terminal() || !std::io::stderr().is_terminal() {
         return Err(CommandError::Argument(
             "cannot ask for confirmation: not a terminal. Pass `--yes` to run `cancel --force`".to_owned(),

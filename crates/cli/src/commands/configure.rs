@@ -26,7 +26,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
     }
     let given = arguments.token.as_ref().map(formwork_secret::Secret::expose);
     let token = given.map(|token| token_of(token, &environment)).transpose()?;
-    let ca_cert = arguments.ca_cert.as_deref().map(authorities).transpose()?;
+    let ca_cert = arguments.ca_cert.as_deref().map(ca_cert_path).transpose()?;
     let path = file(&environment)?;
     let mut profiles = read(&path)?;
     let entry = profiles.entry(profile).or_insert_with(|| json!({}));
@@ -54,7 +54,7 @@ pub(crate) fn run(global: &Global, arguments: &Configure) -> Result<Exit, Comman
 }
 
 /// Checks that a CA certificate file is usable, and returns its absolute path.
-fn authorities(path: &Path) -> Result<String, CommandError> {
+fn ca_cert_path(path: &Path) -> Result<String, CommandError> {
     formwork_http::Roots::read_one(path).map_err(SessionError::Authorities)?;
     let absolute = std::path::absolute(path).ok().and_then(|path| path.into_os_string().into_string().ok());
     absolute.ok_or_else(|| CommandError::Argument("the path of `--ca-cert` must be valid UTF-8".to_owned()))

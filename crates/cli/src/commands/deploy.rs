@@ -36,8 +36,9 @@ pub(crate) async fn create(session: &Session, arguments: &CreateFormation) -> Re
     let client = session.client().clone().with_timeout(None);
     let begun = client.request(HttpMethod::Post, "/formations", DO_NOT_WAIT, Some(&body)).await;
     let begun = begun.map_err(|error| CommandError::from(error).in_source(Some(source)))?;
-    let given = given_again(&arguments.template, &arguments.parameters);
-    deployed(session, "create-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given).await
+    let given = retry_flags(&arguments.template, &arguments.parameters);
+    follow_deploy(session, "create-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given)
+        .await
 }
 
 pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Result<Exit, CommandError> {
@@ -55,8 +56,9 @@ pub(crate) async fn update(session: &Session, arguments: &UpdateFormation) -> Re
     let client = session.client().clone().with_timeout(None);
     let begun = client.request(HttpMethod::Put, &path(&arguments.formation), DO_NOT_WAIT, Some(&body)).await;
     let begun = begun.map_err(|error| CommandError::from(error).in_source(source))?;
-    let given = given_again(&arguments.template, &arguments.parameters);
-    deployed(session, "update-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given).await
+    let given = retry_flags(&arguments.template, &arguments.parameters);
+    follow_deploy(session, "update-formation", begun.body.unwrap_or_default(), arguments.no_wait, &given)
+        .await
 }
 
 pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Result<Exit, CommandError> {
@@ -64,12 +66,12 @@ pub(crate) async fn apply_plan(session: &Session, arguments: &ApplyPlan) -> Resu
     let body = Body::default().with("name", arguments.name.as_deref()).build();
     let client = session.client().clone().with_timeout(None);
     let begun = client.request(HttpMethod::Post, &path, DO_NOT_WAIT, Some(&body)).await?;
-    deployed(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, "").await
+    follow_deploy(session, "apply-plan", begun.body.unwrap_or_default(), arguments.no_wait, "").await
 }
 
 /// Follows a deploy and prints the formation. If the deploy failed, the formation is still printed on stdout; the
 /// reason goes to stderr and the exit code is 1. `given` is the end of the suggested retry command.
-async fn deployed(
+async fn follow_deploy(
     session: &Session,
     command: &str,
     begun: Value,
@@ -117,7 +119,7 @@ fn unknown_error() -> ErrorDetail {
 
 /// The flags that a retry needs. A failed update leaves the stored template unchanged, and parameter values are never
 /// stored, so both must be passed again.
-fn given_again(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
+fn retry_flags(template: &TemplateArgs, parameters: &ParameterArgs) -> String {
     let mut flags = match template.file() {
         Some(file) if file.as_os_str() != "-" => {
             format!(" --template-file {}", clean(&shell_word(&file.display().to_string())))
@@ -165,7 +167,8 @@ pub(crate) async fn delete(session: &Session, arguments: &DeleteFormation) -> Re
     let client = session.client().clone().with_timeout(None);
     // Only validates the flags: this route takes them as query parameters.
     outcomes(&arguments.decisions)?;
-    let (adopt, discard) = (arguments.decisions.adopt.join(","), arguments.decisions.discard.join(","));
+    let adopt = arguments.decisions.adopt.join(",");
+    let discard = arguments.decisions.discard.join(",");
     let mut query = DO_NOT_WAIT.to_vec();
     query.extend(
         [("adopt", adopt.as_str()), ("discard", discard.as_str())]
@@ -282,13 +285,13 @@ mod tests {
 
     fn flags(file: &str, parameters: &ParameterArgs) -> String {
         let template = TemplateArgs { template_file: Some(PathBuf::from(file)), ..TemplateArgs::default() };
-        given_again(&template, parameters)
+        retry_flags(&template, parameters)
     }
 
     #[test]
     fn trying_again_takes_the_same_file_and_the_parameters_but_shows_no_value() {
         let none = ParameterArgs::default();
-        assert_eq!(given_again(&TemplateArgs::default(), &none), "");
+        assert_eq!(retry_flags(&TemplateArgs::default(), &none), "");
         assert_eq!(flags("stacks/bot.yaml", &none), " --template-file stacks/bot.yaml");
         assert_eq!(flags("-", &none), " --template-file …");
         let some = ParameterArgs { parameter: vec![Secret::new("ApiKey=canary".to_owned())], ..none };

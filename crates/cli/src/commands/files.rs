@@ -1,6 +1,6 @@
 //! File uploads and downloads, price lists and orchestration validation: one request each.
 
-use super::basics::{borrowed, page_query, show, validated};
+use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, json_flag};
 use crate::args::{DownloadFile, ProjectPrices, UpdateProjectPrices, UploadFile, ValidateOrchestration};
 use crate::error::CommandError;
@@ -21,8 +21,11 @@ pub(crate) async fn upload(session: &Session, arguments: &UploadFile) -> Result<
     let path = &arguments.path;
     let is_stdin = path.as_os_str() == "-";
     let limit = MOST_FILE_BYTES as u64;
-    let bytes =
-        if is_stdin { read(io::stdin().lock(), path, limit)? } else { read(regular(path)?, path, limit)? };
+    let bytes = if is_stdin {
+        read(io::stdin().lock(), path, limit)?
+    } else {
+        read(open_regular_file(path)?, path, limit)?
+    };
     let own = path.file_name().and_then(|name| name.to_str()).filter(|_| !is_stdin);
     let tags = arguments.tags.as_ref().map(|tags| json_flag("--tags", tags)).transpose()?;
     let body = Body::default()
@@ -52,7 +55,7 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
             stdout.flush()?;
         }
         Some(path) => {
-            put(path, &bytes, arguments.force)?;
+            write_download(path, &bytes, arguments.force)?;
             json::print(&json!({
                 "path": path.display().to_string(),
                 "size": file.size,
@@ -65,7 +68,7 @@ pub(crate) async fn download(session: &Session, arguments: &DownloadFile) -> Res
 }
 
 /// Opens a regular file. A pipe is rejected: it may never end, and even opening it may block forever.
-fn regular(path: &Path) -> Result<File, CommandError> {
+fn open_regular_file(path: &Path) -> Result<File, CommandError> {
     let unread = |source| CommandError::Read { path: path.to_owned(), source };
     if !std::fs::metadata(path).map_err(unread)?.is_file() {
         return Err(CommandError::NoFile { path: path.to_owned() });
@@ -74,7 +77,7 @@ fn regular(path: &Path) -> Result<File, CommandError> {
 }
 
 /// Writes a file. Fails if a regular file exists at the path, unless `overwrite` is set.
-fn put(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), CommandError> {
+fn write_download(path: &Path, bytes: &[u8], overwrite: bool) -> Result<(), CommandError> {
     let is_device = std::fs::metadata(path).is_ok_and(|found| !found.is_file());
     let mut options = OpenOptions::new();
     options.write(true);
@@ -120,5 +123,5 @@ pub(crate) async fn validate_orchestration(
         .build();
     let answer =
         session.client().request(HttpMethod::Post, "/orchestrations/validate", &[], Some(&body)).await?;
-    validated(&answer.body.unwrap_or_default(), None)
+    print_validation(&answer.body.unwrap_or_default(), None)
 }

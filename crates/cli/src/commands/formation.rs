@@ -1,6 +1,6 @@
 //! The formation commands that deploy nothing.
 
-use super::basics::{borrowed, page_query, show, validated};
+use super::basics::{borrowed, page_query, print_validation, show};
 use super::request::{Body, parameter_bag, required_template, template};
 use crate::args::{FormationEvents, FormationId, ListFormations, PlanFormation, ValidateFormation};
 use crate::error::CommandError;
@@ -20,7 +20,7 @@ pub(crate) async fn validate(session: &Session, arguments: &ValidateFormation) -
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let answer = session.client().request(HttpMethod::Post, "/formations/validate", &[], Some(&body)).await;
     let answer = answer.map_err(|error| CommandError::from(error).in_source(Some(source.clone())))?;
-    validated(&answer.body.unwrap_or_default(), Some(&source))
+    print_validation(&answer.body.unwrap_or_default(), Some(&source))
 }
 
 pub(crate) async fn plan(session: &Session, arguments: &PlanFormation) -> Result<Exit, CommandError> {

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 /// The members of a formation that commands use.
 #[derive(Debug, Deserialize)]
-pub(super) struct Found {
+pub(super) struct StoredFormation {
     pub(super) id: String,
     pub(super) name: String,
     /// The last applied template, with its credentials masked.
@@ -28,10 +28,10 @@ pub(super) async fn find(
     session: &Session,
     name: &str,
     project: Option<&str>,
-) -> Result<Option<Found>, CommandError> {
+) -> Result<Option<StoredFormation>, CommandError> {
     let query: Vec<_> = [("name", name)].into_iter().chain(project.map(|id| ("project_id", id))).collect();
     let answer = session.client().request(HttpMethod::Get, "/formations", &query, None).await?;
-    let page: Page<Found> = decode(&answer.body.unwrap_or_default())?;
+    let page: Page<StoredFormation> = decode(&answer.body.unwrap_or_default())?;
     Ok(page.data.into_iter().find(|found| found.name == name))
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn require(
     session: &Session,
     name: &str,
     project: Option<&str>,
-) -> Result<Found, CommandError> {
+) -> Result<StoredFormation, CommandError> {
     find(session, name, project).await?.ok_or_else(|| {
         let program = crate::args::program();
         CommandError::Nothing(format!(

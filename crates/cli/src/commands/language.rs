@@ -49,7 +49,8 @@ impl Language {
 /// The file is Terraform's source, or a saved plan.
 pub(super) fn reject_other_files(file: &Path) -> Result<(), CommandError> {
     let is_json = || file.is_file() && files::text(file).is_ok_and(|text| text.starts_with('{'));
-    let (name, program) = (file.display(), crate::args::program());
+    let name = file.display();
+    let program = crate::args::program();
     let message = match extension(file).as_deref() {
         Some("tf" | "tofu") => format!(
             "cannot read `{name}`: Terraform's language is not supported. To move to Formwork, run `{program} \

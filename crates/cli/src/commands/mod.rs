@@ -52,10 +52,10 @@ pub(crate) fn run(invocation: Invocation) -> Result<Exit, CommandError> {
     context::configure(invocation.global.profile.clone(), invocation.global.eval_limits);
     local_only::note(&invocation.command);
     machine::choose(&invocation.command);
-    carried_out(invocation).inspect_err(machine::print_error)
+    execute(invocation).inspect_err(machine::print_error)
 }
 
-fn carried_out(invocation: Invocation) -> Result<Exit, CommandError> {
+fn execute(invocation: Invocation) -> Result<Exit, CommandError> {
     let Invocation { global, command } = invocation;
     // These commands need no async runtime, so they run before one is built.
     let command = match command {

@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 ///
 /// # Errors
 /// Either path cannot be resolved.
-pub(super) fn way(from: &Path, to: &Path) -> io::Result<PathBuf> {
+pub(super) fn path_from(from: &Path, to: &Path) -> io::Result<PathBuf> {
     Ok(between(&fs::canonicalize(from)?, &fs::canonicalize(to)?))
 }
 

@@ -28,7 +28,7 @@ pub(super) fn backup(settings: &Settings, path: &Path, as_is: bool) -> Result<()
     let mut ledger = open(settings, Access::Read).map_err(&failed)?;
     let report = |summary: &BackupSummary, to: &str| {
         let key = key_note(settings, summary.header.key_id.as_deref());
-        format!("Backed up {} to {to}.\n{}\n{key}", place(settings), described(summary))
+        format!("Backed up {} to {to}.\n{}\n{key}", place(settings), format_summary(summary))
     };
     if path == Path::new(STANDARD) {
         if io::stdout().is_terminal() {
@@ -83,7 +83,7 @@ pub(super) fn verify(path: &Path) -> Result<(), OperatorError> {
         admin::verify(File::open(path).map_err(OperatorError::file("read", path))?)
     };
     let summary = summary.map_err(OperatorError::ledger(format!("verify `{}`", path.display())))?;
-    print(&format!("The backup is complete.\n{}", described(&summary)));
+    print(&format!("The backup is complete.\n{}", format_summary(&summary)));
     Ok(())
 }
 
@@ -95,7 +95,7 @@ pub(super) fn restore(
 ) -> Result<bool, OperatorError> {
     let failed = OperatorError::ledger(format!("restore `{}` into {}", path.display(), place(settings)));
     let unreadable = OperatorError::file("read", path);
-    let mut file = rereadable(path).map_err(&unreadable)?;
+    let mut file = open_seekable(path).map_err(&unreadable)?;
     // Check the backup, the ledger and the key before writing anything.
     let header = admin::verify(&file).map_err(&failed)?.header;
     file.rewind().map_err(unreadable)?;
@@ -111,12 +111,12 @@ pub(super) fn restore(
     }
     let restored =
         open(settings, Access::Write).and_then(|mut ledger| ledger.restore(&file)).map_err(failed)?;
-    print(&format!("Restored into {}.\n{}", place(settings), described(&restored.summary)));
+    print(&format!("Restored into {}.\n{}", place(settings), format_summary(&restored.summary)));
     Ok(!restored.unfinished.is_empty())
 }
 
 /// Opens the backup so that it can be read twice. Piped input is copied to a temporary file.
-fn rereadable(path: &Path) -> io::Result<File> {
+fn open_seekable(path: &Path) -> io::Result<File> {
     let mut input: Box<dyn io::Read> = if path == Path::new(STANDARD) {
         Box::new(io::stdin())
     } else {
@@ -154,7 +154,7 @@ fn key_to_install(
     Err(OperatorError::BackupKey { id, problem })
 }
 
-fn described(BackupSummary { header, tables }: &BackupSummary) -> String {
+fn format_summary(BackupSummary { header, tables }: &BackupSummary) -> String {
     let count = |table: &str| tables.get(table).copied().unwrap_or_default();
     let running = match header.running {
         0 => String::new(),

@@ -54,8 +54,8 @@ pub(crate) async fn run(global: &Global, command: Admin) -> Result<Exit, Command
 
 async fn purge_secret_outputs(session: &Session, dry_run: bool) -> Result<Exit, CommandError> {
     // An invalid value is an error, so that a mistyped dry run does not purge.
-    let told = Environment::from_process().flag(name::PURGE_DRY_RUN)?;
-    let query = [("dry_run", if dry_run || told { "true" } else { "false" })];
+    let is_dry_run_set = Environment::from_process().flag(name::PURGE_DRY_RUN)?;
+    let query = [("dry_run", if dry_run || is_dry_run_set { "true" } else { "false" })];
     show(session, HttpMethod::Post, "/formations/purge-secret-outputs", &query, None).await
 }
 

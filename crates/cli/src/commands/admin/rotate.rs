@@ -28,7 +28,8 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
         record.and_then(|record| record.key_id.parse().ok()).ok_or_else(|| failed(AdminError::NoLedger))?;
     let old = keys::of_store(settings, Some(id))?;
 
-    let (current, pending) = (settings.data_dir.instance_key(), keys::pending(settings));
+    let current = settings.data_dir.instance_key();
+    let pending = keys::pending(settings);
     let retired = current.with_extension(format!("key.{id}"));
     let new = match new_key_file {
         Some(path) => InstanceKey::load_or_create(path).map_err(SessionError::Key)?,
@@ -45,11 +46,13 @@ pub(super) fn rotate(settings: &Settings, new_key_file: Option<&Path>) -> Result
     }
     let count = rotated.map_err(failed)?;
     let next = if let Some(path) = new_key_file.filter(|_| !in_file) {
-        let (variable, path) = (name::INSTANCE_KEY, path.display());
+        let variable = name::INSTANCE_KEY;
+        let path = path.display();
         format!("Set `{variable}` to the contents of `{path}`. Earlier backups need the old key.")
     } else {
         keys::of_store(settings, Some(new.id()))?;
-        let (current, retired) = (current.display(), retired.display());
+        let current = current.display();
+        let retired = retired.display();
         format!(
             "The new key is in `{current}`.\nEarlier backups need the old key, now in `{retired}`; move it off this machine."
         )

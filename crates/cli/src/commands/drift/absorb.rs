@@ -26,7 +26,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
     if is_edited {
         // Plan the edited source first, so that edits which break it are never written.
         planned = source.plan(session, arguments, Some(&absorbed)).await?;
-        if !agreed(arguments)? {
+        if !confirm_edits(arguments)? {
             say(format_args!("drift: nothing was written"));
             return Ok(Exit::Failed);
         }
@@ -39,7 +39,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         (true, false) => {
             say(format_args!(
                 "\ndrift: written; to record the changes, run `{}`",
-                source.applying(arguments)
+                source.apply_command(arguments)
             ));
         }
         (true, true) => {
@@ -47,7 +47,7 @@ pub(super) async fn run(session: &Session, arguments: &Drift, source: &Source) -
         }
         (false, _) => {}
     }
-    super::answer(&shown::document(&absorbed, remains))?;
+    super::print_if_piped(&shown::document(&absorbed, remains))?;
     Ok(match (remains, is_edited && arguments.detailed_exitcode) {
         (true, _) => Exit::Drifted,
         (false, true) => Exit::Changes,
@@ -67,14 +67,14 @@ fn drifted(planned: &Value, arguments: &Drift, source: &Source) -> Result<Vec<Dr
             type_name: change.resource_type,
         })
     };
-    let is_asked_for = |it: &Drifted| {
+    let is_selected = |it: &Drifted| {
         let stack = it.stack.as_deref();
         arguments.stack().map_or_else(|| source.has_stack(stack), |named| stack == Some(named))
     };
-    Ok(plan.changes.into_iter().filter_map(resource).filter(is_asked_for).collect())
+    Ok(plan.changes.into_iter().filter_map(resource).filter(is_selected).collect())
 }
 
-fn agreed(arguments: &Drift) -> Result<bool, CommandError> {
+fn confirm_edits(arguments: &Drift) -> Result<bool, CommandError> {
     if !arguments.yes && !is_attended() {
         let message =
             "cannot ask for confirmation: not a terminal. Pass `--yes` to let `--absorb` write the edits";

@@ -30,14 +30,14 @@ pub(crate) async fn run(session: &Session, arguments: &Drift) -> Result<Exit, Co
     if let Some(source) = &source {
         locate(&decode(&found)?, &mut found, source);
     }
-    answer(&found)?;
+    print_if_piped(&found)?;
     let report: DriftReport = decode(&found)?;
     drift::print(&report, if arguments.diff { drift::Values::Diff } else { drift::Values::Short });
     Ok(if arguments.detailed_exitcode && report.drifted { Exit::Changes } else { Exit::Done })
 }
 
 /// Prints the JSON document, unless stdout is a terminal, where it would bury the readable report.
-fn answer(document: &Value) -> std::io::Result<()> {
+fn print_if_piped(document: &Value) -> std::io::Result<()> {
     if std::io::stdout().is_terminal() { Ok(()) } else { json::print(document) }
 }
 

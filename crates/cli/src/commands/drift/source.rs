@@ -112,8 +112,9 @@ impl Source {
     }
 
     /// The command line that applies the source.
-    pub(super) fn applying(&self, arguments: &Drift) -> String {
-        let (program, file) = (args::program(), shell_word(&self.file.display().to_string()));
+    pub(super) fn apply_command(&self, arguments: &Drift) -> String {
+        let program = args::program();
+        let file = shell_word(&self.file.display().to_string());
         match arguments.formation() {
             Some(id) => format!("{program} update-formation {id} --template-file {file}"),
             None => format!(

@@ -56,7 +56,8 @@ fn collect(directory: &Path, files: &mut Vec<PathBuf>) -> Result<(), CommandErro
     let mut entries = entries.map_err(|source| CommandError::Read { path: directory.to_owned(), source })?;
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
-        let (name, path) = (entry.file_name(), entry.path());
+        let name = entry.file_name();
+        let path = entry.path();
         let path = path.strip_prefix(".").unwrap_or(&path);
         if name.as_encoded_bytes().starts_with(b".") || path.is_symlink() {
             continue;

@@ -70,7 +70,8 @@ fn write_line(
     levels.retain(|level| level.old < indent);
     levels.push(level);
     formatted.push_str(&" ".repeat(level.new));
-    let (mut rest, mut dash) = (content, level);
+    let mut rest = content;
+    let mut dash = level;
     // Each `- ` opens a level at the column of its item.
     while let Some(item) = rest.strip_prefix("- ").map(|item| item.trim_start_matches(' ')) {
         (dash, level) = (level, Level { old: level.old + rest.len() - item.len(), new: level.new + 2 });

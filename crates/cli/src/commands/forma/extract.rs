@@ -1,8 +1,8 @@
 //! `extract`: generates a forma from existing resources.
 
-use super::word;
+use super::quoted_path;
 use crate::args::{ExtractAs, FormaExtract};
-use crate::commands::answer::{asked, in_query};
+use crate::commands::answer::{query_source, send_request};
 use crate::commands::{pkl, project};
 use crate::context::context;
 use crate::error::CommandError;
@@ -33,11 +33,11 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
     ];
     let parameters: Vec<_> =
         parameters.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
-    let source = in_query(arguments.query.as_deref().unwrap_or_default());
-    let answer = asked(session, HttpMethod::Get, "/extract", &parameters, None, &source).await?;
+    let source = query_source(arguments.query.as_deref().unwrap_or_default());
+    let answer = send_request(session, HttpMethod::Get, "/extract", &parameters, None, &source).await?;
     let written: ExtractedForma = serde_json::from_value(answer.clone())
         .map_err(|error| CommandError::Argument(format!("cannot read the server's response: {error}")))?;
-    let told = match target {
+    let message = match target {
         Some(target) => text::lines(&target.write(&written, arguments.yes).await?),
         None => written.files.iter().map(|file| file.text.as_str()).collect(),
     };
@@ -46,9 +46,9 @@ pub(crate) async fn extract(session: &Session, arguments: &FormaExtract) -> Resu
         print(&answer, format)?;
         return Ok(exit);
     }
-    json::print_text(&told)?;
+    json::print_text(&message)?;
     for report in &written.reports {
-        say(format_args!("{}", text::lines(&in_words(report))));
+        say(format_args!("{}", text::lines(&format_report(report))));
     }
     if exit == Exit::Failed {
         say(format_args!("error: the extracted code is not safe to apply: fix the problems above first"));
@@ -90,11 +90,12 @@ impl<'a> Destination<'a> {
     }
 
     fn of(path: &'a Path, format: ExtractAs, is_split: bool) -> Result<Self, CommandError> {
-        if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_ending(path, *any)) {
+        if path.is_dir() || !ExtractAs::value_variants().iter().any(|any| has_extension(path, *any)) {
             return Ok(Self { directory: path, file: None, format });
         }
-        if !has_ending(path, format) {
-            let (path, ending) = (path.display(), endings(format)[0]);
+        if !has_extension(path, format) {
+            let path = path.display();
+            let ending = extensions(format)[0];
             let message =
                 format!("`{path}` does not end in `.{ending}`: choose the format with `--output-schema`");
             return Err(CommandError::Argument(message));
@@ -112,8 +113,10 @@ impl<'a> Destination<'a> {
         written: &ExtractedForma,
         overwrite: bool,
     ) -> Result<String, CommandError> {
-        let paths =
-            written.files.iter().map(|file| Ok(self.directory.join(within(&file.path, self.format)?)));
+        let paths = written
+            .files
+            .iter()
+            .map(|file| Ok(self.directory.join(checked_relative_path(&file.path, self.format)?)));
         let mut paths: Vec<PathBuf> = paths.collect::<Result<_, CommandError>>()?;
         if let (Some(main), Some(named)) = (paths.first_mut(), self.file) {
             named.clone_into(main);
@@ -143,13 +146,16 @@ impl<'a> Destination<'a> {
             let has = pkl::dependencies(self.directory)?;
             let lacks: Vec<&str> =
                 written.packages.iter().filter(|it| !has.contains(it)).map(String::as_str).collect();
-            let add =
-                format!("formwork init {} --include {}", word(self.directory), lacks.join(" --include "));
+            let add = format!(
+                "formwork init {} --include {}",
+                quoted_path(self.directory),
+                lacks.join(" --include ")
+            );
             return Ok((!lacks.is_empty()).then_some(add));
         }
         if !written.published.is_empty() {
             project::make_remote(self.directory, &written.published)?;
-            return Ok(Some(format!("formwork pkl project resolve {}", word(self.directory))));
+            return Ok(Some(format!("formwork pkl project resolve {}", quoted_path(self.directory))));
         }
         let plugins = plugins::load(&context(), &DataDir::locate(&Environment::from_process())?).await?;
         let made = project::make(self.directory, plugins.all(), &written.packages);
@@ -160,9 +166,11 @@ impl<'a> Destination<'a> {
     /// The command line that plans the extracted code.
     fn next(&self, main: &Path, written: &ExtractedForma) -> Option<String> {
         let (command, flag) = match self.format {
-            ExtractAs::Pkl => (format!("formwork apply {} --mode reconcile --simulate", word(main)), " -p "),
+            ExtractAs::Pkl => {
+                (format!("formwork apply {} --mode reconcile --simulate", quoted_path(main)), " -p ")
+            }
             ExtractAs::Formation => {
-                (format!("formwork plan-formation --template-file {}", word(main)), " --parameter ")
+                (format!("formwork plan-formation --template-file {}", quoted_path(main)), " --parameter ")
             }
             ExtractAs::Json | ExtractAs::Yaml => return None,
         };
@@ -173,7 +181,7 @@ impl<'a> Destination<'a> {
 }
 
 /// The file extensions of a format, the usual one first.
-fn endings(format: ExtractAs) -> &'static [&'static str] {
+fn extensions(format: ExtractAs) -> &'static [&'static str] {
     match format {
         ExtractAs::Pkl => &["pkl"],
         ExtractAs::Json => &["json"],
@@ -181,24 +189,24 @@ fn endings(format: ExtractAs) -> &'static [&'static str] {
     }
 }
 
-fn has_ending(path: &Path, format: ExtractAs) -> bool {
-    path.extension().is_some_and(|own| endings(format).iter().any(|ending| own == *ending))
+fn has_extension(path: &Path, format: ExtractAs) -> bool {
+    path.extension().is_some_and(|own| extensions(format).iter().any(|ending| own == *ending))
 }
 
 /// Checks that a path stays inside the destination directory. It comes from a server, so it is untrusted.
-fn within(path: &str, format: ExtractAs) -> Result<PathBuf, CommandError> {
+fn checked_relative_path(path: &str, format: ExtractAs) -> Result<PathBuf, CommandError> {
     let path = PathBuf::from(path);
     let is_within = path.components().all(|part| matches!(part, Component::Normal(_)));
     // Other tools act on JSON and YAML files in certain directories, so only Pkl may go in a subdirectory.
     let is_expected = format == ExtractAs::Pkl || path.components().count() == 1;
-    if is_within && is_expected && has_ending(&path, format) {
+    if is_within && is_expected && has_extension(&path, format) {
         return Ok(path);
     }
     let message = format!("refusing to write the file `{}` from the server's response", path.display());
     Err(CommandError::Argument(message))
 }
 
-pub(super) fn in_words(report: &ExtractReport) -> String {
+pub(super) fn format_report(report: &ExtractReport) -> String {
     let ExtractReport { label, type_name, path, loss, message, .. } = report;
     let kind = type_name.as_deref().map(|name| format!("{name} ")).unwrap_or_default();
     let property = path.as_deref().map(|path| format!(", `{path}`")).unwrap_or_default();
@@ -207,16 +215,16 @@ pub(super) fn in_words(report: &ExtractReport) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{ExtractAs, within};
+    use super::{ExtractAs, checked_relative_path};
 
     #[test]
     fn no_file_leads_out() {
         for path in ["main.pkl", "stacks/net.pkl"] {
-            assert!(within(path, ExtractAs::Pkl).is_ok(), "{path}");
+            assert!(checked_relative_path(path, ExtractAs::Pkl).is_ok(), "{path}");
         }
         for path in ["../main.pkl", "/etc/main.pkl", "a/../../b.pkl", "", "run.sh", "./main.pkl/.."] {
-            assert!(within(path, ExtractAs::Pkl).is_err(), "{path}");
+            assert!(checked_relative_path(path, ExtractAs::Pkl).is_err(), "{path}");
         }
-        assert!(within(".ci/run.yaml", ExtractAs::Yaml).is_err());
+        assert!(checked_relative_path(".ci/run.yaml", ExtractAs::Yaml).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! `inventory`, `discover` and `sync`.
 
 use crate::args::{FormaDiscover, FormaSync, Inventory};
-use crate::commands::answer::{asked, in_query, told, told_as};
+use crate::commands::answer::{print_decoded, print_output, query_source, send_request};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -20,18 +20,18 @@ pub(crate) async fn inventory(session: &Session, command: &Inventory) -> Result<
     let project = arguments.project_id.iter().map(|project| ("project_id", project.as_str()));
     let wanted = arguments.query.iter().map(|query| ("query", query.as_str()));
     let parameters: Vec<(&str, &str)> = project.chain(wanted).collect();
-    let source = in_query(arguments.query.as_deref().unwrap_or_default());
-    let mut found = asked(session, HttpMethod::Get, path, &parameters, None, &source).await?;
+    let source = query_source(arguments.query.as_deref().unwrap_or_default());
+    let mut found = send_request(session, HttpMethod::Get, path, &parameters, None, &source).await?;
     let most = list.max_results;
     if let Some(items) = found.as_array_mut().filter(|items| most > 0 && items.len() > most) {
         say(format_args!("showing {most} of {}; `--max-results 0` shows all", items.len()));
         items.truncate(most);
     }
     match command {
-        Inventory::Resources(_) => told_as(&arguments.output, &found, shown::print_resources)?,
-        Inventory::Stacks(_) => told_as(&arguments.output, &found, shown::print_stacks)?,
-        Inventory::Targets(_) => told_as(&arguments.output, &found, shown::print_targets)?,
-        Inventory::Policies(_) => told_as(&arguments.output, &found, shown::print_policies)?,
+        Inventory::Resources(_) => print_decoded(&arguments.output, &found, shown::print_resources)?,
+        Inventory::Stacks(_) => print_decoded(&arguments.output, &found, shown::print_stacks)?,
+        Inventory::Targets(_) => print_decoded(&arguments.output, &found, shown::print_targets)?,
+        Inventory::Policies(_) => print_decoded(&arguments.output, &found, shown::print_policies)?,
     }
     Ok(Exit::Done)
 }
@@ -42,7 +42,7 @@ pub(crate) async fn discover(session: &Session, arguments: &FormaDiscover) -> Re
     let client = session.client().clone().with_timeout(None);
     let found = client.request(HttpMethod::Post, "/admin/discover", &[], Some(&body)).await?;
     let found = found.body.unwrap_or_default();
-    told_as(&arguments.output, &found, shown::print_found)?;
+    print_decoded(&arguments.output, &found, shown::print_found)?;
     Ok(Exit::Done)
 }
 
@@ -51,10 +51,11 @@ pub(crate) async fn sync(session: &Session, arguments: &FormaSync) -> Result<Exi
     let of = &arguments.of;
     let request = Synchronize { project_id: of.project_id.clone(), query: of.query.clone() };
     let body = serde_json::to_value(&request).unwrap_or_default();
-    let source = in_query(of.query.as_deref().unwrap_or_default());
-    let found = asked(session, HttpMethod::Post, "/admin/synchronize", &[], Some(&body), &source).await?;
+    let source = query_source(of.query.as_deref().unwrap_or_default());
+    let found =
+        send_request(session, HttpMethod::Post, "/admin/synchronize", &[], Some(&body), &source).await?;
     let report: SyncReport = decode(&found)?;
-    told(&of.output, &found, || {
+    print_output(&of.output, &found, || {
         seen::print(&report);
         Ok(())
     })?;

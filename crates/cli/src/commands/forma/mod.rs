@@ -25,7 +25,7 @@ pub(crate) use terraform::import_terraform;
 pub(crate) use validate::validate;
 pub(super) use work::{answers_yes, is_attended};
 
-use super::answer::{asked, in_query, refusal};
+use super::answer::{query_source, request_error, send_request};
 use super::language::{self, Language};
 use crate::args::{
     self, Assignment, Consumer, FormaApply, FormaDestroy, FormaEval, Graph, GraphFormat, Machine, VarFiles,
@@ -47,7 +47,7 @@ use std::path::Path;
 use std::sync::Arc;
 use work::{Route, Work};
 
-fn evaluated(
+fn load_forma(
     file: &Path,
     (files, properties): (&VarFiles, &[Assignment]),
     command: &str,
@@ -67,11 +67,11 @@ pub(super) async fn planned(
 ) -> Result<Value, CommandError> {
     forma::plan(session.client(), evaluated, project_id)
         .await
-        .map_err(|error| refusal(error, &evaluated.drawn))
+        .map_err(|error| request_error(error, &evaluated.drawn))
 }
 
 pub(crate) fn eval(arguments: &FormaEval) -> Result<Exit, CommandError> {
-    let Evaluated { forma, .. } = evaluated(
+    let Evaluated { forma, .. } = load_forma(
         &arguments.forma.file,
         (&arguments.forma.var_files, &arguments.forma.property),
         "eval",
@@ -112,7 +112,7 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
     template::reject_template_flags(arguments.template.name.as_ref(), &arguments.template.parameters)?;
     unfinished_import::reject(file)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let Evaluated { mut forma, drawn } = evaluated(file, given, "apply", mode)?;
+    let Evaluated { mut forma, drawn } = load_forma(file, given, "apply", mode)?;
     forma.selection = formwork_forma::Selection {
         only: arguments.only.clone(),
         replace: arguments.replace.clone(),
@@ -145,8 +145,8 @@ async fn apply_forma(session: &Session, arguments: &FormaApply, file: &Path) -> 
         source: Source::of_file(file)?,
         take_over: arguments.take_over,
         confirm: forma.description.as_ref(),
-        again: again(given, || {
-            let mut again = format!("{} apply {} --mode {mode}", args::program(), word(file));
+        again: retry_command(given, || {
+            let mut again = format!("{} apply {} --mode {mode}", args::program(), quoted_path(file));
             let flags = [
                 (arguments.force, " --force"),
                 (arguments.take_over, " --take-over"),
@@ -187,7 +187,7 @@ async fn apply_plan(session: &Session, arguments: &FormaApply, file: &Path) -> R
         take_over: arguments.take_over,
         confirm: None,
         // A partly applied plan is outdated, so suggest saving a new one.
-        again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), word(file))),
+        again: Some(format!("{} apply FILE --mode … --plan-out {}", args::program(), quoted_path(file))),
     };
     work.run(session, request, Arc::default()).await
 }
@@ -217,16 +217,16 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
         (Some(query), _) => {
             let again = format!("{program} destroy --query {}{flags}", shell_word(query));
             let again = Some(again);
-            (FormaCommand { query: Some(query.clone()), ..base }, in_query(query), again)
+            (FormaCommand { query: Some(query.clone()), ..base }, query_source(query), again)
         }
         (None, Some(file)) => {
-            let Evaluated { forma, drawn } = evaluated(file, given, "destroy", "none")?;
+            let Evaluated { forma, drawn } = load_forma(file, given, "destroy", "none")?;
             let request = FormaCommand {
                 forma: Some(wire::write(&forma)),
                 places: Some(Places::of(&forma.source_map).to_json()),
                 ..base
             };
-            let again = again(given, || format!("{program} destroy {}{flags}", word(file)));
+            let again = retry_command(given, || format!("{program} destroy {}{flags}", quoted_path(file)));
             (request, drawn, again)
         }
         (None, None) => return Err(CommandError::Argument("pass a forma or `--query`".to_owned())),
@@ -253,11 +253,14 @@ pub(crate) async fn destroy(session: &Session, arguments: &FormaDestroy) -> Resu
 
 /// The retry command to suggest. `None` if properties or variable files were given: their values may be secret and
 /// cannot be printed, and the command would be wrong without them.
-fn again((files, property): (&VarFiles, &[Assignment]), command: impl FnOnce() -> String) -> Option<String> {
+fn retry_command(
+    (files, property): (&VarFiles, &[Assignment]),
+    command: impl FnOnce() -> String,
+) -> Option<String> {
     (files.paths.is_empty() && property.is_empty()).then(command)
 }
 
-fn word(file: &Path) -> String {
+fn quoted_path(file: &Path) -> String {
     shell_word(&file.display().to_string())
 }
 
@@ -268,14 +271,14 @@ pub(super) fn in_project(project: Option<&String>) -> String {
 /// Prints a forma's dependency graph.
 pub(crate) async fn graph(session: &Session, arguments: &Graph, file: &Path) -> Result<Exit, CommandError> {
     let Evaluated { forma, drawn } =
-        evaluated(file, (&arguments.var_files, &arguments.property), "eval", "none")?;
+        load_forma(file, (&arguments.var_files, &arguments.property), "eval", "none")?;
     let body = GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
         places: Some(Places::of(&forma.source_map).to_json()),
     };
     let body = serde_json::to_value(body).unwrap_or_default();
-    let answer = asked(session, HttpMethod::Post, "/commands/graph", &[], Some(&body), &drawn).await?;
+    let answer = send_request(session, HttpMethod::Post, "/commands/graph", &[], Some(&body), &drawn).await?;
     if arguments.format == GraphFormat::Json {
         json::print(&answer)?;
         return Ok(Exit::Done);

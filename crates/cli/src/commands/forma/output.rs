@@ -1,7 +1,7 @@
 //! `output`: the outputs of a stack or a formation.
 
 use crate::args::ShowOutput;
-use crate::commands::answer::{asked, told};
+use crate::commands::answer::{print_output, send_request};
 use crate::error::CommandError;
 use crate::exit::Exit;
 use crate::session::Session;
@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<Exit, CommandError> {
     let project: Vec<_> = arguments.scope.project_id.iter().map(|id| ("project_id", id.as_str())).collect();
-    let stacks = asked(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
+    let stacks = send_request(session, HttpMethod::Get, "/outputs", &project, None, &Arc::default()).await?;
     let mut stacks: Vec<StackOutputs> = decode(&stacks)?;
     let here = if arguments.stack.is_none() { Source::of_working_directory()?.project } else { None };
     // Inside a project, other projects' stacks are considered only with `--stack`.
@@ -37,7 +37,7 @@ pub(crate) async fn output(session: &Session, arguments: &ShowOutput) -> Result<
         let why = if chosen.unavailable.contains(name) { unavailable(name) } else { unknown(name, &chosen) };
         return Err(CommandError::Nothing(why));
     };
-    told(&arguments.scope.output, value, || match value {
+    print_output(&arguments.scope.output, value, || match value {
         // Scripts get the exact value. A terminal gets it without control sequences.
         Value::String(value) if std::io::stdout().is_terminal() => {
             json::print_text(&(text::lines(value) + "\n"))
@@ -52,7 +52,7 @@ fn all(stack: &StackOutputs, arguments: &ShowOutput) -> Result<Exit, CommandErro
     for name in &stack.unavailable {
         say(format_args!("warning: {}", unavailable(name)));
     }
-    told(&arguments.scope.output, &Value::Object(stack.outputs.clone()), || {
+    print_output(&arguments.scope.output, &Value::Object(stack.outputs.clone()), || {
         if stack.outputs.is_empty() && stack.unavailable.is_empty() {
             say(format_args!("no outputs; declare them in `outputs {{ }}` and apply"));
         }
@@ -111,7 +111,9 @@ async fn formations(session: &Session, project: &[(&str, &str)]) -> Result<Vec<S
     loop {
         let offset = all.len().to_string();
         let query = [project, &[("limit", "100"), ("offset", offset.as_str())]].concat();
-        let page = match asked(session, HttpMethod::Get, "/formations", &query, None, &Arc::default()).await {
+        let page = match send_request(session, HttpMethod::Get, "/formations", &query, None, &Arc::default())
+            .await
+        {
             // The caller may have permission to list stacks but not formations.
             Err(CommandError::Refused { error, .. }) if error.status == 403 => return Ok(all),
             page => page?,

@@ -30,7 +30,8 @@ impl Parked {
     }
 
     fn write(resources: &[Value]) -> io::Result<Self> {
-        let (mut file, key) = (BufWriter::new(tempfile::tempfile()?), InstanceKey::generate());
+        let mut file = BufWriter::new(tempfile::tempfile()?);
+        let key = InstanceKey::generate();
         for resource in resources {
             writeln!(file, "{}", key.seal(b"", &serde_json::to_vec(resource)?).as_str())?;
         }

@@ -2,7 +2,7 @@
 
 use super::work::{Route, StateEdit, Work};
 use crate::args::{State, StateApproval, StateScope};
-use crate::commands::answer::{asked, told};
+use crate::commands::answer::{print_output, send_request};
 use crate::commands::formation_name;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -24,12 +24,14 @@ pub(crate) async fn state(session: &Session, command: &State) -> Result<Exit, Co
             let mut entries = entries(session, scope, name.as_deref(), None).await?;
             entries.retain(|(entry, _)| stack.as_ref().is_none_or(|stack| entry.stack == *stack));
             let (entries, response): (Vec<_>, Vec<_>) = entries.into_iter().unzip();
-            told(&scope.output, &Value::Array(response), || json::print_text(&listed(entries)))?;
+            print_output(&scope.output, &Value::Array(response), || {
+                json::print_text(&format_table(entries))
+            })?;
         }
         State::Show { resource, name, .. } => {
             let (entry, response) =
                 entries(session, scope, name.as_deref(), Some(resource)).await?.pop().unwrap_or_default();
-            told(&scope.output, &response, || json::print_text(&described(&entry)))?;
+            print_output(&scope.output, &response, || json::print_text(&format_entry(&entry)))?;
         }
         State::Mv { source, destination, approval, .. } => {
             let mut body = StateMove::default();
@@ -68,7 +70,7 @@ async fn entries(
         None => None,
     };
     query.extend(formation.iter().map(|found| ("formation_id", found.id.as_str())));
-    match asked(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
+    match send_request(session, HttpMethod::Get, "/state", &query, None, &Arc::default()).await? {
         Value::Array(entries) => entries.into_iter().map(|json| Ok((decode(&json)?, json))).collect(),
         _ => Ok(Vec::new()),
     }
@@ -101,7 +103,7 @@ async fn change(
     Ok(if exit == Exit::Changes { Exit::Done } else { exit })
 }
 
-fn listed(entries: Vec<StateEntry>) -> String {
+fn format_table(entries: Vec<StateEntry>) -> String {
     let columns = ["stack", "type", "label", "target", "id", "status", "deletion_policy"];
     let row = |it: StateEntry| {
         [
@@ -118,7 +120,7 @@ fn listed(entries: Vec<StateEntry>) -> String {
 }
 
 /// Formats all details of one resource.
-fn described(entry: &StateEntry) -> String {
+fn format_entry(entry: &StateEntry) -> String {
     let mut text = String::new();
     let fields = [
         ("address", entry.address.as_str()),

@@ -5,9 +5,9 @@ use super::in_project;
 use super::template_plan::{self, SavedPlan};
 use super::work::{Route, Work};
 use crate::args::{self, FormaApply, FormaDecisions, FormaDestroy, TemplateArgs, TemplateFlags};
-use crate::commands::answer::asked;
+use crate::commands::answer::send_request;
 use crate::commands::deploy::unknown_outcomes;
-use crate::commands::formation_name::{self, Found};
+use crate::commands::formation_name::{self, StoredFormation};
 use crate::commands::request::{Body, required_template};
 use crate::commands::template_values;
 use crate::error::{CommandError, SourceText};
@@ -49,7 +49,7 @@ enum Action {
 pub(super) struct Deploy {
     pub(super) template: SourceText,
     pub(super) parameters: Option<Map<String, Value>>,
-    pub(super) existing: Option<Found>,
+    pub(super) existing: Option<StoredFormation>,
     project_id: Option<String>,
     on_failure: Option<OnFailure>,
 }
@@ -208,7 +208,8 @@ impl FormationChange {
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let post = async |flag: &str, body: Value| {
-            asked(session, HttpMethod::Post, "/formations/plan", &[(flag, "true")], Some(&body), drawn).await
+            send_request(session, HttpMethod::Post, "/formations/plan", &[(flag, "true")], Some(&body), drawn)
+                .await
         };
         match &self.action {
             Action::Delete(id) => {
@@ -217,7 +218,7 @@ impl FormationChange {
             }
             Action::ApplySaved(saved) => {
                 // Only the server that stores the plan can apply it. Check that before asking for confirmation.
-                asked(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
+                send_request(session, HttpMethod::Get, &saved.path(), &[], None, drawn).await?;
                 Ok(saved.answer.clone())
             }
             Action::Deploy(deploy) => {
@@ -254,7 +255,8 @@ impl FormationChange {
         drawn: &Arc<SourceMap>,
     ) -> Result<Value, CommandError> {
         let item = |id: &str| format!("/formations/{}", Client::segment(id));
-        let (adopt, discard) = (decisions.adopt.join(","), decisions.discard.join(","));
+        let adopt = decisions.adopt.join(",");
+        let discard = decisions.discard.join(",");
         let mut query = vec![NO_WAIT];
         let (method, path, body) = match &self.action {
             Action::Delete(id) => {
@@ -285,7 +287,7 @@ impl FormationChange {
             }
         };
         let accepted: OperationAccepted =
-            decode(&asked(session, method, &path, &query, body.as_ref(), drawn).await?)?;
+            decode(&send_request(session, method, &path, &query, body.as_ref(), drawn).await?)?;
         Ok(
             json!({ "command_id": accepted.operation_id, "changes_required": true, "plan": { "changes": [] } }),
         )

@@ -1,10 +1,10 @@
 //! `validate`: runs the checks on a forma or a template that need no provider.
 
-use super::evaluated;
+use super::load_forma;
 use super::template::{self, reject_template_flags};
 use super::template_plan::locate_details;
 use crate::args::{DEFAULT_FORMA, Validate};
-use crate::commands::answer::{asked, told};
+use crate::commands::answer::{print_output, send_request};
 use crate::commands::language::Language;
 use crate::commands::request::Body;
 use crate::commands::template_values;
@@ -28,7 +28,7 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
         Language::Template => validate_template(session, arguments, file).await?,
     }
     let name = file.display().to_string();
-    told(&arguments.output, &json!({ "valid": true, "file": name }), || {
+    print_output(&arguments.output, &json!({ "valid": true, "file": name }), || {
         json::print_text(&format!("{} is valid.\n", clean(&name)))
     })?;
     Ok(Exit::Done)
@@ -37,13 +37,14 @@ pub(crate) async fn validate(session: &Session, arguments: &Validate) -> Result<
 async fn validate_forma(session: &Session, arguments: &Validate, file: &Path) -> Result<(), CommandError> {
     reject_template_flags(None, &arguments.parameters)?;
     let given = (&arguments.forma.var_files, arguments.forma.property.as_slice());
-    let Evaluated { forma, drawn } = evaluated(file, given, "apply", "reconcile")?;
+    let Evaluated { forma, drawn } = load_forma(file, given, "apply", "reconcile")?;
     let body = json!(GraphForma {
         project_id: arguments.project_id.clone(),
         forma: wire::write(&forma),
         places: Some(Places::of(&forma.source_map).to_json()),
     });
-    asked(session, HttpMethod::Post, "/commands/graph", &[("validate", "true")], Some(&body), &drawn).await?;
+    send_request(session, HttpMethod::Post, "/commands/graph", &[("validate", "true")], Some(&body), &drawn)
+        .await?;
     Ok(())
 }
 
@@ -55,9 +56,9 @@ async fn validate_template(session: &Session, arguments: &Validate, file: &Path)
         Body::default().with("template", Some(source.text.as_str())).with("parameters", parameters).build();
     let map = template::drawn(&source);
     let query = [("offline", "true")];
-    let mut answer = (asked(session, HttpMethod::Post, "/formations/validate", &query, Some(&body), &map)
-        .await)
-        .map_err(|error| template::in_file(error, &source.name))?;
+    let mut answer =
+        (send_request(session, HttpMethod::Post, "/formations/validate", &query, Some(&body), &map).await)
+            .map_err(|error| template::in_file(error, &source.name))?;
     for key in ["errors", "warnings"] {
         locate_details(&mut answer, key, &source.name);
     }

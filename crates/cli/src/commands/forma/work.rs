@@ -4,7 +4,7 @@ use super::parked::Parked;
 use super::plan_file;
 use super::template::FormationChange;
 use crate::args::{self, Consumer, FormaDecisions, FormaOutput, Layout};
-use crate::commands::answer::{answered, asked, ended};
+use crate::commands::answer::{exit_code, response_body, send_request};
 use crate::commands::deploy::{follow, unknown_outcomes};
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -94,13 +94,13 @@ impl Work<'_> {
         if self.yes
             && !self.simulate
             && !matches!(self.route, Route::Formation(_))
-            && let Some(begun) = self.start_at_once(session, &mut request, parked, &drawn).await?
+            && let Some(begun) = self.plan_and_start(session, &mut request, parked, &drawn).await?
         {
             return self.finish(session, &request, begun).await;
         }
         let mut response = self.submit(session, &request, parked, &drawn).await?;
         let planned = self.result_of(&mut response)?;
-        demand_only_was_read(&request, &planned)?;
+        check_only_is_supported(&request, &planned)?;
         let changed = self.show(&request, &planned, &drawn)?;
         if let Some(path) = self.plan_out {
             if let Some(members) = response.as_object_mut() {
@@ -123,7 +123,7 @@ impl Work<'_> {
         if let Route::Formation(change) = &self.route {
             change.reject_drift(&planned)?;
         }
-        if changed && !self.agreed()? {
+        if changed && !self.ask_confirmation()? {
             say(format_args!("{}: nothing was done", self.verb));
             return Ok(Exit::Failed);
         }
@@ -139,7 +139,7 @@ impl Work<'_> {
     /// Plans and starts with one request, so that each object is read once, and shows the plan that was started.
     ///
     /// Returns `None` if the agent is too old for the request, in which case it has changed nothing.
-    async fn start_at_once(
+    async fn plan_and_start(
         &self,
         session: &Session,
         request: &mut FormaCommand,
@@ -234,7 +234,7 @@ impl Work<'_> {
             print(&serde_json::to_value(&operation).unwrap_or_default(), self.output.output_schema)?;
         }
         let failure = operation.error.as_ref().map(|error| error.code.as_str());
-        Ok(ended(session, operation.status == OperationStatus::Succeeded, failure))
+        Ok(exit_code(session, operation.status == OperationStatus::Succeeded, failure))
     }
 
     /// Sends the request with the user's decisions and its project.
@@ -261,16 +261,17 @@ impl Work<'_> {
         let query: Vec<_> = query.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         if let Route::State(edit) = &self.route {
             let (path, body) = edit.clone().into_request(request);
-            return asked(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn).await;
+            return send_request(session, formwork_api::HttpMethod::Post, path, &query, Some(&body), drawn)
+                .await;
         }
         let client = session.client().clone().with_timeout(None);
         let Some(parked) = parked else {
-            return answered(client.submit_command_with_query(request, &query).await, drawn);
+            return response_body(client.submit_command_with_query(request, &query).await, drawn);
         };
         let mut whole = request.clone();
         let read = parked.put_back(whole.forma.get_or_insert_default());
         read.map_err(|source| CommandError::Read { path: std::env::temp_dir(), source })?;
-        answered(client.submit_owned_command(whole, &query).await, drawn)
+        response_body(client.submit_owned_command(whole, &query).await, drawn)
     }
 
     fn is_machine(&self) -> bool {
@@ -283,7 +284,7 @@ impl Work<'_> {
     }
 
     /// Asks for confirmation, unless `--yes` was passed.
-    fn agreed(&self) -> Result<bool, CommandError> {
+    fn ask_confirmation(&self) -> Result<bool, CommandError> {
         if self.yes {
             return Ok(true);
         }
@@ -305,7 +306,7 @@ fn has_only(request: &FormaCommand) -> bool {
 
 /// Fails if the agent ignored `--only`, as an older one does: it would apply everything. A current agent acknowledges
 /// the flag with a warning.
-fn demand_only_was_read(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
+fn check_only_is_supported(request: &FormaCommand, planned: &FormaResult) -> Result<(), CommandError> {
     if has_only(request) && !planned.plan.warnings.iter().any(|warning| warning.path == "Selection") {
         return Err(CommandError::Agent(
             "the agent is too old for `--only`; upgrade and restart it".to_owned(),

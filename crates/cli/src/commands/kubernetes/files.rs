@@ -10,9 +10,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 /// The extensions of the files that are read from a directory.
-const ENDINGS: [&str; 3] = ["yaml", "yml", "json"];
+const EXTENSIONS: [&str; 3] = ["yaml", "yml", "json"];
 /// The maximum number of problems that an error lists.
-const MOST_MISTAKES: usize = 50;
+const MAX_PROBLEMS: usize = 50;
 
 /// The minor version that the arguments select.
 pub(super) fn minor(input: &ManifestFiles) -> Result<u32, CommandError> {
@@ -35,7 +35,8 @@ pub(super) fn read(input: &ManifestFiles) -> Result<Vec<Manifest>, CommandError>
             paths.push(path.clone());
         }
     }
-    let (mut objects, mut mistakes) = (Vec::new(), Vec::new());
+    let mut objects = Vec::new();
+    let mut mistakes = Vec::new();
     for path in paths {
         let (name, read) = if path == Path::new("-") {
             ("standard input".to_owned(), text::read_from(std::io::stdin(), text::MAX_BYTES))
@@ -68,7 +69,7 @@ fn add_directory(paths: &mut Vec<PathBuf>, directory: &Path, recursive: bool) ->
         let has_ending = |ending: &&str| path.extension().is_some_and(|own| own.eq_ignore_ascii_case(ending));
         if recursive && entry.file_type().is_ok_and(|kind| kind.is_dir()) {
             add_directory(paths, &path, recursive)?;
-        } else if ENDINGS.iter().any(has_ending) && !path.is_dir() {
+        } else if EXTENSIONS.iter().any(has_ending) && !path.is_dir() {
             paths.push(path);
         }
     }
@@ -77,9 +78,9 @@ fn add_directory(paths: &mut Vec<PathBuf>, directory: &Path, recursive: bool) ->
 
 /// The error that lists problems in manifests.
 pub(super) fn rejected(mistakes: &[Problem]) -> CommandError {
-    let mut lines: Vec<String> = mistakes.iter().take(MOST_MISTAKES).map(ToString::to_string).collect();
-    if mistakes.len() > MOST_MISTAKES {
-        lines.push(format!("and {} more", mistakes.len() - MOST_MISTAKES));
+    let mut lines: Vec<String> = mistakes.iter().take(MAX_PROBLEMS).map(ToString::to_string).collect();
+    if mistakes.len() > MAX_PROBLEMS {
+        lines.push(format!("and {} more", mistakes.len() - MAX_PROBLEMS));
     }
     CommandError::Manifests(lines)
 }

@@ -13,7 +13,8 @@ use std::path::{Path, PathBuf};
 
 pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> {
     let minor = files::minor(&arguments.input)?;
-    let (mut modules, mut mistakes) = (BTreeMap::<PathBuf, String>::new(), Vec::new());
+    let mut modules = BTreeMap::<PathBuf, String>::new();
+    let mut mistakes = Vec::new();
     for manifest in files::read(&arguments.input)?.iter().filter(|it| it.kind == crd::KIND) {
         let written = crd::modules(manifest, minor).map_err(|mistake| mistakes.push(mistake));
         for crd::Module { path, text } in written.unwrap_or_default() {
@@ -31,14 +32,14 @@ pub(crate) fn from_crd(arguments: &SchemaFromCrd) -> Result<Exit, CommandError> 
     if let Some(path) = modules.keys().find(|path| is_foreign(path)) {
         return Err(CommandError::Begun { path: path.clone() });
     }
-    let mut told = String::new();
+    let mut message = String::new();
     for (path, module) in &modules {
         let failed = |source| CommandError::Write { path: path.clone(), source };
         fs::create_dir_all(path.parent().unwrap_or(&arguments.output)).map_err(failed)?;
         fs::write(path, module).map_err(failed)?;
-        _ = writeln!(told, "wrote {}", path.display());
+        _ = writeln!(message, "wrote {}", path.display());
     }
-    json::print_text(&text::lines(&told))?;
+    json::print_text(&text::lines(&message))?;
     Ok(Exit::Done)
 }
 

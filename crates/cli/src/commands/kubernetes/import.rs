@@ -53,7 +53,7 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
     let (secrets, losses): (Vec<Report>, Vec<Report>) =
         reports.into_iter().partition(|report| matches!(report.loss, Loss::Secret { .. }));
     if !losses.is_empty() {
-        return Err(CommandError::Manifests(losses.iter().map(in_words).collect()));
+        return Err(CommandError::Manifests(losses.iter().map(format_report).collect()));
     }
     let files = files.into_iter().map(|file| ExtractedFile { path: file.path, text: file.text }).collect();
     let forma = ExtractedForma { files, reports: Vec::new(), packages, published: [].into() };
@@ -63,28 +63,28 @@ pub(crate) async fn import_manifests(arguments: &ImportManifests) -> Result<Exit
             _ => None,
         })
         .collect();
-    let mut told = destination.write(&forma, arguments.yes).await?;
+    let mut summary = destination.write(&forma, arguments.yes).await?;
     let plural = if count == 1 { "" } else { "s" };
-    _ = writeln!(told, "\nThe stack `{stack}` declares {count} resource{plural}.");
+    _ = writeln!(summary, "\nThe stack `{stack}` declares {count} resource{plural}.");
     if let Some(path) = &arguments.secrets_file {
         let value = |report: &Report| values.get(&(report.label.clone(), report.path.clone()));
         let values = flags.iter().filter_map(|(flag, report)| Some((*flag, value(report)?.expose().clone())));
         write_private(path, &values.collect())?;
         let path = shell_word(&path.display().to_string());
         _ = writeln!(
-            told,
+            summary,
             "The values of Secrets are in {path}: pass `--var-file {path}`, and do not commit it."
         );
     } else if !flags.is_empty() {
-        told.push_str(
+        summary.push_str(
             "The values of Secrets are not in the source. Pass each as its manifest has it, or run this\n",
         );
-        told.push_str("command again with `--yes --secrets-file secrets.json`.\n\n");
+        summary.push_str("command again with `--yes --secrets-file secrets.json`.\n\n");
         for (flag, Report { label, path, .. }) in flags {
-            _ = writeln!(told, "  -p {flag}=…   `{path}` of `{label}`");
+            _ = writeln!(summary, "  -p {flag}=…   `{path}` of `{label}`");
         }
     }
-    json::print_text(&text::lines(&told))?;
+    json::print_text(&text::lines(&summary))?;
     Ok(Exit::Done)
 }
 
@@ -159,7 +159,7 @@ fn write(
     Ok((extracted, PackageShapes::plugin_names(&packages)))
 }
 
-fn in_words(report: &Report) -> String {
+fn format_report(report: &Report) -> String {
     let Report { label, type_name, path, message, .. } = report;
     let at = if path.is_empty() { String::new() } else { format!(", `{path}`") };
     format!("{} `{label}`{at}: {message}", type_name.as_deref().unwrap_or("target"))

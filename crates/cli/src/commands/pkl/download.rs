@@ -7,7 +7,7 @@ use pkl_project::{PackageError, PackageId, PackageUri, Packages, Sha256};
 use std::collections::HashSet;
 
 /// The maximum number of packages that one command downloads.
-const MOST_PACKAGES: usize = 10_000;
+const MAX_PACKAGES: usize = 10_000;
 
 pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
     let host = evaluator::in_project(&arguments.host, &arguments.project, None)?;
@@ -21,7 +21,7 @@ pub(super) fn run(arguments: &PklDownload) -> Result<(), PklError> {
     let uris = arguments.packages.iter().map(parse).collect::<Result<Vec<_>, _>>()?;
     let transitive = !arguments.no_transitive;
     let mut downloads =
-        Downloads { packages: &host.packages, transitive, most: MOST_PACKAGES, seen: HashSet::new() };
+        Downloads { packages: &host.packages, transitive, most: MAX_PACKAGES, seen: HashSet::new() };
     let mut failures = Vec::new();
     for uri in uris {
         if let Err(error) = downloads.download(uri.clone()) {

@@ -4,7 +4,7 @@ use super::evaluator;
 use super::files::Files;
 use super::module::Module;
 use super::output::Output;
-use super::timings::{Spent, Timings};
+use super::timings::{PhaseDurations, Timings};
 use crate::args::PklEval;
 use crate::error::PklError;
 use formwork_client::pkl::Host;
@@ -39,7 +39,7 @@ fn write_outputs(
     let separator = arguments.module_output_separator.as_str();
     let mut output = Output::new(arguments.output_path.as_deref(), format, separator, &host.directory);
     for module in modules {
-        let bytes = evaluated(host, module, timings, |session| match &arguments.expression {
+        let bytes = evaluate_timed(host, module, timings, |session| match &arguments.expression {
             Some(expression) => {
                 let value = session.evaluate(expression)?;
                 session.text_of(value).map(String::into_bytes)
@@ -54,7 +54,7 @@ fn write_outputs(
 /// Writes each module's `output.files`.
 fn write_files(host: &Host, modules: &[Module], mut files: Files, timings: &Timings) -> Result<(), PklError> {
     for module in modules {
-        let rendered = evaluated(host, module, timings, |session| {
+        let rendered = evaluate_timed(host, module, timings, |session| {
             let files = session.output_files()?;
             Ok(files)
         })?;
@@ -63,7 +63,7 @@ fn write_files(host: &Host, modules: &[Module], mut files: Files, timings: &Timi
     Ok(())
 }
 
-fn evaluated<T: Send>(
+fn evaluate_timed<T: Send>(
     host: &Host,
     module: &Module,
     timings: &Timings,
@@ -73,7 +73,7 @@ fn evaluated<T: Send>(
     let evaluated = host.evaluator.session(&module.source, |session| {
         let loaded = Instant::now();
         let value = work(session)?;
-        Ok((value, Spent { load: loaded - start, evaluate: loaded.elapsed() }))
+        Ok((value, PhaseDurations { load: loaded - start, evaluate: loaded.elapsed() }))
     });
     let (value, spent) = evaluated.map_err(|error| host.linked(error))?;
     timings.module(module.uri(), spent);

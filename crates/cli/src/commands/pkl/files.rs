@@ -33,7 +33,7 @@ impl Files {
         }
         for (path, bytes) in targets {
             put(&path, bytes).map_err(|source| PklError::Write { path: path.clone(), source })?;
-            write_stdout("", format!("{}\n", shown(&path)).as_bytes())?;
+            write_stdout("", format!("{}\n", display_path(&path)).as_bytes())?;
             self.written.insert(path, module.to_owned());
         }
         Ok(())
@@ -42,9 +42,10 @@ impl Files {
     /// The path of an entry, if it may be written.
     fn target(&self, module: &str, entry: &str) -> Result<PathBuf, PklError> {
         let path = normal(&self.directory.join(entry));
-        let (entry, module) = (entry.to_owned(), module.to_owned());
+        let entry = entry.to_owned();
+        let module = module.to_owned();
         let inside = path != self.directory && path.starts_with(&self.directory) && !entry.contains('\0');
-        let real = if inside { self.is_really_inside(&path) } else { Ok(false) };
+        let real = if inside { self.resolves_inside(&path) } else { Ok(false) };
         match real {
             Err(source) => return Err(PklError::Write { path, source }),
             Ok(false) => {
@@ -64,7 +65,7 @@ impl Files {
     }
 
     /// Whether the existing part of a path is inside the directory after resolving symlinks.
-    fn is_really_inside(&self, path: &Path) -> io::Result<bool> {
+    fn resolves_inside(&self, path: &Path) -> io::Result<bool> {
         let root = match self.directory.canonicalize() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(true),
             root => root?,
@@ -87,7 +88,7 @@ fn put(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// The path relative to the working directory, if it is inside it.
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     let here = std::env::current_dir().ok();
     let below = here.and_then(|here| path.strip_prefix(here).ok().map(Path::to_owned));
     below.as_deref().unwrap_or(path).display().to_string()

@@ -39,7 +39,8 @@ pub(super) fn run(arguments: &PklFormat) -> Result<Exit, PklError> {
         (false, true) => Print::Names,
         (false, false) => Print::Texts,
     };
-    let (mut failed, mut differs) = (false, false);
+    let mut failed = false;
+    let mut differs = false;
     let mut files = Vec::new();
     for path in &arguments.paths {
         if let Err(error) = collect(path, &mut files) {

@@ -3,7 +3,7 @@
 use super::evaluator;
 use super::module::{Module, STDIN_URI};
 use super::output::{write_file, write_stdout};
-use super::timings::{Spent, Timings};
+use super::timings::{PhaseDurations, Timings};
 use crate::args::PklImports;
 use crate::error::PklError;
 use formwork_client::files::normal;
@@ -23,7 +23,7 @@ pub(super) fn run(arguments: &PklImports) -> Result<(), PklError> {
     let analysed = host.evaluator.session(&source, |session| {
         let loaded = Instant::now();
         let text = session.output_bytes()?;
-        Ok((text, Spent { load: loaded - start, evaluate: loaded.elapsed() }))
+        Ok((text, PhaseDurations { load: loaded - start, evaluate: loaded.elapsed() }))
     });
     let (text, spent) = analysed.map_err(|error| host.linked(error))?;
     timings.module("pkl:analyze", spent);

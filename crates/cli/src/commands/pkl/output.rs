@@ -10,11 +10,11 @@ use std::path::{Path, PathBuf};
 
 /// A writer for the outputs of several modules.
 pub(super) struct Output<'a> {
-    place: Place<'a>,
+    sink: Sink<'a>,
     separator: &'a str,
 }
 
-enum Place<'a> {
+enum Sink<'a> {
     /// Standard output. `begun` is set once anything has been written.
     Stdout { begun: bool },
     Files {
@@ -37,13 +37,13 @@ impl<'a> Output<'a> {
         separator: &'a str,
         directory: &'a Path,
     ) -> Self {
-        let place = match template {
-            None => Place::Stdout { begun: false },
+        let sink = match template {
+            None => Sink::Stdout { begun: false },
             Some(template) => {
-                Place::Files { template, format, directory, begun: BTreeMap::new(), modules: BTreeSet::new() }
+                Sink::Files { template, format, directory, begun: BTreeMap::new(), modules: BTreeSet::new() }
             }
         };
-        Self { place, separator }
+        Self { sink, separator }
     }
 
     /// Appends a module's output to the earlier outputs.
@@ -51,8 +51,8 @@ impl<'a> Output<'a> {
     /// # Errors
     /// It can't be written.
     pub(super) fn write(&mut self, module: &Module, bytes: &[u8]) -> Result<(), PklError> {
-        match &mut self.place {
-            Place::Stdout { begun } => {
+        match &mut self.sink {
+            Sink::Stdout { begun } => {
                 if bytes.is_empty() {
                     return Ok(());
                 }
@@ -60,11 +60,12 @@ impl<'a> Output<'a> {
                 *begun = true;
                 Ok(write_stdout(separator, bytes)?)
             }
-            Place::Files { template, format, directory, begun, modules } => {
+            Sink::Files { template, format, directory, begun, modules } => {
                 if !modules.insert(module.uri().to_owned()) {
                     return Ok(());
                 }
-                let path = normal(&directory.join(filled(template, module, *format, directory)?));
+                let path =
+                    normal(&directory.join(expand_placeholders(template, module, *format, directory)?));
                 append(&path, bytes, self.separator, begun)
             }
         }
@@ -72,7 +73,7 @@ impl<'a> Output<'a> {
 }
 
 /// Fills in a module's placeholders in a path. `%{outputFormat}` is left as is if no format was given.
-fn filled(
+fn expand_placeholders(
     template: &str,
     module: &Module,
     format: Option<&str>,

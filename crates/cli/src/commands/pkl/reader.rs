@@ -16,6 +16,7 @@ pub(super) fn run() -> Result<(), PklError> {
         .resource_reader(LibraryReader::default())
         .resource_reader(TfvarsReader::new("."))
         .module_reader(PackageReader);
-    let (mut input, mut output) = (BufReader::new(stdin().lock()), BufWriter::new(stdout().lock()));
+    let mut input = BufReader::new(stdin().lock());
+    let mut output = BufWriter::new(stdout().lock());
     pkl_external::serve(&served, &mut input, &mut output).map_err(PklError::Serve)
 }

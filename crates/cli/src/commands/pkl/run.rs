@@ -10,7 +10,7 @@ use crate::error::PklError;
 use crate::exit::Exit;
 use crate::ui::{say, text};
 use formwork_client::files::normal;
-use line::Unread;
+use line::EarlyExit;
 use pkl_core::reader::file_uri;
 
 /// Runs the module with the rest of the command line.
@@ -26,7 +26,7 @@ pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
         let command = session.command()?;
         match line::read(&command, &arguments.line) {
             Ok(line) => session.run_command(&line, &directory).map(Ok),
-            Err(unread) => Ok(Err(unread)),
+            Err(early_exit) => Ok(Err(early_exit)),
         }
     });
     host.keep_trees();
@@ -41,14 +41,14 @@ pub(super) fn run(arguments: &PklRun) -> Result<Exit, PklError> {
             }
             Ok(Exit::Done)
         }
-        Err(Unread::Help(help)) => {
+        Err(EarlyExit::Help(help)) => {
             write_stdout("", format!("{}\n", text::lines(help.trim_end())).as_bytes())?;
             Ok(Exit::Done)
         }
-        Err(Unread::Mistake(told)) => {
-            say(format_args!("{}", text::lines(told.trim_end())));
+        Err(EarlyExit::UsageError(message)) => {
+            say(format_args!("{}", text::lines(message.trim_end())));
             Ok(Exit::Failed)
         }
-        Err(Unread::Unfit(why)) => Err(PklError::Command(why)),
+        Err(EarlyExit::InvalidOptions(why)) => Err(PklError::Command(why)),
     }
 }

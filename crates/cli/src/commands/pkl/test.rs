@@ -37,7 +37,8 @@ pub(super) fn run(arguments: &PklTest) -> Result<Exit, PklError> {
 /// The results cannot be written.
 pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports) -> Result<Exit, PklError> {
     let mut all = Vec::new();
-    let (mut broken, mut separator) = (false, "");
+    let mut broken = false;
+    let mut separator = "";
     for module in modules {
         match test(host, module, reports.overwrite) {
             Ok(results) => {
@@ -53,7 +54,7 @@ pub(super) fn run_modules(host: &Host, modules: &[Module], reports: &PklReports)
             }
             Err(error) => {
                 broken = true;
-                let name = crate::ui::text::lines(&shown(module.uri()));
+                let name = crate::ui::text::lines(&display_name(module.uri()));
                 crate::ui::say(format_args!("Error evaluating module {name}:"));
                 crate::ui::error::print_pkl(&error);
             }
@@ -87,7 +88,7 @@ fn tests_of_project(host: &Host) -> Result<Vec<String>, PklError> {
 }
 
 /// A module's display name: its path if it is a file, or else its URI.
-fn shown(uri: &str) -> String {
+fn display_name(uri: &str) -> String {
     file_path(uri).map_or_else(|| uri.to_owned(), |path| path.display().to_string())
 }
 
@@ -98,7 +99,7 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
         |ending: &str| path.as_ref().map(|path| PathBuf::from(format!("{}{ending}", path.display())));
     let (expected, actual) = (beside("-expected.pcf"), beside("-actual.pcf"));
     let text = match &expected {
-        Some(path) if !overwrite => read_if_there(path)?,
+        Some(path) if !overwrite => read_if_exists(path)?,
         _ => None,
     };
     let uri = |path: &Option<PathBuf>| match path.as_ref().map(ModuleSource::file) {
@@ -111,11 +112,11 @@ fn test(host: &Host, module: &Module, overwrite: bool) -> Result<ModuleResults, 
         RunError::Evaluation(error) => host.linked(*error).into(),
         error @ RunError::Expected { .. } => PklError::Test(error),
     })?;
-    keep(&tested, expected.as_deref(), actual.as_deref())?;
+    save_examples(&tested, expected.as_deref(), actual.as_deref())?;
     Ok(tested.results)
 }
 
-fn read_if_there(path: &Path) -> Result<Option<String>, PklError> {
+fn read_if_exists(path: &Path) -> Result<Option<String>, PklError> {
     match formwork_diagnostics::text::read(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -124,7 +125,7 @@ fn read_if_there(path: &Path) -> Result<Option<String>, PklError> {
 }
 
 /// Removes an earlier run's `actual` file, and writes the new example files.
-fn keep(tested: &Tested, expected: Option<&Path>, actual: Option<&Path>) -> Result<(), PklError> {
+fn save_examples(tested: &Tested, expected: Option<&Path>, actual: Option<&Path>) -> Result<(), PklError> {
     if let Some(path) = actual
         && let Err(source) = fs::remove_file(path)
         && source.kind() != io::ErrorKind::NotFound
@@ -153,7 +154,7 @@ fn write_reports(reports: &PklReports, directory: &Path, all: &[ModuleResults]) 
         if !names.insert(name.clone()) {
             crate::ui::say(format_args!(
                 "Error evaluating module {}:\nCannot generate JUnit report for {}.\nA report with the same name was already generated.\n\nTo fix, provide a different name for this module by adding a module header.",
-                crate::ui::text::lines(&shown(&results.uri)),
+                crate::ui::text::lines(&display_name(&results.uri)),
                 crate::ui::text::lines(&results.uri)
             ));
             continue;

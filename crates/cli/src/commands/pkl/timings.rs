@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 /// How long the parts of one evaluation took.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Spent {
+pub(super) struct PhaseDurations {
     pub(super) load: Duration,
     pub(super) evaluate: Duration,
 }
@@ -22,9 +22,10 @@ impl Timings {
     }
 
     /// Prints the times of one module.
-    pub(super) fn module(&self, uri: &str, spent: Spent) {
+    pub(super) fn module(&self, uri: &str, spent: PhaseDurations) {
         if self.wanted {
-            let (load, evaluate) = (milliseconds(spent.load), milliseconds(spent.evaluate));
+            let load = milliseconds(spent.load);
+            let evaluate = milliseconds(spent.evaluate);
             say(format_args!("timings: load {load}, evaluate {evaluate}: {}", text::lines(uri)));
         }
     }

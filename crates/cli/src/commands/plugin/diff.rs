@@ -31,7 +31,7 @@ pub(crate) async fn run(arguments: Arguments) -> Result<Exit, CommandError> {
         reason: error.to_string(),
     };
     let diff = compared.map_err(stopped).and_then(|compared| compared).map_err(PluginError::SchemaDiff)?;
-    let diff = narrowed(diff, &arguments.types);
+    let diff = filter_types(diff, &arguments.types);
     if arguments.json {
         json::print(&serde_json::to_value(&diff).unwrap_or_default())?;
     } else {
@@ -63,7 +63,7 @@ fn directory(plugins: &Plugins, name: Option<&str>) -> Result<PathBuf, PluginErr
 }
 
 /// Keeps only the types that match a pattern, or all types if there are no patterns.
-fn narrowed(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
+fn filter_types(mut diff: SchemaDiff, patterns: &[String]) -> SchemaDiff {
     let is_wanted = |name: &str| {
         patterns.is_empty() || patterns.iter().any(|pattern| Wildcards::Star.matches(pattern, name))
     };
@@ -87,12 +87,12 @@ fn page(diff: &SchemaDiff, arguments: &Arguments) -> String {
         let _ = writeln!(page, "- {name}");
     }
     for changed in &diff.changed {
-        of_type(changed, &mut page);
+        write_type_diff(changed, &mut page);
     }
     page
 }
 
-fn of_type(diff: &TypeDiff, page: &mut String) {
+fn write_type_diff(diff: &TypeDiff, page: &mut String) {
     let _ = writeln!(page, "~ {}", diff.type_name);
     for field in &diff.added {
         let _ = writeln!(page, "    + {field}");

@@ -41,7 +41,8 @@ pub(super) fn run(arguments: &PluginInit) -> Result<Exit, CommandError> {
 
 /// Writes the Go SDK, and prints the command that makes a plugin use it.
 pub(super) fn write_go_sdk(arguments: &PluginGoSdk) -> Result<Exit, CommandError> {
-    let (files, directory) = (go_sdk(), &arguments.directory);
+    let files = go_sdk();
+    let directory = &arguments.directory;
     let is_written =
         |file: &File| fs::read_to_string(directory.join(&file.path)).is_ok_and(|text| text == file.text);
     if !files.iter().all(is_written) {
@@ -72,7 +73,7 @@ fn checkout(root: &Path, directory: &Path) -> Result<PathBuf, CommandError> {
     let parent = parent_of(directory);
     fs::create_dir_all(parent)
         .map_err(|source| CommandError::Write { path: directory.to_owned(), source })?;
-    let way = nearby::way(parent, root).map_err(unread)?;
+    let way = nearby::path_from(parent, root).map_err(unread)?;
     // The path starts at the parent, and the plugin's directory is one level deeper.
     Ok(if way.is_absolute() { way } else { Path::new("..").join(way) })
 }

@@ -45,7 +45,8 @@ pub(super) async fn install(arguments: &PluginInstall) -> Result<Exit, CommandEr
             () = stop.wait() => return Ok(Exit::Interrupted),
         }
     }
-    let (name, version) = (prepared.name.clone(), prepared.version.clone());
+    let name = prepared.name.clone();
+    let version = prepared.version.clone();
     let installed = prepared.install().map_err(PluginError::from)?.display().to_string();
     if arguments.json {
         json::print(&json!({ "name": name, "version": version, "directory": installed }))?;

@@ -15,7 +15,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 /// The maximum number of a provider's types that are shown with their properties.
-const MOST_DESCRIBED: usize = 50;
+const MAX_DESCRIBED_TYPES: usize = 50;
 
 /// Loads this machine's plugins. The caller must stop them.
 pub(super) async fn installed() -> Result<Arc<Plugins>, CommandError> {
@@ -73,18 +73,18 @@ pub(super) fn print_summaries(
 
 fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, CommandError> {
     let plugin = named(plugins.all(), &arguments.name)?;
-    let wanted = arguments.type_pattern.as_deref().map(squeezed);
+    let wanted = arguments.type_pattern.as_deref().map(search_key);
     let is_wanted =
-        |name: &TypeName| wanted.as_ref().is_none_or(|wanted| squeezed(name.as_str()).contains(wanted));
+        |name: &TypeName| wanted.as_ref().is_none_or(|wanted| search_key(name.as_str()).contains(wanted));
     let mut names = plugin.indexed_names().unwrap_or_default();
     names.retain(is_wanted);
     let is_exact =
-        |name: &TypeName| wanted.as_ref().is_some_and(|wanted| squeezed(name.as_str()).ends_with(wanted));
+        |name: &TypeName| wanted.as_ref().is_some_and(|wanted| search_key(name.as_str()).ends_with(wanted));
     // Prefer the names that end with the pattern to those that only contain it.
     if names.iter().any(is_exact) {
         names.retain(is_exact);
     }
-    let page = if !arguments.json && names.len() > MOST_DESCRIBED {
+    let page = if !arguments.json && names.len() > MAX_DESCRIBED_TYPES {
         let lines: Vec<String> = names.iter().map(|name| format!("  {name}\n")).collect();
         let hint = format!(
             "To see a type's module and properties, run `formwork plugin info {} --type TEXT`.",
@@ -113,7 +113,7 @@ fn print_info(plugins: &Plugins, arguments: &PluginInfo) -> Result<Exit, Command
 }
 
 /// A name's letters and digits in lower case, so that `aws_s3_bucket` is found in `TFAWS::S3::Bucket`.
-pub(super) fn squeezed(name: &str) -> String {
+pub(super) fn search_key(name: &str) -> String {
     name.chars().filter(char::is_ascii_alphanumeric).map(|letter| letter.to_ascii_lowercase()).collect()
 }
 
@@ -162,11 +162,11 @@ fn detail(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> Json {
         "manifest": plugin.manifest,
         "environment": plugin.variables,
         "max_requests_per_second": (limit > 0).then_some(limit),
-        "types": types.iter().map(|rules| described(rules)).collect::<Vec<_>>(),
+        "types": types.iter().map(|rules| type_json(rules)).collect::<Vec<_>>(),
     })
 }
 
-fn described(rules: &PluginTypeRules) -> Json {
+fn type_json(rules: &PluginTypeRules) -> Json {
     let schema = rules.schema();
     json!({
         "name": schema.type_name,
@@ -213,7 +213,8 @@ fn page(plugin: &Plugin, types: &[Arc<PluginTypeRules>]) -> String {
             let _ = writeln!(page, "    import \"@{}/{}\"", plugin.name, descriptor.module);
         }
         for (name, property) in &schema.properties {
-            let (notes, doc) = (notes(&property.hint), summary_of(&property.doc));
+            let notes = notes(&property.hint);
+            let doc = summary_of(&property.doc);
             let _ = writeln!(page, "{}", format!("    {name:<24} {notes:<24} {doc}").trim_end());
         }
         for name in outputs(rules) {

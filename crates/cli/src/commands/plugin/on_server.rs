@@ -1,6 +1,6 @@
 //! `plugin list --server` and `plugin info --server`: the plugins of the configured server.
 
-use super::installed::squeezed;
+use super::installed::search_key;
 use crate::args::{PluginInfo, PluginList};
 use crate::context::context;
 use crate::error::CommandError;
@@ -30,8 +30,8 @@ pub(super) fn list(arguments: &PluginList) -> Result<Exit, CommandError> {
 pub(super) fn info(arguments: &PluginInfo) -> Result<Exit, CommandError> {
     let path = format!("/plugins/{}", Client::segment(&arguments.name));
     let mut plugin: InstalledPlugin = server()?.get(&path, &[])?;
-    let wanted = arguments.type_pattern.as_deref().map(squeezed).unwrap_or_default();
-    plugin.resource_types.retain(|name| squeezed(name).contains(&wanted));
+    let wanted = arguments.type_pattern.as_deref().map(search_key).unwrap_or_default();
+    plugin.resource_types.retain(|name| search_key(name).contains(&wanted));
     if arguments.json {
         json::print(&summary(&plugin, &json!(plugin.resource_types)))?;
         return Ok(Exit::Done);

@@ -45,7 +45,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
     let plugins = loaded.map_err(overdue)??;
     let left = arguments.timeout.saturating_sub(began.elapsed());
     let outcome = tokio::select! {
-        outcome = tried(&plugins, &staged, scenarios, listener, left) => Some(outcome),
+        outcome = run_trial(&plugins, &staged, scenarios, listener, left) => Some(outcome),
         () = stop.wait() => None,
     };
     plugins.stop().await;
@@ -63,7 +63,7 @@ pub(super) async fn run(arguments: PluginTest) -> Result<Exit, CommandError> {
 }
 
 /// Runs the tests, if the plugin loaded without faults.
-async fn tried(
+async fn run_trial(
     plugins: &Arc<Plugins>,
     staged: &Staged,
     scenarios: Vec<Scenario>,
@@ -132,11 +132,11 @@ fn usable<'p>(plugins: &'p Plugins, staged: &Staged) -> Result<&'p Plugin, Plugi
 
 fn document(staged: &Staged, report: &TrialReport) -> Json {
     let contract = |finding: &Finding| {
-        let (verdict, detail) = told(&finding.verdict);
+        let (verdict, detail) = verdict_fields(&finding.verdict);
         json!({ "type": finding.type_name, "contract": finding.contract, "verdict": verdict, "detail": detail })
     };
     let phase = |finding: &PhaseFinding| {
-        let (verdict, detail) = told(&finding.verdict);
+        let (verdict, detail) = verdict_fields(&finding.verdict);
         json!({ "phase": finding.phase, "verdict": verdict, "detail": detail })
     };
     let scenario = |scenario: &ScenarioReport| json!({ "name": scenario.name, "phases": scenario.findings.iter().map(phase).collect::<Vec<_>>() });
@@ -151,7 +151,7 @@ fn document(staged: &Staged, report: &TrialReport) -> Json {
     })
 }
 
-fn told(verdict: &Verdict) -> (&'static str, Option<&str>) {
+fn verdict_fields(verdict: &Verdict) -> (&'static str, Option<&str>) {
     match verdict {
         Verdict::Kept => ("kept", None),
         Verdict::Broken { instead } => ("broken", Some(instead)),

@@ -15,7 +15,7 @@ use std::fs;
 const SCHEMA: &str = "schema/pkl";
 
 /// A plugin that a project is to use.
-pub(super) struct Included {
+pub(super) struct IncludedPlugin {
     pub(super) name: String,
     pub(super) namespace: String,
     /// The names of its modules, without `.pkl`.
@@ -27,7 +27,7 @@ pub(super) struct Included {
 }
 
 /// Every plugin whose schema a project can depend on, except the generated ones: those are large, and must be named.
-pub(super) fn all(installed: &[Plugin]) -> Vec<Included> {
+pub(super) fn all(installed: &[Plugin]) -> Vec<IncludedPlugin> {
     installed
         .iter()
         .filter(|plugin| !plugin.is_generated())
@@ -39,8 +39,8 @@ pub(super) fn all(installed: &[Plugin]) -> Vec<Included> {
 ///
 /// # Errors
 /// One is not installed, or its schema has no `PklProject`.
-pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Included>, CommandError> {
-    let mut included: Vec<Included> = Vec::new();
+pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<IncludedPlugin>, CommandError> {
+    let mut included: Vec<IncludedPlugin> = Vec::new();
     for name in names {
         // Namespaces are accepted because formae uses them for this flag.
         let by_namespace = || installed.iter().find(|plugin| plugin.namespace.eq_ignore_ascii_case(name));
@@ -61,7 +61,7 @@ pub(super) fn named(installed: &[Plugin], names: &[String]) -> Result<Vec<Includ
     Ok(included)
 }
 
-fn schema_of(plugin: &Plugin) -> Result<Included, CommandError> {
+fn schema_of(plugin: &Plugin) -> Result<IncludedPlugin, CommandError> {
     let none = || PluginError::NoPackage { name: plugin.name.clone() };
     let directory = plugin.files().ok_or_else(none)?.join(SCHEMA);
     if !directory.join(PROJECT_FILE).is_file() {
@@ -74,22 +74,23 @@ fn schema_of(plugin: &Plugin) -> Result<Included, CommandError> {
         modules.extend(name.to_str().and_then(module_of));
     }
     modules.sort();
-    let (name, namespace) = (plugin.name.clone(), plugin.namespace.clone());
+    let name = plugin.name.clone();
+    let namespace = plugin.namespace.clone();
     let mut config = config_in(plugin.target_configs(), &modules);
     // In a generated schema, each version's main module has the configuration too, and is all that a forma needs.
     if let Some((newest, config)) = plugin.newest_generated_version().zip(config.as_mut()) {
         config.module = format!("{newest}/{name}");
         modules = vec![config.module.clone()];
     }
-    Ok(Included { name, namespace, modules, is_provider: plugin.indexed_names().is_some(), config })
+    Ok(IncludedPlugin { name, namespace, modules, is_provider: plugin.indexed_names().is_some(), config })
 }
 
-fn of_server(name: String, schema: &PluginSchema) -> Included {
+fn of_server(name: String, schema: &PluginSchema) -> IncludedPlugin {
     let modules: Vec<String> = schema.files.keys().filter_map(|path| module_of(path)).collect();
     let configs: Vec<_> =
         schema.target_configs.iter().filter_map(|it| ConfigDescriptor::deserialize(it).ok()).collect();
     let config = config_in(&configs, &modules);
-    Included {
+    IncludedPlugin {
         name,
         namespace: schema.namespace.clone(),
         modules,

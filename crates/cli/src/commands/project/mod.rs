@@ -24,7 +24,7 @@ use formwork_client::session::plugins;
 use formwork_config::{DataDir, Environment};
 use formwork_forma::package;
 use formwork_plugin_host::Plugin;
-use included::Included;
+use included::IncludedPlugin;
 use pkl_project::{LOCKFILE, PROJECT_FILE};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -37,7 +37,8 @@ const MAIN: &str = "main.pkl";
 /// `project init`: creates a project without resources. Fails if any of its files exists.
 pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
     let Project::Init(arguments) = command;
-    let (directory, names) = (&arguments.directory, &arguments.include);
+    let directory = &arguments.directory;
+    let names = &arguments.include;
     let included = with_plugins(|installed| {
         if names.is_empty() { Ok(included::all(installed)) } else { included::named(installed, names) }
     })
@@ -47,8 +48,8 @@ pub(crate) async fn run(command: Project) -> Result<Exit, CommandError> {
         return Err(CommandError::Begun { path });
     }
     let name = create_directory(directory)?;
-    put(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
-    put(&directory.join(MAIN), &starter::empty(&name, &included.iter().collect::<Vec<_>>()))?;
+    write_new(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
+    write_new(&directory.join(MAIN), &starter::empty(&name, &included.iter().collect::<Vec<_>>()))?;
     define(directory, &included)?;
     let main = shell_word(&directory.join(MAIN).display().to_string());
     print(&format!("{}\n\n  formwork plan {main}\n  formwork apply {main}\n", created(directory, &included)))
@@ -63,7 +64,7 @@ pub(crate) async fn init(arguments: &Init) -> Result<Exit, CommandError> {
         } else {
             with_plugins(|installed| included::named(installed, include)).await?
         };
-        let Updated { summary, advice } = update(directory, &included, *upgrade, &[])?;
+        let UpdateMessages { summary, advice } = update(directory, &included, *upgrade, &[])?;
         return print(&(summary + &advice));
     }
     let included = with_plugins(|installed| {
@@ -92,7 +93,10 @@ pub(super) async fn provide(directory: &Path, names: &[String]) -> Result<(), Co
     if is_project(directory) {
         return update(directory, &included, false, &[]).map(drop);
     }
-    put_if_missing(&directory.join(project_id::FILE), &project_id::new_file(&create_directory(directory)?))?;
+    write_if_missing(
+        &directory.join(project_id::FILE),
+        &project_id::new_file(&create_directory(directory)?),
+    )?;
     define(directory, &included)
 }
 
@@ -101,7 +105,7 @@ pub(super) async fn provide(directory: &Path, names: &[String]) -> Result<(), Co
 /// # Errors
 /// The file cannot be written.
 pub(super) fn make_remote(directory: &Path, uris: &BTreeMap<String, String>) -> Result<(), CommandError> {
-    put(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
+    write_new(&directory.join(PROJECT_FILE), &addresses::modernized(&definition::with_packages(uris)))
 }
 
 async fn with_plugins<T>(
@@ -114,7 +118,7 @@ async fn with_plugins<T>(
 }
 
 /// Writes the files of a new project that do not exist yet, and returns the message for the user.
-fn create(directory: &Path, included: &[Included]) -> Result<String, CommandError> {
+fn create(directory: &Path, included: &[IncludedPlugin]) -> Result<String, CommandError> {
     let name = create_directory(directory)?;
     let (local, others): (Vec<_>, Vec<_>) = included.iter().partition(|it| it.name == starter::LOCAL);
     let mut message = created(directory, included) + "\n";
@@ -122,16 +126,16 @@ fn create(directory: &Path, included: &[Included]) -> Result<String, CommandErro
     if exists(&main) {
         let _ = writeln!(message, "Kept the existing {MAIN}.");
     } else if local.is_empty() {
-        put(&main, &starter::empty(&name, &others))?;
+        write_new(&main, &starter::empty(&name, &others))?;
         let _ = writeln!(message, "The plugin `local` is not available, so {MAIN} has no resources yet.");
     } else {
         let files = directory.join(starter::FILES);
         create_directory(&files)?;
-        put_if_missing(&files.join(".gitignore"), starter::FILES_GITIGNORE)?;
-        put(&main, &starter::with_file(&name, &others))?;
+        write_if_missing(&files.join(".gitignore"), starter::FILES_GITIGNORE)?;
+        write_new(&main, &starter::with_file(&name, &others))?;
         let _ = writeln!(message, "Its {MAIN} declares one file, {}/hello.txt.", starter::FILES);
     }
-    put_if_missing(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
+    write_if_missing(&directory.join(project_id::FILE), &project_id::new_file(&name))?;
     define(directory, included)?;
     message.push('\n');
     if directory != Path::new(".") {
@@ -140,7 +144,7 @@ fn create(directory: &Path, included: &[Included]) -> Result<String, CommandErro
     Ok(message + "  formwork plan\n  formwork apply\n")
 }
 
-fn created(directory: &Path, included: &[Included]) -> String {
+fn created(directory: &Path, included: &[IncludedPlugin]) -> String {
     let names: Vec<&str> = included.iter().map(|plugin| plugin.name.as_str()).collect();
     let types =
         if names.is_empty() { String::new() } else { format!(" with schemas for {}", names.join(", ")) };
@@ -152,14 +156,14 @@ fn shown(directory: &Path) -> String {
 }
 
 /// Writes a new `PklProject`, its lock files and its schemas.
-fn define(directory: &Path, included: &[Included]) -> Result<(), CommandError> {
+fn define(directory: &Path, included: &[IncludedPlugin]) -> Result<(), CommandError> {
     let text = definition::with_copies(included.iter().map(|plugin| plugin.name.as_str()));
-    put(&directory.join(PROJECT_FILE), &text)?;
+    write_new(&directory.join(PROJECT_FILE), &text)?;
     update(directory, &[], true, &[]).map(drop)
 }
 
 /// The messages of an [`update`].
-struct Updated {
+struct UpdateMessages {
     /// The state of the project's schemas.
     summary: String,
     /// The edits that are left to the user.
@@ -169,10 +173,10 @@ struct Updated {
 /// Adds plugins to a project, restores its schemas and updates its lock files. `pinned` overrides entries of the lock.
 fn update(
     directory: &Path,
-    included: &[Included],
+    included: &[IncludedPlugin],
     upgrade: bool,
     pinned: &[(String, LockedPlugin)],
-) -> Result<Updated, CommandError> {
+) -> Result<UpdateMessages, CommandError> {
     let path = directory.join(PROJECT_FILE);
     let before = formwork_diagnostics::text::read(&path).map_err(SchemaError::reading(&path))?;
     let (text, advice) = add_plugins(directory, &before, included)?;
@@ -186,13 +190,14 @@ fn update(
             schemas::DIRECTORY,
             definition::dependency(FORMAE),
         );
-        return Ok(Updated { summary, advice });
+        return Ok(UpdateMessages { summary, advice });
     }
     let old = match Lock::read(directory) {
         Err(SchemaError::InvalidLock { .. }) if upgrade => None,
         read => read?,
     };
-    let (wanted, unlocked) = (old.clone().unwrap_or_default().with(pinned), Lock::default());
+    let wanted = old.clone().unwrap_or_default().with(pinned);
+    let unlocked = Lock::default();
     let required = if upgrade { &unlocked } else { &wanted };
     let available = schemas::available(&context(), &names, required, None)?;
     let selected = schemas::select(directory, &names, required, &available)?;
@@ -221,19 +226,22 @@ fn update(
     if has_changed || !has_formae || !names.iter().all(has_copy) {
         pkl::lock(directory)?;
     }
-    Ok(Updated { summary: message, advice })
+    Ok(UpdateMessages { summary: message, advice })
 }
 
 /// The text of a `PklProject` with these plugins, and the edits that are left to the user.
 fn add_plugins(
     directory: &Path,
     text: &str,
-    included: &[Included],
+    included: &[IncludedPlugin],
 ) -> Result<(String, String), CommandError> {
-    let (mut text, mut advice) = (text.to_owned(), String::new());
-    let (project, copies) = (project_id::name_of(directory)?, definition::imported_copies(&text));
+    let mut text = text.to_owned();
+    let mut advice = String::new();
+    let project = project_id::name_of(directory)?;
+    let copies = definition::imported_copies(&text);
     for plugin in included.iter().filter(|plugin| !copies.contains(&plugin.name)) {
-        let (name, entry) = (&plugin.name, definition::dependency(&plugin.name));
+        let name = &plugin.name;
+        let entry = definition::dependency(&plugin.name);
         if definition::declares(&text, name) {
             let _ = writeln!(
                 advice,
@@ -246,7 +254,8 @@ fn add_plugins(
                 "cannot add `{name}` to `{PROJECT_FILE}`: add `{entry}` to its dependencies, and run `formwork init`"
             ))
         })?;
-        let (imports, target) = (starter::imports(plugin), starter::target(&project, plugin));
+        let imports = starter::imports(plugin);
+        let target = starter::target(&project, plugin);
         let _ = write!(
             advice,
             "\nAdded `{name}` to {PROJECT_FILE}. Add its imports and its target to your forma:\n\n{imports}{target}"
@@ -268,7 +277,7 @@ fn exists(path: &Path) -> bool {
 }
 
 /// Writes a file that must not exist yet.
-fn put(path: &Path, text: &str) -> Result<(), CommandError> {
+fn write_new(path: &Path, text: &str) -> Result<(), CommandError> {
     let written = fs::OpenOptions::new().write(true).create_new(true).open(path);
     written.and_then(|mut file| file.write_all(text.as_bytes())).map_err(|source| match source.kind() {
         io::ErrorKind::AlreadyExists => CommandError::Begun { path: path.to_owned() },
@@ -276,8 +285,8 @@ fn put(path: &Path, text: &str) -> Result<(), CommandError> {
     })
 }
 
-fn put_if_missing(path: &Path, text: &str) -> Result<(), CommandError> {
-    if exists(path) { Ok(()) } else { put(path, text) }
+fn write_if_missing(path: &Path, text: &str) -> Result<(), CommandError> {
+    if exists(path) { Ok(()) } else { write_new(path, text) }
 }
 
 fn print(message: &str) -> Result<Exit, CommandError> {

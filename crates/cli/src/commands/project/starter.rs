@@ -1,6 +1,6 @@
 //! The `main.pkl` of a new project.
 
-use super::included::Included;
+use super::included::IncludedPlugin;
 use formwork_forma::extract::{ConfigDescriptor, ConfigField};
 use std::fmt::Write as _;
 
@@ -29,7 +29,7 @@ struct Parts {
 }
 
 /// A forma with a stack and these plugins' targets, but no resources.
-pub(super) fn empty(project: &str, included: &[&Included]) -> String {
+pub(super) fn empty(project: &str, included: &[&IncludedPlugin]) -> String {
     let parts = Parts {
         imports: "import \"@formae/formae.pkl\"\n".to_owned(),
         resources: "  // Resources go here.\n",
@@ -39,7 +39,7 @@ pub(super) fn empty(project: &str, included: &[&Included]) -> String {
 }
 
 /// A forma that creates a file with LOCAL, and has the targets of these other plugins.
-pub(super) fn with_file(project: &str, others: &[&Included]) -> String {
+pub(super) fn with_file(project: &str, others: &[&IncludedPlugin]) -> String {
     let parts = Parts {
         imports: "import \"@formae/ext/paths.pkl\"\nimport \"@formae/formae.pkl\"\n\
                   import \"@local/fs.pkl\"\nimport \"@local/target.pkl\"\n"
@@ -57,7 +57,7 @@ pub(super) fn with_file(project: &str, others: &[&Included]) -> String {
     forma(project, others, &parts)
 }
 
-fn forma(project: &str, included: &[&Included], parts: &Parts) -> String {
+fn forma(project: &str, included: &[&IncludedPlugin], parts: &Parts) -> String {
     let Parts { imports: own_imports, settings, locals, target: own_target, resources } = parts;
     let plugin_imports: String = included.iter().copied().map(imports).collect();
     let targets: String = included.iter().map(|plugin| target(project, plugin)).collect();
@@ -72,7 +72,7 @@ fn forma(project: &str, included: &[&Included], parts: &Parts) -> String {
 }
 
 /// The imports of a plugin's modules.
-pub(super) fn imports(plugin: &Included) -> String {
+pub(super) fn imports(plugin: &IncludedPlugin) -> String {
     let mut text = String::new();
     for module in &plugin.modules {
         let alias = if plugin.is_provider { String::new() } else { format!(" as {}", alias(plugin, module)) };
@@ -90,8 +90,8 @@ pub(super) fn imports(plugin: &Included) -> String {
 
 /// A plugin's target, commented out if it has required settings. Projects share targets by label, so the label has
 /// the project's name in it.
-pub(super) fn target(project: &str, plugin: &Included) -> String {
-    let Included { name, namespace, config, .. } = plugin;
+pub(super) fn target(project: &str, plugin: &IncludedPlugin) -> String {
+    let IncludedPlugin { name, namespace, config, .. } = plugin;
     let set = |(_, field): (&String, &ConfigField)| field.name.clone().filter(|_| field.required);
     let required: Vec<String> = config.iter().flat_map(|it| &it.fields).filter_map(set).collect();
     let config = match config {
@@ -122,7 +122,7 @@ pub(super) fn target(project: &str, plugin: &Included) -> String {
 }
 
 /// The name under which a forma imports a plugin's module.
-fn alias(plugin: &Included, module: &str) -> String {
+fn alias(plugin: &IncludedPlugin, module: &str) -> String {
     if plugin.is_provider || module.ends_with(&format!("/{}", plugin.name)) {
         return plugin.name.clone();
     }

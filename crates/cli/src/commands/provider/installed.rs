@@ -23,8 +23,8 @@ pub(crate) struct InstalledProvider {
 impl InstalledProvider {
     pub(super) fn of(directory: PathBuf, index: PluginIndex) -> Option<Self> {
         let provenance = Provenance::of(&index)?;
-        let (address, version) =
-            (provenance.provider.source.parse().ok()?, index.manifest.version.parse().ok()?);
+        let address = provenance.provider.source.parse().ok()?;
+        let version = index.manifest.version.parse().ok()?;
         Some(Self { directory, address, version, index, provenance })
     }
 

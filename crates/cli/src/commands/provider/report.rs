@@ -42,7 +42,8 @@ pub(super) fn outcomes(outcomes: &[Outcome], advice: &str, as_json: bool) -> Res
 
 fn page(Outcome { provider, place, replaced, .. }: &Outcome) -> String {
     let InstalledProvider { address, version, index, provenance, .. } = provider;
-    let (plugin, namespace) = (provider.plugin(), provider.namespace());
+    let plugin = provider.plugin();
+    let namespace = provider.namespace();
     let mut page = match (place, replaced) {
         (None, _) => format!("{address} {version} is already installed as the plugin `{plugin}`.\n"),
         (_, None) => format!("Installed {address} {version} as the plugin `{plugin}`.\n"),
@@ -77,7 +78,8 @@ pub(super) fn list(
     as_json: bool,
 ) -> Result<Exit, CommandError> {
     let row = |provider: &InstalledProvider| {
-        let (mut row, fault) = (describe(provider), provider.fault());
+        let mut row = describe(provider);
+        let fault = provider.fault();
         let locked = lock.entry(provider.plugin());
         let is_locked =
             locked.is_none_or(|it| it.admits(&provider.version.to_string(), Some(&provider.provenance)));

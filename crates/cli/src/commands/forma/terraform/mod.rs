@@ -12,9 +12,9 @@ mod source;
 mod targets;
 
 use super::work::{Route, Work, is_attended};
-use super::{evaluated, extract, in_project, unfinished_import, word};
+use super::{extract, in_project, load_forma, quoted_path, unfinished_import};
 use crate::args::{self, FormaDecisions, FormaOutput, Global, ImportTerraform, Layout, VarFiles};
-use crate::commands::answer::asked;
+use crate::commands::answer::send_request;
 use crate::commands::project;
 use crate::error::CommandError;
 use crate::exit::Exit;
@@ -84,7 +84,7 @@ impl Import<'_> {
             note(&format!("Using the existing {}. To generate it again, delete it.", self.main.display()));
         }
         let Evaluated { mut forma, drawn } =
-            evaluated(&self.main, (&VarFiles { paths: Vec::new() }, &[]), "apply", "reconcile")?;
+            load_forma(&self.main, (&VarFiles { paths: Vec::new() }, &[]), "apply", "reconcile")?;
         // Built before the adoptions are attached, for the final plan.
         let plain = self.command(&forma);
         forma.selection.adopt = self.adoptions(&forma, is_new)?;
@@ -100,7 +100,8 @@ impl Import<'_> {
             return adopted.map(|exit| if exit == Exit::Changes { Exit::Done } else { exit });
         }
         unfinished_import::end(&self.main)?;
-        let (count, total) = (forma.selection.adopt.len(), self.input.total);
+        let count = forma.selection.adopt.len();
+        let total = self.input.total;
         note(&format!(
             "\nAdopted {count} of {} into the stack `{}`. Planning {}:",
             counted(total, "resource"),
@@ -114,7 +115,8 @@ impl Import<'_> {
 
     /// Writes the project. `main.pkl` is written last and atomically, since its presence marks this step as done.
     async fn generate(&self) -> Result<(), CommandError> {
-        let (arguments, state) = (self.arguments, &self.input.state);
+        let arguments = self.arguments;
+        let state = &self.input.state;
         let chosen = targets::choose(self.session, arguments, &self.input, &self.providers).await?;
         let mut body = TerraformExtract::default();
         (body.stack, body.targets) = (arguments.stack.clone(), chosen.new);
@@ -131,13 +133,19 @@ impl Import<'_> {
         }
         note(&format!("Reading {}…", counted(body.resources.len(), "object")));
         let body = serde_json::json!(body);
-        let answer =
-            asked(self.session, HttpMethod::Post, "/extract/terraform", &[], Some(&body), &Arc::default())
-                .await;
+        let answer = send_request(
+            self.session,
+            HttpMethod::Post,
+            "/extract/terraform",
+            &[],
+            Some(&body),
+            &Arc::default(),
+        )
+        .await;
         let written: ExtractedForma =
             decode(&answer.inspect_err(|_| chosen.advice.iter().for_each(|it| note(it)))?)?;
         for report in &written.reports {
-            note(&extract::in_words(report));
+            note(&extract::format_report(report));
         }
         if written.reports.iter().any(extract::is_unsafe) {
             let message = "cannot generate code for every object; nothing was imported. Leave out those above with `--exclude`";
@@ -237,7 +245,7 @@ impl Import<'_> {
         lines.push(format!(
             "Terraform still has these objects in its state: do not apply or destroy them with it.\n\n  {} plan {}{}",
             args::program(),
-            word(&self.main),
+            quoted_path(&self.main),
             in_project(self.arguments.project_id.as_ref())
         ));
         lines.join("\n")

@@ -23,7 +23,8 @@ pub(super) struct Providers {
 
 impl Providers {
     pub(super) async fn of(input: &Input, sources: &ProviderSources) -> Result<Self, CommandError> {
-        let (mut plugins, mut types) = (BTreeMap::new(), Vec::new());
+        let mut plugins = BTreeMap::new();
+        let mut types = Vec::new();
         for instance in &input.state.instances {
             let plugin = match plugins.entry(instance.provider.source.clone()) {
                 Entry::Occupied(found) => found.into_mut(),

@@ -2,7 +2,7 @@
 
 use super::providers::Providers;
 use super::source::Input;
-use super::{asked, note};
+use super::{note, send_request};
 use crate::args::ImportTerraform;
 use crate::error::CommandError;
 use crate::session::Session;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 /// The targets of an import.
 #[derive(Default)]
-pub(super) struct Chosen {
+pub(super) struct ChosenTargets {
     /// The label of each configuration's target.
     pub(super) labels: BTreeMap<ProviderConfig, String>,
     /// The new targets, which the generated project declares.
@@ -35,15 +35,16 @@ pub(super) async fn choose(
     arguments: &ImportTerraform,
     input: &Input,
     providers: &Providers,
-) -> Result<Chosen, CommandError> {
+) -> Result<ChosenTargets, CommandError> {
     let project = Vec::from_iter(arguments.project_id.as_deref().map(|id| ("project_id", id)));
     let existing: Vec<FormaTarget> =
-        decode(&asked(session, HttpMethod::Get, "/targets", &project, None, &Arc::default()).await?)?;
+        decode(&send_request(session, HttpMethod::Get, "/targets", &project, None, &Arc::default()).await?)?;
     let configs: BTreeSet<&ProviderConfig> = input.state.instances.iter().map(|it| &it.provider).collect();
     let flags = Flags::parse(arguments, &configs.iter().map(ToString::to_string).collect())?;
-    let mut chosen = Chosen::default();
+    let mut chosen = ChosenTargets::default();
     for config in configs {
-        let (name, plugin) = (config.to_string(), providers.plugin(config));
+        let name = config.to_string();
+        let plugin = providers.plugin(config);
         let block = plugin.provider_block().map_err(|error| CommandError::Nothing(error.to_string()))?;
         let has_keys = !block.attributes.is_empty() || !block.blocks.is_empty();
         let namespace = &plugin.settings.namespace;

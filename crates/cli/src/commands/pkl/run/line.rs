@@ -8,28 +8,30 @@ use std::collections::BTreeSet;
 pub(super) type Line<'c> = Vec<(&'c Command, Vec<Vec<String>>)>;
 
 /// Why there is nothing to run.
-pub(super) enum Unread {
+pub(super) enum EarlyExit {
     /// The user requested help.
     Help(String),
     /// The command line is wrong.
-    Mistake(String),
+    UsageError(String),
     /// The module's options are ambiguous.
-    Unfit(String),
+    InvalidOptions(String),
 }
 
 /// Parses a command line whose first word is the module.
-pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c>, Unread> {
-    let parser = parser(command).map_err(Unread::Unfit)?.bin_name(words[0].clone());
+pub(super) fn read<'c>(command: &'c Command, words: &[String]) -> Result<Line<'c>, EarlyExit> {
+    let parser = parser(command).map_err(EarlyExit::InvalidOptions)?.bin_name(words[0].clone());
     let matches = parser.try_get_matches_from(words).map_err(|error| {
-        let told = error.render().to_string();
-        if error.use_stderr() { Unread::Mistake(told) } else { Unread::Help(told) }
+        let message = error.render().to_string();
+        if error.use_stderr() { EarlyExit::UsageError(message) } else { EarlyExit::Help(message) }
     })?;
     let named = std::iter::successors(Some((command, &matches)), |(command, matches)| {
         let (name, below) = matches.subcommand()?;
         Some((command.subcommands.iter().find(|other| other.name == name)?, below))
     });
     Ok(named
-        .map(|(command, matches)| (command, command.options.iter().map(|it| texts(it, matches)).collect()))
+        .map(|(command, matches)| {
+            (command, command.options.iter().map(|it| raw_values(it, matches)).collect())
+        })
         .collect())
 }
 
@@ -37,7 +39,7 @@ fn negation(option: &CommandOption) -> String {
     format!("no-{}", option.name)
 }
 
-fn texts(option: &CommandOption, matches: &ArgMatches) -> Vec<String> {
+fn raw_values(option: &CommandOption, matches: &ArgMatches) -> Vec<String> {
     match option.kind {
         OptionKind::Switch if matches.get_flag(&option.name) => vec!["true".to_owned()],
         OptionKind::Switch => Vec::from_iter(matches.get_flag(&negation(option)).then(|| "false".to_owned())),
@@ -99,7 +101,8 @@ fn parser(command: &Command) -> Result<clap::Command, String> {
         let flag = arg.clone().long(name.clone()).short(option.short);
         made = match option.kind {
             OptionKind::Switch => {
-                let (no, help) = (negation(option), format!("The opposite of --{name}"));
+                let no = negation(option);
+                let help = format!("The opposite of --{name}");
                 let opposite = Arg::new(no.clone()).long(no.clone()).help(help).hide(option.is_hidden);
                 made.arg(flag.action(ArgAction::SetTrue).overrides_with(no))
                     .arg(opposite.action(ArgAction::SetTrue))
