@@ -1,8 +1,9 @@
-//! Checks the repository's text and paths for three mistakes that the compiler does not find:
+//! Checks the repository's text and paths for mistakes that the compiler does not find:
 //!
 //! - a citation of a document that is not in the repository, which a reader cannot follow;
 //! - two paths that differ only in case, which collide on macOS and Windows;
-//! - a path in `ARCHITECTURE.md` or `docs/internals/` that does not exist.
+//! - a path in `ARCHITECTURE.md` or `docs/internals/` that does not exist;
+//! - a doc comment that begins with "What" instead of naming its subject.
 
 use crate::{TaskError, output, root};
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,21 @@ const STANDARDS: [&str; 6] = ["RFC", "NIST", "W3C", "YAML", "ISO", "Unicode"];
 /// How many words before a section sign are searched for the name of a standard.
 const STANDARD_WITHIN: usize = 4;
 const COMMENT_MARKERS: [&str; 4] = ["//", "///", "//!", "#"];
+/// The folders whose doc comments are checked. Add a crate once its comments are rewritten.
+const PLAINLY_COMMENTED: [&str; 10] = [
+    "crates/cli/src/",
+    "crates/client/src/",
+    "crates/control/src/",
+    "crates/engine-core/src/",
+    "crates/engine/src/",
+    "crates/files/src/",
+    "crates/forma/src/",
+    "crates/planner/src/",
+    "crates/plugin-host/src/",
+    "crates/rules/src/",
+];
+/// The folder whose doc comments are help text.
+const HELP_TEXT: &str = "crates/cli/src/args/";
 
 /// Fails with every violation in the files that git tracks or would track.
 pub(crate) fn check() -> Result<(), TaskError> {
@@ -43,6 +59,9 @@ pub(crate) fn check() -> Result<(), TaskError> {
         } else if *file == "ARCHITECTURE.md" || file.starts_with("docs/internals/") {
             findings.extend(missing_paths(file, &text, &tree));
         }
+        if PLAINLY_COMMENTED.iter().any(|folder| file.starts_with(folder)) && !file.starts_with(HELP_TEXT) {
+            findings.extend(unnamed_subjects(&text));
+        }
         violations.extend(findings.iter().map(|(line, message)| format!("{file}:{line}: {message}")));
     }
     if violations.is_empty() { Ok(()) } else { Err(TaskError::Conventions(violations)) }
@@ -50,6 +69,16 @@ pub(crate) fn check() -> Result<(), TaskError> {
 
 /// A line number, counted from 1, and what is wrong there.
 type Finding = (usize, String);
+
+/// The lines of doc comments that begin with "What".
+fn unnamed_subjects(text: &str) -> Vec<Finding> {
+    let is_vague =
+        |line: &str| ["/// What ", "//! What "].iter().any(|start| line.trim_start().starts_with(start));
+    let lines = (1..).zip(text.lines()).filter(|(_, line)| is_vague(line));
+    lines
+        .map(|(number, _)| (number, "begin with the noun that the item is, not with \"What\"".to_owned()))
+        .collect()
+}
 
 /// The repository's files and the directories that contain them.
 struct Tree<'a> {
@@ -181,6 +210,13 @@ fn resolve(page: &str, link: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_doc_comment_must_name_its_subject() {
+        let text =
+            "//! What is here.\n/// Whatever.\n/// The inputs, and what they mean.\n    /// What it takes.\n";
+        assert_eq!(Vec::from_iter(unnamed_subjects(text).iter().map(|(line, _)| *line)), [1, 4]);
+    }
 
     fn tree() -> Tree<'static> {
         Tree::new(&["README.md", "crates/cli/src/main.rs", "docs/glossary.md", "docs/internals/store.md"])

@@ -44,7 +44,7 @@ pub(crate) struct RecentCommands {
     pub(crate) watch: bool,
 }
 
-/// What can be asked about commands.
+/// The subcommands of `command`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Commands {
     /// Show a command's progress and the result for each resource

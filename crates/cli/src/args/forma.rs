@@ -34,7 +34,7 @@ pub(crate) struct MaybeForma {
     pub(crate) var_files: VarFiles,
 }
 
-/// What became of creates whose outcome is unknown.
+/// The user's decisions on creates whose outcome is unknown.
 #[derive(Debug, Default, Args)]
 pub(crate) struct FormaDecisions {
     /// Resolve a create whose outcome is unknown: it created the object with this id (repeatable)
@@ -371,7 +371,7 @@ impl FormaEval {
     }
 }
 
-/// What can be asked about what formae made.
+/// The subcommands of `inventory`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Inventory {
     /// List the resources of all stacks

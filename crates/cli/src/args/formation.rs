@@ -40,7 +40,7 @@ pub(crate) struct ParameterArgs {
     pub(crate) env_file: Option<PathBuf>,
 }
 
-/// What the failure of one resource means for the rest of a deploy.
+/// The effect of one resource's failure on the rest of a deploy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum OnFailure {
     /// Delete the resources that this deploy created
@@ -59,7 +59,7 @@ impl OnFailure {
     }
 }
 
-/// What a deploy does about a failure.
+/// The `--on-failure` flag.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct OnFailureArgs {
     /// What to do if a step fails [default: rollback]
@@ -189,7 +189,7 @@ pub(crate) struct UpdateFormation {
     pub(crate) no_wait: bool,
 }
 
-/// What became of creates whose outcome is not known.
+/// The user's decisions on creates whose outcome is unknown.
 #[derive(Debug, Args)]
 pub(crate) struct Decisions {
     /// Resolve a create whose outcome is unknown: it created the object with this id (repeatable)

@@ -29,7 +29,7 @@ pub(crate) enum Pkl {
     Reader,
 }
 
-/// What can be done with projects.
+/// The subcommands of `pkl project`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PklProjects {
     /// Resolve the dependencies of projects and write `PklProject.deps.json`
@@ -38,7 +38,7 @@ pub(crate) enum PklProjects {
     Package(Box<PklPackage>),
 }
 
-/// What can be found out about modules.
+/// The subcommands of `pkl analyze`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PklAnalyze {
     /// Print the import graph of modules
@@ -97,7 +97,7 @@ pub(crate) struct PklTest {
     pub(crate) project: PklProject,
 }
 
-/// What comes of tests besides their report.
+/// The outputs of a test run besides its report.
 #[derive(Debug, Args)]
 pub(crate) struct PklReports {
     /// Write JUnit reports into this directory
@@ -194,7 +194,7 @@ pub(crate) struct PklModules {
     pub(crate) timings: bool,
 }
 
-/// What programs may read, and how long they may take.
+/// The limits on a program's reads and on its running time.
 #[derive(Debug, Default, Args)]
 pub(crate) struct PklHost {
     /// Allow only modules whose URIs match these regular expressions, separated by commas

@@ -5,7 +5,7 @@ use clap::{Args, Subcommand, ValueEnum};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// What can be done with plugins.
+/// The subcommands of `plugin`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Plugin {
     /// List installed plugins
@@ -26,7 +26,7 @@ pub(crate) enum Plugin {
     Test(PluginTest),
 }
 
-/// What can be done with the schemas that formae are written with.
+/// The subcommands of `schema`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Schema {
     /// Compare two API versions of a plugin's schema

@@ -82,7 +82,7 @@ pub(crate) struct CreateToken {
     pub(crate) project_id: Option<String>,
 }
 
-/// What is to change of a project; `null` is the default.
+/// The changes to a project; `null` restores the default.
 #[derive(Debug, Args)]
 pub(crate) struct UpdateProject {
     #[command(flatten)]

@@ -4,7 +4,7 @@ use super::{Page, secret};
 use clap::{Args, ValueEnum};
 use formwork_secret::Secret;
 
-/// What a user is, before any policy.
+/// A user's role, which applies before any policy.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Role {
     /// May do everything
