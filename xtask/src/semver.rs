@@ -1,10 +1,10 @@
-//! Checks the Rust API that users build on against the released one, with `cargo semver-checks`.
+//! Checks the Rust API that users build on against the released ones, with `cargo semver-checks`.
 
 use crate::{TaskError, cargo};
 use std::process::Stdio;
 
-/// The commit of the release.
-const RELEASE: &str = "e2f077e5";
+/// The commits of the releases.
+const RELEASES: [&str; 2] = ["e2f077e5", "e2f171ed"];
 
 /// The crates whose public API may only grow.
 const STABLE: [&str; 6] = [
@@ -21,9 +21,13 @@ pub(crate) fn run(arguments: &[&str]) -> Result<(), TaskError> {
     if crate::output("cargo", &["semver-checks", "--version"]).is_err() {
         return Err(TaskError::NoTool("cargo-semver-checks"));
     }
+    RELEASES.iter().try_for_each(|release| compare(release, arguments))
+}
+
+fn compare(release: &str, arguments: &[&str]) -> Result<(), TaskError> {
     let mut command = cargo::command(&[]);
     // Below 1.0 the version numbers would allow any change, so the kind of release is given.
-    command.args(["semver-checks", "--baseline-rev", RELEASE, "--release-type", "minor"]);
+    command.args(["semver-checks", "--baseline-rev", release, "--release-type", "minor"]);
     command.args(STABLE.iter().flat_map(|name| ["--package", name])).args(arguments);
     let shown = || "cargo semver-checks".to_owned();
     let status = command.stdin(Stdio::null()).status();
