@@ -7,7 +7,7 @@ use formwork_engine::{BeginError, BeginRequest};
 use formwork_model::{ErrorCode, OperationId, OperationKind, PlanHash, ProjectId, RowRef, StackId, WireCode};
 use formwork_store_core::{DomainError, ObjectWrite, StoreError};
 
-/// How often a plan is made before `PLAN_OUTDATED` is returned.
+/// The number of planning attempts before `PLAN_OUTDATED` is returned.
 const ATTEMPTS: u32 = 4;
 
 /// Inputs for starting an operation, other than its plan.
@@ -27,7 +27,7 @@ impl Deployer {
     ///
     /// Every operation starts here, so a check that must cover all of them belongs here.
     ///
-    /// `on_conflict` words the error for a write in `start.records` that the store rejects.
+    /// `on_conflict` builds the error for a write in `start.records` that the store rejects.
     ///
     /// # Errors
     /// `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`, `SHUTTING_DOWN`; `VALIDATION_FAILED` for a decision that cannot be used.
@@ -88,7 +88,7 @@ impl Deployer {
                 WireCode::ShuttingDown,
                 "The server is shutting down; nothing was started. Try again later.",
             )),
-            // The project was deleted meanwhile, which it could be while it was empty.
+            // The project was deleted since planning, which is allowed while it is empty.
             Err(BeginError::Store(StoreError::Object(DomainError::NotFound { id })))
                 if id == project.as_str() =>
             {

@@ -6,7 +6,7 @@ use formwork_model::{Suggest, name_problem};
 /// The most candidates that an error lists.
 const MOST_LISTED: usize = 10;
 
-/// What tells a resource from all others.
+/// The stack, type and label that identify a resource.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Address<'a> {
     pub(crate) stack: &'a str,
@@ -28,12 +28,13 @@ impl Address<'_> {
     }
 }
 
-/// The index of the one resource that a name means. `among` says where it is looked for: "in the forma".
+/// The index of the one resource that `name` matches. `among` names the searched set in errors: "in the forma".
 ///
 /// # Errors
-/// `VALIDATION_FAILED` if it means none, or several.
+/// `VALIDATION_FAILED` if it matches none, or several.
 pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize, ControlError> {
     let mut found: Vec<usize> = (0..all.len()).filter(|at| all[*at].is(name)).collect();
+    // A full address wins over a label or stack that happens to be spelled the same.
     if found.iter().any(|at| all[*at].full() == name) {
         found.retain(|at| all[*at].full() == name);
     }
@@ -56,9 +57,9 @@ pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize
     }
 }
 
-/// The stack and the label that the destination of a move names: `LABEL`, `STACK/`, `STACK/LABEL` or
-/// `STACK/TYPE/LABEL`. What it leaves out is the source's. A stack's label ends at the first slash, unless the type
-/// follows later or it is one of `stacks`.
+/// Parses the destination of a move: `LABEL`, `STACK/`, `STACK/LABEL` or `STACK/TYPE/LABEL`. Omitted parts come
+/// from the source. A stack's label ends at the first slash, unless the type follows later or it is one of
+/// `stacks`.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for another type, or a label that is not allowed.

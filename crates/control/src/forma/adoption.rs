@@ -7,7 +7,8 @@ use formwork_forma_model::{Forma, stack_id};
 use formwork_model::{Action, Certainty, Desired, Mode, NativeId, Plan, Secret, is_target_stack};
 use formwork_plugin::ImportSource;
 
-/// Marks the resources that adopt an instance as imports, and returns the instances. Nothing is deleted then.
+/// Marks the resources that adopt an instance as imports, and returns the instances. If there are any, every
+/// stack is planned as a patch, so that undeclared resources are not deleted.
 ///
 /// # Errors
 /// `VALIDATION_FAILED` for an instance whose resource is not declared, or cannot be imported.
@@ -30,7 +31,7 @@ pub(super) fn prepare(
         for resource in stack.resources.iter_mut().filter(|it| imports(&it.type_name)) {
             if instances.contains_key(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone()))
             {
-                // Until the plugin gives the native id.
+                // A placeholder until the plugin returns the native id.
                 resource.import = Some(NativeId::new(resource.label.as_str()));
                 marked += 1;
             }

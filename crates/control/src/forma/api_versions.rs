@@ -8,10 +8,10 @@ use formwork_model::{Expr, Json, Path, Row, Stored, TargetName};
 use std::sync::Arc;
 
 impl FormaPlanner {
-    /// Refuses what the version of the API that a target speaks does not have, at its line.
+    /// Rejects types and properties that their target's API version does not have.
     ///
     /// # Errors
-    /// All of it; and a target that speaks a version for which there is no schema.
+    /// Every such use, with its source location; or a target whose API version has no schema.
     pub(super) async fn demand_versions(
         &self,
         forma: &Arc<Forma>,
@@ -25,7 +25,7 @@ impl FormaPlanner {
     }
 }
 
-/// A target with its namespace and its configuration.
+/// The name, namespace and masked configuration of a target's row.
 pub(crate) fn of_row(row: &Row) -> Option<(TargetName, (String, Expr))> {
     let sent = &row.current.as_ref()?.sent;
     let Stored::Plain(Json::String(namespace)) = sent.at(&Path::of(["namespace"]))? else { return None };

@@ -15,42 +15,42 @@ use formwork_model::{Mode, OnFailure, OperationId, OperationKind, PlanHash, Proj
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// A forma to be applied.
+/// A request to apply a forma.
 #[derive(Clone, Debug)]
 pub struct ApplyForma {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
-    /// What it declares.
+    /// The evaluated forma.
     pub forma: Arc<Forma>,
-    /// Whether it is all that its stacks have.
+    /// Whether undeclared resources of its stacks are deleted (reconcile) or kept (patch).
     pub mode: Mode,
-    /// Whether what was changed behind our back is overwritten.
+    /// Whether to overwrite drift.
     pub force: bool,
-    /// Whether what depends on it in stacks that it does not name may be changed too; otherwise that is refused.
+    /// Whether dependents in stacks outside the forma may change too. If not, such a plan is rejected.
     pub cascade: bool,
-    /// What a failed step means for the rest.
+    /// The effect of a failed step on the rest of the operation.
     pub on_failure: OnFailure,
-    /// The plan that was approved; another one is refused.
+    /// The hash of the approved plan. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,
     /// The project and the file that it comes from.
     pub origin: Origin,
 }
 
-/// What came of it.
+/// The result of starting an apply, a destroy or a state edit.
 #[derive(Clone, Debug)]
 pub struct AppliedForma {
-    /// The operation to follow; `None`: there was nothing to do.
+    /// The operation to follow; `None` if there was nothing to do or the request was a simulation.
     pub operation: Option<OperationId>,
-    /// What it does.
+    /// The plan.
     pub planned: PlannedForma,
 }
 
 impl Formae {
-    /// Applies a forma: once this answers, the operation is durable and runs whatever the caller does.
+    /// Applies a forma. Once this returns, the operation is durable and continues without the caller.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `DRIFTED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`. Nothing is
-    /// stored then, but for a refusal in the audit.
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `DRIFTED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`. An
+    /// error stores nothing, except the audit record of a denial.
     pub fn apply<'a>(
         &'a self,
         p: &'a Principal,
@@ -62,7 +62,7 @@ impl Formae {
     /// [`apply`](Self::apply), with the user's decisions about creates of unknown outcome.
     ///
     /// # Errors
-    /// The same.
+    /// As [`apply`](Self::apply).
     pub fn apply_deciding<'a>(
         &'a self,
         p: &'a Principal,

@@ -20,11 +20,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The rows that a plan changes although the forma does not declare them.
 #[derive(Debug, Default)]
 pub(crate) struct Cascade {
-    /// The rows that go along.
+    /// The rows to delete, because a resource that they refer to is deleted.
     pub(super) going: BTreeSet<RowId>,
-    /// The rows that follow.
+    /// The rows to re-apply, because a resource that they refer to is replaced.
     pub(crate) following: BTreeSet<RowId>,
-    /// The stacks that they refer to beyond what can be seen of a declaration.
+    /// Additional stacks to load, which the references in the declarations may not reveal.
     pub(crate) known: KnownStacks,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct RequestScope {
 }
 
 impl RequestScope {
-    /// Those that a forma names.
+    /// The scope of a forma.
     pub(crate) fn of(forma: &Forma, project: &ProjectId) -> Self {
         let stacks = stack_labels(forma);
         Self {
@@ -62,22 +62,23 @@ impl RequestScope {
 /// A row that depends on one that the plan replaces or deletes.
 struct Dependent {
     row: Row,
-    /// Whether what it refers to goes for good.
+    /// Whether a resource that it refers to is deleted without replacement.
     goes: bool,
 }
 
 impl Cascade {
-    /// Whether it has a row already.
+    /// Whether a row is already part of the cascade.
     pub(crate) fn has(&self, row: &RowId) -> bool {
         self.going.contains(row) || self.following.contains(row)
     }
 }
 
 impl FormaPlanner {
-    /// Takes in what a plan reaches, and says whether that was anything: then there is another plan.
+    /// Adds the dependents of a plan's replacements and deletions to `input`. Returns whether there were any, in
+    /// which case the caller must plan again.
     ///
     /// # Errors
-    /// What would have to follow, and can't.
+    /// A dependent that cannot be changed: it belongs to a formation, or has no object to re-apply.
     pub(crate) async fn extend(
         &self,
         input: &mut FormaPlanInput,
@@ -115,14 +116,15 @@ impl FormaPlanner {
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(!reached.is_empty()) }
     }
 
-    /// The rows that refer to what is replaced or goes, and that the plan says nothing of.
+    /// The rows that refer to a replaced or deleted resource and are not yet in the plan or the cascade.
     async fn reached(
         &self,
         plan: &Plan,
         rows: &[Row],
         cascade: &Cascade,
     ) -> Result<Vec<Dependent>, ControlError> {
-        let (mut changing, mut stacks) = (BTreeMap::new(), BTreeSet::new());
+        let mut changing = BTreeMap::new();
+        let mut stacks = BTreeSet::new();
         let mut planned = Vec::new();
         for step in &plan.steps {
             let RowRef::Existing(row) = &step.row else { continue };
@@ -146,6 +148,7 @@ impl FormaPlanner {
                 reached.insert(row.id.clone(), row.clone());
             }
         }
+        // Dependents may be in stacks that are not loaded.
         for stack in stacks {
             for (referrer, on) in self.reader.inbound(stack).await? {
                 if changing.contains_key(&on) && is_new(&referrer) && !reached.contains_key(&referrer) {
@@ -162,7 +165,7 @@ impl FormaPlanner {
     /// unknown.
     ///
     /// # Errors
-    /// All that stands in the way, at the place of what changes.
+    /// The blocking resources, at the source location of each changed configuration key.
     pub(super) async fn demand_portable(
         &self,
         forma: &Forma,
@@ -205,7 +208,7 @@ impl FormaPlanner {
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 
-    /// What happens to resources of stacks that nobody named.
+    /// The plan's changes to resources outside the request's scope.
     pub(crate) async fn cascaded(
         &self,
         plan: &Plan,
@@ -265,7 +268,7 @@ impl FormaStacks {
     }
 }
 
-/// Refuses to touch stacks that the forma does not name, unless that was asked for.
+/// Rejects changes to stacks outside the forma, unless `cascade` allows them.
 pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Result<(), ControlError> {
     if cascade || cascaded.is_empty() {
         return Ok(());
@@ -276,7 +279,7 @@ pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Re
         .with_meta(serde_json::json!({ "dependents": listed })))
 }
 
-/// Says which resources of stacks that the forma does not name would be changed.
+/// A warning that lists the cascaded changes, if there are any.
 pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
     if cascaded.is_empty() {
         return None;
@@ -309,7 +312,7 @@ impl CascadedChange {
     }
 }
 
-/// The stack of the request that has an id; one of which nothing is declared is added.
+/// The desired stack with this id. If it is missing, it is added as an empty patch.
 fn stack_in<'d>(
     desired: &'d mut Desired,
     id: &StackId,

@@ -1,4 +1,4 @@
-//! Destroying what a forma declares, or what a query finds.
+//! Destroying the resources of a forma, a query or a stack.
 
 use super::origin::Origin;
 use super::plan::{each_ref, stack_labels};
@@ -20,18 +20,18 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What is to be destroyed.
+/// A request to destroy resources.
 #[derive(Clone, Debug)]
 pub struct DestroyForma {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
-    /// Which resources.
+    /// The resources to destroy.
     pub what: DestroySelector,
-    /// Whether what depends on it goes along; otherwise that is refused.
+    /// Whether dependents are destroyed too. If not, a destroy with dependents is rejected.
     pub cascade: bool,
-    /// Whether to only say what would go.
+    /// Whether only to plan.
     pub simulate: bool,
-    /// The plan that was approved; another one is refused.
+    /// The hash of the approved plan. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,
     /// The project and the file that it comes from.
     pub origin: Origin,
@@ -40,11 +40,11 @@ pub struct DestroyForma {
 /// Selects the resources to destroy.
 #[derive(Clone, Debug)]
 pub enum DestroySelector {
-    /// Those that a forma declares.
+    /// The resources that a forma declares.
     Declared(Arc<Forma>),
     /// The resources that match a query.
     Found(String),
-    /// All of a stack.
+    /// All resources of a stack.
     Stack(String),
 }
 
@@ -52,8 +52,8 @@ pub enum DestroySelector {
 enum RowFilter<'a> {
     Declared {
         resources: BTreeSet<(&'a str, &'a TypeName, &'a Label)>,
-        /// The targets whose configuration comes from resources: they don't outlive those. All, where nothing but
-        /// targets is declared: then it is they that are to go.
+        /// The targets whose configuration refers to resources, which they must not outlive. If the forma declares
+        /// no resources, all of its targets.
         targets: BTreeSet<&'a str>,
     },
     Found(Query),
@@ -98,7 +98,7 @@ impl DestroySelector {
         }
     }
 
-    /// The stacks that are named whether or not anything of them goes.
+    /// The stacks that the selector names, whether or not any of their resources is destroyed.
     fn named(&self) -> BTreeSet<String> {
         match self {
             Self::Declared(forma) => stack_labels(forma),
@@ -110,11 +110,11 @@ impl DestroySelector {
 
 /// The rows that a destroy removes: the selected ones and their dependents.
 struct DestroySet {
-    /// All of it.
+    /// The selected rows and their transitive dependents.
     doomed: BTreeSet<RowId>,
-    /// What was asked for.
+    /// The selected rows.
     asked: BTreeSet<RowId>,
-    /// What depends on that, as people are told.
+    /// The dependents, as an error lists them.
     along: Vec<Json>,
 }
 
@@ -133,7 +133,8 @@ impl DestroySet {
                 referrers.entry(reference).or_default().push((label, row));
             }
         }
-        let (mut doomed, mut along) = (asked.clone(), Vec::new());
+        let mut doomed = asked.clone();
+        let mut along = Vec::new();
         let mut waiting: Vec<RowId> = doomed.iter().cloned().collect();
         while let Some(row) = waiting.pop() {
             for (label, dependent) in referrers.get(&row).into_iter().flatten() {
@@ -152,7 +153,7 @@ impl DestroySet {
     }
 }
 
-/// Nothing was destroyed, since this depends on it.
+/// The error for a destroy that has dependents and may not cascade.
 fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
     let others = match what {
         DestroySelector::Declared(_) => "outside the forma depend on resources that it declares",
@@ -168,8 +169,9 @@ fn still_referenced(what: &DestroySelector, along: &[Json]) -> ControlError {
 }
 
 impl Formae {
-    /// Destroys what a forma declares or a query finds. Targets stay, since others may live there, unless they are
-    /// made of what goes, or nothing else is declared; then what lives there depends on them.
+    /// Destroys the selected resources. Targets stay, since other resources may use them, unless their
+    /// configuration refers to a destroyed resource or the forma declares only targets. The resources on a
+    /// destroyed target count as its dependents.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `STILL_REFERENCED`, `PLAN_OUTDATED`, `OPERATION_IN_PROGRESS`.
@@ -184,7 +186,7 @@ impl Formae {
     /// [`destroy`](Self::destroy), with the user's decisions about creates of unknown outcome.
     ///
     /// # Errors
-    /// The same.
+    /// As [`destroy`](Self::destroy).
     pub fn destroy_deciding<'a>(
         &'a self,
         p: &'a Principal,
@@ -195,6 +197,7 @@ impl Formae {
             let project = self.authoriser.project_to_write(p, request.project_id.as_ref(), DESTROY).await?;
             let all = self.stacks.stack_rows(&project).await?;
             let DestroySet { doomed, asked, along } = DestroySet::of(request, &all)?;
+            // A simulation shows the dependents instead of failing on them.
             let may_go_along = request.cascade || request.simulate;
             let going = if may_go_along { &doomed } else { &asked };
             let of_going = all.iter().filter(|(_, rows)| rows.iter().any(|row| going.contains(&row.id)));
@@ -214,14 +217,14 @@ impl Formae {
                 return Err(still_referenced(&request.what, &along));
             }
             if p.actor.as_str() == EXPIRER {
-                // What is at a reaped target may still exist: only a person says that it is to be forgotten.
+                // Objects on a reaped target may still exist, so only a user may decide to forget them.
                 let rows = all.iter().flat_map(|(_, rows)| rows).filter(|row| doomed.contains(&row.id));
                 let targets: Vec<_> = rows.filter_map(Row::target).collect();
                 self.stacks.reaped(&project).await?.demand_none_of(targets)?;
             }
             let RecordChanges { writes: records, settings } = match &request.what {
                 DestroySelector::Declared(forma) => {
-                    // What is not declared of a stack stays, and the stack with it.
+                    // A stack survives if it has resources that the forma does not declare.
                     let has_more =
                         |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
                     let remains =
@@ -287,7 +290,7 @@ impl FormaStacks {
         project: &ProjectId,
     ) -> Result<Vec<(String, Vec<Row>)>, ControlError> {
         let mut all = Vec::new();
-        // What depends on what goes may be anywhere.
+        // Dependents of a destroyed resource may be in any stack.
         for stack in self.stack_records(project, &Query::default(), "stack").await? {
             all.push((stack.doc.label, self.reader.rows(&stack.id).await?));
         }
@@ -297,7 +300,7 @@ impl FormaStacks {
 }
 
 impl FormaPlanner {
-    /// The plan by which rows go.
+    /// Plans the deletion of the `doomed` rows.
     pub(super) async fn teardown(
         &self,
         project: &ProjectId,
@@ -317,7 +320,7 @@ impl FormaPlanner {
                 rows.extend(going);
             }
         }
-        // The other targets stay, and what goes is reached by them.
+        // The remaining targets are loaded too, since the deletions use their configuration.
         let of_targets = self.reader.rows(&targets).await?;
         let mut known = KnownStacks::new();
         if of_targets.iter().any(|row| doomed.contains(&row.id)) {
@@ -347,7 +350,7 @@ impl FormaPlanner {
     }
 }
 
-/// Whether a value is made of references.
+/// Whether a value contains a reference.
 fn has_reference(value: &Expr) -> bool {
     let mut found = false;
     value.for_each_leaf(&mut |_, leaf| each_ref(leaf, &mut |_| found = true));

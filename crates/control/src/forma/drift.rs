@@ -13,8 +13,8 @@ use formwork_model::{
 use std::collections::BTreeMap;
 
 impl FormaPlanner {
-    /// What was changed behind our back of the objects that a plan changes: where it leaves one as it is, or a property of
-    /// one that it updates, the forma says already what was found.
+    /// The drift that a plan would overwrite. Drift is left out if the plan does not change the object, or keeps the
+    /// drifted property's live value: the forma already agrees with it.
     pub(super) fn drift_under(
         &self,
         plan: &Plan,
@@ -30,7 +30,7 @@ impl FormaPlanner {
         drifted.collect()
     }
 
-    /// Fails if what looks like drift may be the work of another operation, which has run since the rows were read.
+    /// Fails if the apparent drift may come from another operation that has run since the rows were read.
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
@@ -50,7 +50,7 @@ impl FormaPlanner {
         Ok(())
     }
 
-    /// What of an object's drift these steps write over; `None`: nothing.
+    /// The part of an object's drift that these steps overwrite, if any.
     fn overwritten(&self, row: &Row, seen: &Observation, steps: &[&Step]) -> Option<ResourceDrift> {
         let mut drift = self.deployer.row_drift(row, seen)?;
         // The difference is our own update, whose rollout failed. The next one is probably the fix.
@@ -58,7 +58,7 @@ impl FormaPlanner {
         if is_unready && matches!(drift.found, DriftFound::Changed(_)) {
             return None;
         }
-        // Where the provider plans, a replacement that declares what was found loses it no more than an update does.
+        // If the provider does the planning, a replacement that declares the live value keeps it, as an update does.
         let plans = self.catalog.get(&row.type_name).is_some_and(|rules| rules.abilities().plans);
         let replacing = steps.iter().position(|step| plans && step.action == Action::Replace);
         let steps = replacing.map_or(steps, |at| &steps[at..=at]);
@@ -73,13 +73,13 @@ impl FormaPlanner {
         Some(drift)
     }
 
-    /// Whether a step leaves a property as it was found. What can't be told, such as of a secret, it does not.
+    /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
     fn says(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
         let Some(after) = &step.after else { return false };
         let Some(declared) = after.at(&change.path) else {
             return change.is.as_ref().is_none_or(Json::is_null);
         };
-        // Where a secret stood once, a clear value too is seen only by its digest.
+        // A property that once held a secret is observed only as a digest, even if it is now plain.
         if let (Some(declared), Observation::Present { properties, .. }) = (declared.as_plain(), seen)
             && let Some(Stored::Leaf(StoredLeaf::Digest(digest))) = properties.at(&change.path)
         {
@@ -90,7 +90,7 @@ impl FormaPlanner {
     }
 }
 
-/// Refuses to overwrite what was changed behind our back: each change at the line that it concerns.
+/// Rejects a plan that would overwrite drift, and reports each change at its source location.
 ///
 /// # Errors
 /// `DRIFTED`.
@@ -122,7 +122,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
     Err(ControlError::new(WireCode::Drifted, message).with_diagnostics(found.errors().cloned()))
 }
 
-/// Where the resource of an object is declared; nowhere if it is not declared any more.
+/// The path of a drifted resource's declaration; the root if it is no longer declared.
 fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) -> Path {
     let is_its = |row: &&Row| row.has(&drift.resource_type, &drift.physical_resource_id);
     let Some(row) = rows.iter().find(is_its) else { return Path::root() };
@@ -135,7 +135,7 @@ fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) 
     forma.resources.iter().find(is_it).map(|resource| resource.path.clone()).unwrap_or_default()
 }
 
-/// What is to be said of an object, and of which property each.
+/// The messages for an object's drift, each with its property's path if it has one.
 fn told(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
     let label = &drift.logical_id;
     match &drift.found {
@@ -163,7 +163,7 @@ fn in_words(value: Option<&Json>) -> String {
     }
 }
 
-/// The row whose object a step writes over.
+/// The row whose object a step overwrites.
 fn overwrites(step: &Step) -> Option<&RowId> {
     let RowRef::Existing(row) = &step.row else { return None };
     let writes =

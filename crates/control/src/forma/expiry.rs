@@ -8,20 +8,20 @@ use crate::ControlError;
 use formwork_forma_model::Forma;
 use formwork_model::{Diagnostic, DiagnosticCode, ErrorCode, Json, Path, ProjectId, Timestamp};
 
-/// Moments before 2000-01-01 are mistakes, in milliseconds since 1970.
+/// 2000-01-01, in milliseconds since 1970. An earlier expiry time is assumed to be an error and ignored.
 const EARLIEST: i64 = 946_684_800_000;
 
 /// When and how a TTL policy destroys a stack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Expiry {
-    /// When.
+    /// The time of expiry.
     pub(crate) at: Timestamp,
-    /// Whether what depends on it in other stacks goes along.
+    /// Whether dependents in other stacks are destroyed too.
     pub(crate) cascade: bool,
 }
 
-/// When a stack ends: the earliest of what its TTL policies say. A time to live counts from the stack's first moment,
-/// so that applying it again never lengthens it.
+/// The earliest expiry among a stack's TTL policies. A TTL counts from the stack's creation, so applying the stack
+/// again never extends it.
 pub(crate) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
     let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
         let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
@@ -31,7 +31,7 @@ pub(crate) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
         };
         Some(Expiry { at, cascade: policy["OnDependents"] == "cascade" })
     });
-    // Of two for the same moment, the one that takes less with it.
+    // On a tie, prefer the policy that does not cascade.
     ends.min_by_key(|end| (end.at, end.cascade))
 }
 

@@ -15,7 +15,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::convert::Infallible;
 
-/// Rows that were read already.
+/// A cache of rows, by id.
 pub(crate) type Rows<'r> = HashMap<&'r RowId, Cow<'r, Row>>;
 
 pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
@@ -23,20 +23,21 @@ pub(crate) fn by_id(rows: &[Row]) -> Rows<'_> {
 }
 
 impl FormaStacks {
-    /// The resources of those rows that have an object.
+    /// Rebuilds the declaration of each row that has an object.
     pub(crate) async fn all_following(
         &self,
         project: &ProjectId,
         rows: &[Row],
     ) -> Result<Vec<ResourceDesired>, ControlError> {
-        let (mut known, mut all) = (by_id(rows), Vec::new());
+        let mut known = by_id(rows);
+        let mut all = Vec::new();
         for row in rows {
             all.extend(self.following(project, row, &mut known).await?);
         }
         Ok(all)
     }
 
-    /// A resource as its row has it; `None` if it has no object.
+    /// Rebuilds a row's declaration; `None` if it has no object.
     pub(crate) async fn following<'r>(
         &self,
         project: &ProjectId,
@@ -62,7 +63,7 @@ impl FormaStacks {
         }))
     }
 
-    /// A row's properties as they were declared, with the labels that what they refer to has now.
+    /// A row's properties as they were declared, with references updated to the current labels and stacks.
     pub(crate) async fn properties_of<'r>(
         &self,
         project: &ProjectId,
@@ -85,7 +86,7 @@ impl FormaStacks {
             return Ok(declared);
         }
         let mut named = Vec::new();
-        // A row that a reference still names has not moved, so no outdated one means it.
+        // A row that a reference still names has not moved, so it is not a candidate for an outdated one.
         for row in referred.iter().copied().filter(|row| !references.iter().any(|it| names(it, row))) {
             named.push((StackKey::new(project.clone(), self.name_of_stack(&row.stack).await?), row));
         }
@@ -102,7 +103,8 @@ impl FormaStacks {
     }
 }
 
-/// What declares a value again. A secret is kept; that nobody holds it any more matters only if it has to be sent.
+/// Converts a stored value back to a declaration. A secret keeps its previous value; that the plaintext is
+/// unavailable matters only if it has to be sent.
 pub(crate) fn expression(value: &Observed) -> Expr {
     let part = |part: &ObservedPart| match part {
         ObservedPart::Text(text) => Part::Text(text.clone()),
@@ -122,7 +124,7 @@ pub(crate) fn expression(value: &Observed) -> Expr {
     declared.unwrap_or_else(Expr::empty_object)
 }
 
-/// Visits the references of a leaf, each with the value that it gave if that is known.
+/// Visits the references of a leaf, each with its resolved value if that is known.
 fn each_reference(leaf: &mut ObservedLeaf, mut visit: impl FnMut(&mut Ref, Option<&Json>)) {
     match leaf {
         ObservedLeaf::Reference { to, gave } => visit(to, gave.as_ref()),

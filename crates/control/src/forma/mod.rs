@@ -1,7 +1,7 @@
-//! Formae: infrastructure that typed code declares, over as many stacks as it names.
+//! Formae: infrastructure declared in typed code, across any number of stacks.
 //!
-//! A forma's stacks are records of their own, made with their first resource and gone with their last. Its targets
-//! belong to the project: they are rows of one stack, which every other may refer to.
+//! Each stack has its own record, which is created with its first resource and deleted with its last. Targets
+//! belong to the project: they are the rows of one special stack, which every other stack may refer to.
 
 mod address;
 mod adoption;

@@ -1,4 +1,4 @@
-//! The stacks that a forma's resources may move out of, and what to say where one looks moved and is not.
+//! The stacks that a forma's resources may move out of, and warnings for moves that lack an alias.
 
 use super::FormaPlanner;
 use super::plan::{FormaPlanInput, stack_labels};
@@ -11,12 +11,12 @@ use formwork_model::{
 };
 use std::collections::BTreeSet;
 
-/// How many creates of a plan are checked for an object that another stack manages. Each takes a query.
+/// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
 const MOST_CHECKED: usize = 100;
 
 impl FormaPlanner {
-    /// Notes what may move. A row comes from a stack without resources in the forma only if the forma declares that
-    /// stack, or an alias names it.
+    /// Records the allowed moves in `input`. A row may leave a stack that has no resources in the forma only if the
+    /// forma declares that stack, or an alias names it.
     ///
     /// # Errors
     /// `FORBIDDEN` for a stack that an alias names; `VALIDATION_FAILED` for a target to readdress that is not declared.
@@ -49,6 +49,7 @@ impl FormaPlanner {
             cascade.known.insert(StackKey::new(project.clone(), stack.label.as_str()), stack.id.clone());
         }
         let aliases = forma.resources.iter().filter_map(|resource| Some(resource.alias.as_ref()?.as_str()));
+        // Stack labels may contain slashes, so the text before any slash may name a stack.
         let named: BTreeSet<&str> =
             aliases.flat_map(|alias| alias.match_indices('/').map(move |(at, _)| &alias[..at])).collect();
         for label in named {

@@ -13,11 +13,11 @@ use formwork_model::{Diagnostic, DiagnosticCode, Diagnostics, ErrorCode, Mode, P
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most bytes of a project's id, and of a file's path.
+/// The maximum lengths, in bytes, of a project's id and of a file's path.
 const MAX_ID: usize = 100;
 const MAX_FILE: usize = 4096;
 
-/// Where a request to apply or destroy comes from. The default is a request that does not say.
+/// The source of a request to apply or destroy. The default is an unknown source.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Origin {
     project: Option<String>,
@@ -53,12 +53,12 @@ impl Origin {
         self.project.as_deref()
     }
 
-    /// What it does about a target that now leads somewhere else.
+    /// The response to a target that has been redirected to another location.
     pub(super) fn on_redirection(&self) -> OnRedirection {
         if self.take_over { OnRedirection::Warn } else { OnRedirection::Reject }
     }
 
-    /// Whether it is a project with an id that does not take anything over.
+    /// Whether ownership restricts the request: its project has an id and `take_over` is not set.
     pub(super) fn is_restricted(&self) -> bool {
         self.project.is_some() && !self.take_over
     }
@@ -98,12 +98,14 @@ impl Origin {
         forma: Option<&Forma>,
         hint: &str,
     ) -> Result<Vec<Diagnostic>, ControlError> {
-        let (mut errors, mut warnings) = (Diagnostics::default(), Vec::new());
+        let mut errors = Diagnostics::default();
+        let mut warnings = Vec::new();
         for stack in stacks {
             let Some(message) = self.difference(mode, stack) else { continue };
             let path = forma.and_then(|forma| declared_at(forma, &stack.label));
             let place = forma.zip(path).and_then(|(forma, path)| forma.source_map.place(path));
-            let (code, path) = (DiagnosticCode::AmbiguousName, path.cloned().unwrap_or_default());
+            let code = DiagnosticCode::AmbiguousName;
+            let path = path.cloned().unwrap_or_default();
             let is_foreign =
                 self.project.as_ref().zip(stack.source_project.as_ref()).is_some_and(|(a, b)| a != b);
             if is_foreign && mode == Mode::Reconcile && !self.take_over {
@@ -128,7 +130,8 @@ impl Origin {
         Ok(warnings)
     }
 
-    /// Where a stack was applied from, if that is not here. A patch is usually a file of its own, so only its project counts.
+    /// A message that says where a stack was applied from, if that differs from this origin. A patch is usually a
+    /// separate file, so only its project counts.
     fn difference(&self, mode: Mode, stack: &StackDoc) -> Option<String> {
         if self.project.is_none() && self.file.is_none() {
             return None;

@@ -32,7 +32,7 @@ pub struct StackOutputs {
     pub stack: String,
     /// The values, by name.
     pub values: IndexMap<String, Json>,
-    /// The outputs that have no value: what they refer to does not exist, is secret, or may not be read by the caller.
+    /// The outputs that have no value, because they refer to something missing, secret or hidden from the caller.
     pub unavailable: Vec<String>,
     /// The id of the project directory that owns the stack.
     pub source_project: Option<String>,
@@ -58,7 +58,7 @@ fn is_secret(value: &Expr) -> bool {
     found
 }
 
-/// A value with each reference replaced by what `resolve` gives for it; `None` if it gives nothing for one.
+/// Replaces each reference in a value using `resolve`. `None` if one is unresolved or the value holds a secret.
 fn resolved(value: &Expr, resolve: &dyn Fn(&Ref) -> Option<Json>) -> Option<Json> {
     let text = |part: &Part| match part {
         Part::Text(text) => Some(text.to_string()),
@@ -110,7 +110,7 @@ pub(super) fn follow(
     has_changed
 }
 
-/// A value with each of its references changed.
+/// Applies `change` to each reference in a value.
 fn with_references(value: &Expr, change: &dyn Fn(&mut Ref)) -> Expr {
     let Ok(changed) = value.try_map(&mut |_, leaf| {
         let mut leaf = leaf.clone();
@@ -147,7 +147,7 @@ fn row_of<'r>(rows: &'r StackRows, reference: &Ref) -> Option<&'r Row> {
 }
 
 impl FormaStacks {
-    /// Loads the rows of the stacks that a value refers to, as far as the caller may read them.
+    /// Loads the rows of the stacks that a value refers to, skipping those that the caller may not read.
     async fn load_referred(
         &self,
         p: &Principal,
@@ -184,7 +184,8 @@ impl FormaStacks {
                 forma.resources.iter().filter(|it| it.label == *label && it.stack == stack.name);
             of_label.any(|it| type_name.as_ref().is_none_or(|name| *name == it.type_name))
         };
-        let (mut found, mut rows) = (Diagnostics::default(), StackRows::new());
+        let mut found = Diagnostics::default();
+        let mut rows = StackRows::new();
         for Output { name, value, path, .. } in forma.all_outputs() {
             let place = forma.source_map.place(&path);
             if is_secret(value) {
@@ -215,7 +216,9 @@ impl FormaStacks {
         project: &ProjectId,
         stored: OutputDeclarations,
     ) -> Result<(Vec<(Arc<str>, Expr)>, Vec<String>), ControlError> {
-        let (mut outputs, mut others, mut rows) = (Vec::new(), Vec::new(), StackRows::new());
+        let mut outputs = Vec::new();
+        let mut others = Vec::new();
+        let mut rows = StackRows::new();
         for (name, value) in stored {
             let value = wire::read_value(value, project).ok();
             if let Some(value) = &value {
@@ -242,7 +245,8 @@ impl State {
     ) -> BoxFuture<'a, Result<Vec<StackOutputs>, ControlError>> {
         Box::pin(async move {
             let project = access::project_of(p, project)?;
-            let (mut all, mut rows) = (Vec::new(), StackRows::new());
+            let mut all = Vec::new();
+            let mut rows = StackRows::new();
             for record in self.stacks.visible_stacks(p, &project, &Query::default(), "stack").await? {
                 let mut outputs = StackOutputs {
                     stack: record.doc.label,

@@ -16,14 +16,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 impl FormaPlanner {
-    /// Completes the patched resources that have an object, or, once there are imports, those that adopt one. What is
-    /// filled in may refer to stacks that are not loaded yet. Answers with a warning for each change by hand that is kept.
+    /// Fills in the omitted properties of patched resources that have an object or, once imports have been read, of
+    /// those that adopt one. The added values may refer to stacks that are not loaded yet. Returns a warning for each
+    /// drifted property that is kept.
     pub(super) async fn complete_patch(
         &self,
         input: &mut FormaPlanInput,
     ) -> Result<Vec<Diagnostic>, ControlError> {
         let FormaPlanInput { desired, rows, observed, imports, relocations, .. } = input;
-        let (mut known, mut warnings) = (Rows::new(), Vec::new());
+        let mut known = Rows::new();
+        let mut warnings = Vec::new();
         let mut own = BTreeMap::new();
         for row in rows.iter().filter(|row| row.current.is_some() && imports.is_empty()) {
             own.insert((row.stack.clone(), row.type_name.clone(), row.label.clone()), row);
@@ -52,8 +54,8 @@ impl FormaPlanner {
         Ok(warnings)
     }
 
-    /// Adds the properties that a patch leaves out: as they were declared `before`, or as somebody has changed them
-    /// since. Answers with the names of the latter.
+    /// Adds the properties that a patch omits: the value declared `before`, or the live value if it has drifted.
+    /// Returns the names of the drifted ones.
     fn fill_in(
         &self,
         patch: &mut ResourceDesired,
@@ -71,7 +73,7 @@ impl FormaPlanner {
         for (name, property) in &rules.schema().properties {
             let key = Segment::Key(name.clone());
             let Some(declared) = before.child(&key).filter(|_| !members.contains_key(name)) else { continue };
-            // A reference stays one, and a secret is never taken from an answer, which hides it.
+            // References are preserved. A secret is never taken from a read, which hides it.
             let is_literal = declared.as_plain().is_some() && !property.hint.write_only;
             match changed(row, seen, &key).filter(|_| is_literal) {
                 None => drop(members.insert(name.clone(), declared)),
@@ -86,7 +88,7 @@ impl FormaPlanner {
     }
 }
 
-/// What a property is seen as, if that is not what the provider last answered; null if it is gone.
+/// The live value of a property, if it differs from the provider's last response; null if it was removed.
 fn changed(row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json> {
     let Observation::Present { properties, .. } = seen? else { return None };
     let now = properties.child(key);

@@ -25,22 +25,22 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A forma's plan with what people see of it.
+/// A forma's plan, with the details that are shown to the user.
 #[derive(Clone, Debug)]
 pub struct PlannedForma {
     /// The plan.
     pub plan: Arc<Plan>,
-    /// What a person approves.
+    /// The hash that identifies the plan for approval.
     pub hash: PlanHash,
     /// One change per resource and target, in the order of the plan.
     pub changes: Vec<PlanChange>,
     /// The policies and descriptions that it adds, changes or removes.
     pub settings: Vec<SettingChange>,
-    /// What is worth a look.
+    /// The warnings.
     pub warnings: Vec<Diagnostic>,
-    /// What was changed behind our back, and the forma does not say already.
+    /// The drift that the plan would overwrite.
     pub drift: Vec<ResourceDrift>,
-    /// What the caller may not do.
+    /// The actions that the caller is not permitted to perform.
     pub unauthorized: Vec<DeniedAction>,
 }
 
@@ -101,17 +101,17 @@ pub(crate) struct PreparedForma {
     /// The writes to the records of stacks and policies.
     pub(crate) records: Vec<ObjectWrite>,
     pub(crate) drift: Vec<ResourceDrift>,
-    /// What is changed of stacks that the forma does not name.
+    /// The changes to stacks that the forma does not name.
     pub(crate) cascaded: Vec<CascadedChange>,
 }
 
 impl Formae {
-    /// Whether formae may be applied in a project at all.
+    /// The access request for applying formae in a project, regardless of the stack.
     pub(crate) fn applying(project: &ProjectId) -> AccessRequest<'_> {
         stack_request("stacks:ApplyStack", project, "*")
     }
 
-    /// Whether formae may be planned in a project at all.
+    /// The access request for planning formae in a project, regardless of the stack.
     pub(crate) fn planning_formae(project: &ProjectId) -> AccessRequest<'_> {
         stack_request(PLAN, project, "*")
     }
@@ -131,7 +131,7 @@ impl Formae {
         })
     }
 
-    /// Plans for somebody who may look.
+    /// Checks the permission to plan each stack, then plans.
     pub(super) async fn forma_to_show(
         &self,
         p: &Principal,
@@ -148,7 +148,7 @@ impl Formae {
 }
 
 impl FormaPlanner {
-    /// What people see of a plan.
+    /// Adds the details that are shown to the user to a plan.
     pub(crate) async fn shown(
         &self,
         p: &Principal,
@@ -160,7 +160,7 @@ impl FormaPlanner {
         self.with_changes(p, project, prepared, drift, changes).await
     }
 
-    /// The same, with changes that the caller has worked out.
+    /// Like [`shown`](Self::shown), with changes that the caller has computed.
     pub(crate) async fn with_changes(
         &self,
         p: &Principal,
@@ -173,18 +173,20 @@ impl FormaPlanner {
         let unauthorized =
             self.deployer.plan_permissions(p, project, prepared, &Decisions::new()).await?.denied;
         let PreparedPlan { plan, hash, warnings, .. } = prepared;
-        let (plan, warnings) = (Arc::clone(plan), warnings.clone());
+        let plan = Arc::clone(plan);
+        let warnings = warnings.clone();
         Ok(PlannedForma { plan, hash: *hash, changes, settings, warnings, drift, unauthorized })
     }
 
-    /// Observes and plans. The targets are part of it only if one of them changes, so that formae which
-    /// live at the same targets do not wait for each other.
+    /// Reads the live state and plans. The targets' stack is part of the plan only if a target changes, so that formae
+    /// which share targets do not wait for each other.
     pub(super) async fn prepare_forma(
         &self,
         p: &Principal,
         project: &ProjectId,
         request: &ApplyForma,
     ) -> Result<PreparedForma, ControlError> {
+        // Taken before `--only` narrows the forma, so that changes to its other stacks are not cascades.
         let named = RequestScope::of(&request.forma, project);
         super::validate::demand_no_repetition(&request.forma)?;
         let narrowed = selection::narrowed(&request.forma)?;
@@ -226,11 +228,13 @@ impl FormaPlanner {
             kept.extend(self.complete_patch(&mut input).await?);
             self.load(p, &mut input).await?;
         }
+        // A patch that adopts an object takes its omitted properties from that object.
         if self.read_imports(p, &mut input, &instances).await? {
             self.complete_patch(&mut input).await?;
         }
         let mut planning = self.plan_adopting_found(p, &mut input).await?;
         self.demand_portable(&request.forma, &replacements, &planning.plan, &input.rows).await?;
+        // If the full plan changes no target after all, plan without their stack, so that it is not locked.
         if input.desired.stacks.iter().any(|stack| is_target_stack(&stack.id))
             && !changes_targets(&planning.plan)
         {
@@ -255,15 +259,15 @@ impl FormaPlanner {
         let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
         let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
-        // A patch has been warned of the stacks that it names.
+        // Avoid duplicates: a patch already has warnings for the stacks that it names.
         kept.retain(|warning| foreign.iter().all(|it| it.message != warning.message));
         kept.extend(foreign);
         prepared.warnings.extend(kept.into_iter().chain(super::cascade::warning(&cascaded)));
         Ok(PreparedForma { prepared, records, drift, cascaded })
     }
 
-    /// Whether the targets, planned by themselves, stay as they are: that spares planning all resources twice. Of one that
-    /// refers to a resource only the whole plan can tell.
+    /// Whether planning the targets alone changes nothing, which avoids planning all resources twice. If a target
+    /// refers to a resource, only the full plan can decide.
     fn leaves_targets_alone(&self, desired: &Desired, rows: Vec<Row>) -> bool {
         let stacks = desired.stacks.iter().filter(|stack| is_target_stack(&stack.id)).cloned().collect();
         let targets = Desired { project: desired.project.clone(), stacks, source_map: Arc::default() };
@@ -271,7 +275,7 @@ impl FormaPlanner {
         planned.is_ok_and(|planning| !changes_targets(&planning.plan))
     }
 
-    /// A plan with all that follows or goes along.
+    /// Plans again until the plan includes every cascaded update and deletion.
     pub(crate) async fn with_cascade(
         &self,
         p: &Principal,
@@ -286,12 +290,12 @@ impl FormaPlanner {
         Ok(planning)
     }
 
-    /// A plan in which no provider has a say. It shows the order of things, and is not one to apply.
+    /// Plans without consulting providers. The result shows the order of steps and must not be applied.
     pub(crate) fn forma_plan(&self, input: &FormaPlanInput) -> Result<PlanOutput, ControlError> {
         plan(&input.request(self)).map_err(|found| safeguards::unplannable(&found))
     }
 
-    /// The plan, with the opinions of providers. Their answers are kept for the next plan of the same input.
+    /// Plans with the opinions of providers. Their responses are cached for the next plan of the same input.
     pub(crate) async fn consulted_plan(
         &self,
         p: &Principal,
@@ -303,8 +307,8 @@ impl FormaPlanner {
         planned?.map_err(|found| safeguards::unplannable(&found))
     }
 
-    /// Loads the rows of the stacks that should exist and of those that they refer to, and looks at the objects of
-    /// what may change, once each.
+    /// Loads the rows of the desired stacks and of the stacks that they refer to, and reads each object that may
+    /// change, unless it was already read.
     pub(crate) async fn load(&self, p: &Principal, input: &mut FormaPlanInput) -> Result<(), ControlError> {
         let desired = &input.desired;
         let is_own = |id: &StackId| desired.stacks.iter().any(|stack| stack.id == *id);
@@ -347,7 +351,7 @@ impl FormaPlanner {
         Ok(())
     }
 
-    /// Stacks that are only named must exist, and so must those that are patched.
+    /// Rejects a forma that refers to, or patches, a stack that does not exist.
     fn demand_stacks(request: &ApplyForma, stacks: &[NamedStack]) -> Result<(), ControlError> {
         let mut found = Diagnostics::default();
         let source = &request.forma.source_map;
@@ -376,7 +380,7 @@ impl FormaPlanner {
     }
 }
 
-/// Whether a target is among what should exist.
+/// Whether `desired` declares this target.
 fn declares_target(desired: &Desired, target: &Row) -> bool {
     let stacks = desired.stacks.iter().filter(|stack| stack.id == target.stack);
     stacks.flat_map(|stack| &stack.resources).any(|declared| declared.label == target.label)
@@ -424,7 +428,7 @@ pub(super) fn each_ref(leaf: &ExprLeaf, visit: &mut dyn FnMut(&Ref)) {
     }
 }
 
-/// The stacks that a forma is about, each once.
+/// The labels of the stacks that a forma declares or has resources in.
 pub(crate) fn stack_labels(forma: &Forma) -> BTreeSet<String> {
     let used = forma.resources.iter().map(|resource| resource.stack.to_string());
     used.chain(forma.stacks.iter().map(|stack| stack.label.to_string())).collect()

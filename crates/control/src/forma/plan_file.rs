@@ -25,23 +25,23 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The version of a file's shape.
+/// The version of the file format.
 const FORMAT: u64 = 1;
-/// The member that tells a file of ours, and holds its version.
+/// The member that identifies a plan file and holds its format version.
 const MARK: &str = "formwork_plan";
-/// The member with the secrets that are sent, each sealed by itself, so that they never stand together in the open.
+/// The member with the secrets to send. Each is encrypted separately, so no plaintext buffer holds them all.
 const SLOTS: &str = "sealed_secrets";
-/// The member with all else that carrying the plan out takes, sealed.
+/// The member with the encrypted [`SealedPart`].
 const REST: &str = "sealed_rest";
 
-/// A plan in a file, to be carried out.
+/// A request to apply a plan file.
 #[derive(Clone, Debug)]
 pub struct ApplyPlanFile {
-    /// In which project; the file's own if nothing is said.
+    /// The project. By default, the one in the file.
     pub project_id: Option<ProjectId>,
-    /// What is in the file.
+    /// The file's contents.
     pub text: String,
-    /// Whether to only say what would be done.
+    /// Whether only to show the plan.
     pub simulate: bool,
 }
 
@@ -63,13 +63,13 @@ struct PublicPart {
 struct SealedPart {
     /// The stacks whose rows it needs.
     stacks: BTreeSet<StackId>,
-    /// The rows that it uses and does not change, with the revisions that they had.
+    /// The rows that it uses and does not change, with their revisions at planning time.
     used: BTreeMap<RowId, u64>,
-    /// What becomes of the records of its stacks.
+    /// The writes to the records of stacks and policies.
     records: Vec<ObjectWrite>,
-    /// What was there when it was made.
+    /// The live state at planning time.
     observed: Vec<Observation>,
-    /// Who owned its stacks then.
+    /// The owners of its stacks at planning time.
     #[serde(default)]
     owners: Option<Owners>,
 }
@@ -82,11 +82,11 @@ struct PlanFile {
 }
 
 impl Formae {
-    /// Plans a forma and puts the plan in a text that [`apply_plan_file`](Self::apply_plan_file) carries out.
-    /// Nothing is changed.
+    /// Plans a forma and returns the contents of a plan file for [`apply_plan_file`](Self::apply_plan_file). Nothing
+    /// is changed.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that would be refused.
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `DRIFTED` for a plan that an apply would reject.
     pub fn seal_plan<'a>(
         &'a self,
         p: &'a Principal,
@@ -145,18 +145,18 @@ impl Formae {
         });
         let slots: Vec<(SlotId, Sealed)> = slots.collect();
         document[SLOTS] = serde_json::to_value(slots).map_err(|_| unwritable())?;
-        // Under all that came before, so that no secret can be taken out either.
+        // Bound to everything written so far, so that removing a secret is detected too.
         let rest = serde_json::to_vec(&rest).map_err(|_| unwritable())?;
         document[REST] = Json::from(seal(&document, REST, &rest).as_str());
         Ok(format!("{document:#}\n"))
     }
 
-    /// Carries out the plan of a file, exactly as it is.
+    /// Applies a plan file exactly as it was planned.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` for what is no plan, was damaged or edited, or is of another project;
-    /// `SECRET_NOT_DECRYPTABLE` for one of another instance; `PLAN_OUTDATED` if what it was made from changed since;
-    /// `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
+    /// `VALIDATION_FAILED` for a file that is not a plan, was damaged or edited, or belongs to another project;
+    /// `SECRET_NOT_DECRYPTABLE` for one from another instance; `PLAN_OUTDATED` if the state has changed since
+    /// planning; `FORBIDDEN`, `OPERATION_IN_PROGRESS`.
     pub fn apply_plan_file<'a>(
         &'a self,
         p: &'a Principal,
@@ -201,7 +201,8 @@ impl Formae {
             crate::check_decisions(&prepared.plan, decisions)?;
             let Some(permits) = permits else { return Ok(AppliedForma { operation: None, planned }) };
             let permitted = self.deployer.permit_plan(p, permits, "", &project, &prepared, decisions).await?;
-            let (kind, records) = (OperationKind::Update, rest.records);
+            let kind = OperationKind::Update;
+            let records = rest.records;
             start_forma(
                 &self.deployer,
                 p,
@@ -230,6 +231,7 @@ impl Formae {
                  it. If the instance key was rotated, plan again.",
             ));
         }
+        // Remove the parts in reverse order of writing, since each is bound to the document without it.
         let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
         let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
         let rest = self.key.open_own(&bound(&document, REST), &rest).map_err(|_| edited())?;
@@ -248,7 +250,7 @@ impl Formae {
         if public.plan.format != PLAN_FORMAT {
             return Err(other());
         }
-        // What the digest takes for the same may still be another plan.
+        // Documents with the same canonical digest may still hold different plans.
         if public.plan.hash() != public.plan_hash {
             return Err(edited());
         }
@@ -260,7 +262,7 @@ fn unwritable() -> ControlError {
     ControlError::new(WireCode::InternalError, "The plan can't be written.")
 }
 
-/// What a sealed part of a file belongs to: all of the file that was there before it, and its place.
+/// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.
 fn bound(before: &Json, place: &str) -> Vec<u8> {
     format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
 }
@@ -269,7 +271,7 @@ fn own_stacks(plan: &Plan) -> impl Iterator<Item = StackId> {
     plan.stacks.iter().map(|stack| stack.id.clone())
 }
 
-/// The rows that a plan uses and does not change: what its steps refer to, and where they do it.
+/// The revisions of the rows that a plan uses: those that its steps refer to, and their targets.
 fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
     let mut ids: BTreeSet<&RowId> = BTreeSet::new();
     let mut targets: BTreeSet<&str> = BTreeSet::new();
@@ -286,7 +288,7 @@ fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
     rows.iter().filter(is_used).map(|row| (row.id.clone(), row.revision)).collect()
 }
 
-/// Refuses a plan that was made from what is no longer so.
+/// Rejects a plan if a row that it changes or uses has changed since planning.
 fn demand_unmoved(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
     let states = |stack: &StackId| {
         let of_stack = rows.iter().filter(|row| row.stack == *stack);

@@ -1,4 +1,4 @@
-//! The records of policies with a name, which the stacks of a project refer to.
+//! The records of named policies, which the stacks of a project share.
 
 use super::FormaStacks;
 use super::settings::SettingChange;
@@ -14,11 +14,11 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The object type of the records.
 const POLICY: &str = "forma_policy";
 
-/// What is kept of a policy.
+/// The stored record of a policy.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct PolicyDoc {
     label: String,
-    /// As a forma puts it out.
+    /// The policy in a forma's wire format.
     policy: Json,
 }
 
@@ -32,7 +32,7 @@ impl PolicyDoc {
 }
 
 impl FormaStacks {
-    /// What becomes of the records of stacks and of policies with an application.
+    /// The changes that an apply makes to the records of stacks and policies.
     pub(super) async fn records_for(
         &self,
         project: &ProjectId,
@@ -47,15 +47,15 @@ impl FormaStacks {
         let RecordChanges { writes, settings } = self.policy_writes(project, forma).await?;
         records.writes.extend(writes);
         records.settings.extend(settings);
-        // The order of declarations means nothing.
+        // Sort, so that the order of declarations does not affect the plan.
         records.settings.sort_by(|left, right| {
             (&left.stack, &left.kind, &left.name).cmp(&(&right.stack, &right.kind, &right.name))
         });
         Ok(records)
     }
 
-    /// The writes by which the records become what a forma says of its policies. Those that it does not declare stay:
-    /// other formae's stacks may refer to them.
+    /// The writes that create or update a forma's named policies. Undeclared policies stay, since the stacks of other
+    /// formae may refer to them.
     async fn policy_writes(&self, project: &ProjectId, forma: &Forma) -> Result<RecordChanges, ControlError> {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
         for policy in &forma.policies {
@@ -63,8 +63,8 @@ impl FormaStacks {
             let after = PolicyDoc { label: policy.label.to_string(), policy: policy.config.clone() };
             let record = self.reader.object(&id).await?;
             let before = record.as_ref().map(PolicyDoc::read).transpose()?.map(|doc| doc.policy);
-            let (values, place) =
-                ([before.as_ref(), Some(&after.policy)], forma.source_map.place(&policy.path));
+            let values = [before.as_ref(), Some(&after.policy)];
+            let place = forma.source_map.place(&policy.path);
             let Some(change) = SettingChange::policy(None, values, &BTreeMap::new(), place) else { continue };
             settings.push(change);
             let doc = serde_json::to_value(&after).unwrap_or_default();
@@ -90,11 +90,11 @@ impl FormaStacks {
         Ok(RecordChanges { writes, settings })
     }
 
-    /// The writes by which the policies that a forma declares go with what else it declares: those that no stack refers
-    /// to which is there afterwards, `remains` says whether.
+    /// The writes that delete a destroyed forma's named policies, except those that a surviving stack refers to.
+    /// `remains` reports whether a stack survives.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// Store errors.
     pub(super) async fn policies_gone(
         &self,
         project: &ProjectId,
@@ -123,7 +123,7 @@ impl FormaStacks {
         Ok(RecordChanges { writes, settings })
     }
 
-    /// The policies of a project that have a name, as formae put them out, by label.
+    /// The named policies of a project in a forma's wire format, by label.
     pub(crate) async fn named_policies(
         &self,
         project: &ProjectId,
@@ -141,7 +141,7 @@ impl FormaStacks {
     }
 }
 
-/// By which a project's policies are listed.
+/// The link that lists a project's policies.
 fn listed() -> Link {
     Link { field: "live".to_owned(), to: "forma_policies".to_owned() }
 }

@@ -67,7 +67,7 @@ pub(super) fn inherit(
     Ok(warnings)
 }
 
-/// The error for a plan that cannot be made, with hints in the words of a forma instead of a template's.
+/// The error for a failed plan, with the planner's template hints reworded for a forma.
 pub(super) fn unplannable(found: &Diagnostics) -> ControlError {
     let reworded = |diagnostic: &Diagnostic| {
         let hint = match diagnostic.code {
@@ -125,7 +125,8 @@ impl FormaPlanner {
     /// secrets in the clear and must not outlive the reads; the redactor knows those secrets. A target that refers to
     /// a resource has none.
     fn new_targets(&self, desired: &Desired, rows: &[Row]) -> (Vec<Row>, Redactor) {
-        let (mut stand_ins, mut redactor) = (Vec::new(), Redactor::new());
+        let mut stand_ins = Vec::new();
+        let mut redactor = Redactor::new();
         let Some(stack) = desired.stacks.iter().find(|it| is_target_stack(&it.id)) else {
             return (stand_ins, redactor);
         };

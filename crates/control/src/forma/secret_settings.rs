@@ -1,9 +1,10 @@
-//! The secret-typed settings of targets, made secrets before they are planned.
+//! Marks the secret-typed settings of targets as secrets before planning.
 
 use formwork_forma_model::Forma;
 use formwork_model::{Desired, Expr, Path, Row, is_target_stack};
 
-/// Seals the settings of the forma's targets in what is `desired`. `rows` are those of the project's targets.
+/// Marks the secret settings of the forma's targets in `desired`. `rows` are the rows of the project's
+/// targets.
 pub(super) fn seal(desired: &mut Desired, forma: &Forma, rows: &[Row]) {
     let stacks = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for declared in stacks.flat_map(|stack| &mut stack.resources) {

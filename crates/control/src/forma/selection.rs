@@ -1,4 +1,4 @@
-//! `--only` and `--replace`: the resources of a forma that the user singles out.
+//! `--only` and `--replace`: selecting individual resources of a forma.
 
 use super::address::{Address, find};
 use super::plan::each_ref;
@@ -7,7 +7,7 @@ use formwork_forma_model::{Forma, Resource};
 use formwork_model::{Desired, Diagnostic, DiagnosticCode, ErrorCode, Expr, Mode, Path, RefTarget};
 use std::collections::{BTreeSet, HashMap};
 
-/// The resources that some names mean, by index.
+/// The indices of the resources that `names` match.
 fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>, ControlError> {
     let address = |it| {
         let Resource { stack, type_name, label, .. }: &Resource = it;
@@ -21,7 +21,7 @@ fn named(forma: &Forma, names: &[String], flag: &str) -> Result<BTreeSet<usize>,
 /// that they depend on. It declares no stack, policy or output, so these stay as they are. `None` without `--only`.
 ///
 /// # Errors
-/// `VALIDATION_FAILED` for a name that does not mean exactly one resource.
+/// `VALIDATION_FAILED` for a name that does not match exactly one resource.
 pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
     if forma.selection.only.is_empty() {
         return Ok(None);
@@ -57,6 +57,7 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
         }
         open.extend(found.into_iter().filter(|at| resources.insert(*at)));
     }
+    // The result declares no stacks, so each resource must carry the safeguards that it inherits.
     let with_stack_safeguards = |at: usize| {
         let resource = &forma.resources[at];
         Resource { safeguards: forma.safeguards_of(resource), ..resource.clone() }
@@ -72,10 +73,10 @@ pub(super) fn narrowed(forma: &Forma) -> Result<Option<Forma>, ControlError> {
     }))
 }
 
-/// Marks the resources to replace. With `--only`, nothing is deleted for not being declared, and a warning says so.
+/// Marks the resources to replace. With `--only`, undeclared resources are not deleted, and a warning is returned.
 ///
 /// # Errors
-/// `VALIDATION_FAILED` for a name that does not mean exactly one resource.
+/// `VALIDATION_FAILED` for a name that does not match exactly one resource.
 pub(crate) fn apply(forma: &Forma, desired: &mut Desired) -> Result<Option<Diagnostic>, ControlError> {
     let replaced = named(forma, &forma.selection.replace, "--replace")?;
     let replaced: BTreeSet<&Path> = replaced.into_iter().map(|at| &forma.resources[at].path).collect();

@@ -1,5 +1,4 @@
-//! Changes to what is stored beside resources: the descriptions, policies, safeguards and outputs of stacks, and
-//! shared policies.
+//! Changes to settings: the descriptions, policies, safeguards and outputs of stacks, and shared policies.
 //!
 //! They are written into the plan as the metadata of its stacks, which formae use for nothing else. So they count for
 //! the plan's hash and travel in a plan file, and a plan without any is unchanged.
@@ -25,9 +24,9 @@ pub struct SettingChange {
     pub before: Option<Json>,
     /// The new value; `None` if it is removed.
     pub after: Option<Json>,
-    /// What a policy will do, or no longer do, in words.
+    /// A description of the policy's effect, or of the effect that its removal ends.
     pub effect: Option<String>,
-    /// Where it is declared.
+    /// The source location of its declaration.
     pub place: Option<Place>,
 }
 
@@ -93,6 +92,7 @@ impl SettingChange {
         let mut take = |is_it: &dyn Fn(&Json) -> bool| {
             removed.iter().position(|old| is_it(old)).map(|at| removed.remove(at))
         };
+        // Pair identical policies first, so that reordering is not a change. Then pair the rest by type.
         let added: Vec<&Json> =
             after.policies.iter().filter(|new| take(&|old| same(old, new)).is_none()).collect();
         for new in added {
@@ -115,6 +115,7 @@ impl SettingChange {
 /// Writes changes into a plan. A stack whose settings alone change joins the plan, and so is locked with the others.
 pub(super) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
     let mut by_stack: BTreeMap<String, Vec<SettingChange>> = BTreeMap::new();
+    // A shared policy has no stack, so its change is attached to one that is in the plan anyway, if any.
     let any_stack = changes.iter().find_map(|change| change.stack.clone());
     let any_stack = any_stack.or_else(|| plan.stacks.first().map(|stack| stack.key.name.to_string()));
     for change in changes {
@@ -126,13 +127,14 @@ pub(super) fn attach(plan: &mut Plan, changes: Vec<SettingChange>) {
     }
 }
 
-/// The plan's stack of this name, added if no step is about it.
+/// The plan's stack with this label, which is added if it is missing.
 fn planned_stack<'p>(plan: &'p mut Plan, label: &str) -> &'p mut PlannedStack {
     let id = if label == TARGET_STACK { target_stack(&plan.project) } else { stack_id(&plan.project, label) };
     let at = plan.stacks.iter().position(|stack| stack.id == id).unwrap_or_else(|| {
         let at = plan.stacks.partition_point(|stack| stack.id < id);
         let key = StackKey::new(plan.project.clone(), label);
-        let (on_failure, ownership) = (OnFailure::Continue, Ownership::Full);
+        let on_failure = OnFailure::Continue;
+        let ownership = Ownership::Full;
         let outputs = indexmap::IndexMap::new();
         plan.stacks.insert(at, PlannedStack { id, key, on_failure, ownership, outputs, metadata: None });
         at
@@ -145,7 +147,7 @@ fn name(policy: &Json) -> &str {
     shared.or(policy["Label"].as_str()).or(policy["Type"].as_str()).unwrap_or_default()
 }
 
-/// What a policy does to a stack, or to the stacks that share it.
+/// Describes a policy's effect on a stack, or on the stacks that share it.
 fn effect(policy: &Json, stack: Option<&str>) -> Option<String> {
     let stack = stack.map_or_else(|| "each stack that uses it".to_owned(), |label| format!("stack {label}"));
     match policy["Type"].as_str()? {

@@ -20,12 +20,12 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The object type of the records.
 pub(crate) const STACK: &str = "forma_stack";
 
-/// By which a project's stacks are listed.
+/// The link that lists a project's stacks.
 fn listed() -> Link {
     Link { field: "live".to_owned(), to: "forma_stacks".to_owned() }
 }
 
-/// What is kept of a stack beside its rows.
+/// The stored record of a stack, apart from its rows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct StackDoc {
     pub(crate) label: String,
@@ -40,7 +40,7 @@ pub(crate) struct StackDoc {
     /// The forma of the last reconcile that changed it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source_file: Option<String>,
-    /// The flags that resources inherit which other formae add to it.
+    /// The safeguards inherited by resources that other formae add to the stack.
     #[serde(default, skip_serializing_if = "Safeguards::is_unset")]
     pub(crate) safeguards: Safeguards,
     #[serde(default, skip_serializing_if = "super::outputs::OutputDeclarations::is_empty")]
@@ -48,8 +48,8 @@ pub(crate) struct StackDoc {
 }
 
 impl StackDoc {
-    /// What a forma makes of a record. A description that it does not give stays as it was; so do the policies of a
-    /// stack that it does not declare, and in a patch those that it does not name.
+    /// The record after a forma is applied. An omitted description is kept. So are the policies of a stack that the
+    /// forma does not declare and, in a patch, the policies that it does not name.
     fn declared(label: &str, declared: Option<&Stack>, mode: Mode, before: Option<&Self>) -> Self {
         let before = before.cloned().unwrap_or_default();
         let Some(stack) = declared else { return Self { label: label.to_owned(), ..before } };
@@ -83,7 +83,7 @@ impl StackDoc {
     }
 }
 
-/// The policies of a stack once others are attached: a stack has one of each type, and each shared one once.
+/// Merges `more` into a stack's policies. A stack has one policy of each type, and each shared one once.
 fn attached(mut policies: Vec<Json>, more: Vec<Json>) -> Vec<Json> {
     let key = |policy: &Json| [policy.get("$ref").cloned(), policy.get("Type").cloned()];
     for policy in more {
@@ -110,7 +110,8 @@ impl NamedStack {
 
     /// The write that creates or replaces its record. It fails if the record has changed since it was read.
     pub(super) fn write(&self, project: &ProjectId, doc: &StackDoc) -> ObjectWrite {
-        let (id, doc) = (self.id.to_string(), serde_json::to_value(doc).unwrap_or_default());
+        let id = self.id.to_string();
+        let doc = serde_json::to_value(doc).unwrap_or_default();
         let keys = vec![UniqueKey { key: "label".to_owned(), value: self.label.clone() }];
         let links = vec![listed()];
         match &self.record {
@@ -133,11 +134,11 @@ impl NamedStack {
 #[derive(Default)]
 pub(crate) struct RecordChanges {
     pub(crate) writes: Vec<ObjectWrite>,
-    /// The same, as a plan shows them.
+    /// The same changes, as a plan shows them.
     pub(super) settings: Vec<SettingChange>,
 }
 
-/// A stack that there is.
+/// The parsed record of an existing stack.
 pub(crate) struct StackRecord {
     pub(crate) id: StackId,
     pub(crate) doc: StackDoc,
@@ -152,8 +153,8 @@ impl StackRecord {
 }
 
 impl FormaStacks {
-    /// The stacks of a project whose label passes a query that calls it `field`, by label. Where the query says which
-    /// labels these can be, no other record is read.
+    /// The stacks of a project whose label matches the query's `field`, ordered by label. If the query lists exact
+    /// labels, only those records are read.
     pub(crate) async fn stack_records(
         &self,
         project: &ProjectId,
@@ -187,7 +188,7 @@ impl FormaStacks {
         Ok(objects)
     }
 
-    /// The records of the stacks that should exist, and of those that a forma has something else to say of.
+    /// The desired stacks, and the existing stacks that a forma declares or gives outputs without resources.
     pub(super) async fn known_stacks(
         &self,
         desired: &Desired,
@@ -248,7 +249,8 @@ impl FormaStacks {
             if count == 0 {
                 continue;
             }
-            let (label, plural) = (&stack.label, if count == 1 { "" } else { "s" });
+            let label = &stack.label;
+            let plural = if count == 1 { "" } else { "s" };
             let message = format!(
                 "The stack `{label}` is declared without resources, so it is left as it is and keeps its {count} resource{plural}"
             );
@@ -263,7 +265,7 @@ impl FormaStacks {
         Ok(warnings)
     }
 
-    /// The writes by which the records become what a forma says of its stacks. `shared` are the policies with a name.
+    /// The writes that update stack records to match a forma. `shared` holds the named policies.
     ///
     /// # Errors
     /// A record that can't be read.
@@ -275,7 +277,8 @@ impl FormaStacks {
         shared: &BTreeMap<String, Json>,
     ) -> Result<RecordChanges, ControlError> {
         let RecordChanges { mut writes, mut settings } = RecordChanges::default();
-        let (forma, mode) = (&*request.forma, request.mode);
+        let forma = &*request.forma;
+        let mode = request.mode;
         for stack @ NamedStack { label, id, record } in known {
             let declared = forma.stacks.iter().find(|stack| *stack.label == **label);
             let before = record.as_ref().map(StackDoc::read).transpose()?;
@@ -283,7 +286,7 @@ impl FormaStacks {
             after.outputs.extend(super::outputs::declared(forma, label));
             let before = before.unwrap_or_default();
             let place = |member: &str| forma.source_map.place(&declared?.path.key(member));
-            // The origin alone is no change, so that a forma which matches its stack plans to nothing from anywhere.
+            // A new origin alone is not a change, so a forma that matches its stack has an empty plan from anywhere.
             let records_origin = mode == Mode::Reconcile
                 && (record.is_none()
                     || request.origin.takes_over(&before)
@@ -316,7 +319,7 @@ impl FormaStacks {
     }
 }
 
-/// The writes for a stack that an operation leaves: one that nothing is left in goes.
+/// The write that deletes a stack's record, if the ending operation leaves the stack empty.
 pub(crate) async fn emptied(
     reader: &dyn Reader,
     stack: &StackId,

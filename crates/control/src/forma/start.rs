@@ -12,9 +12,9 @@ pub(crate) struct StartForma<'a> {
     pub(crate) project: &'a ProjectId,
     pub(crate) kind: OperationKind,
     pub(crate) prepared: PreparedPlan,
-    /// What it is shown as.
+    /// The plan as it is shown to the user.
     pub(crate) planned: PlannedForma,
-    /// What becomes of the records of its stacks.
+    /// The writes to the records of stacks and policies.
     pub(crate) records: Vec<ObjectWrite>,
     pub(crate) permitted: PermittedPlan,
 }
@@ -35,7 +35,7 @@ pub(crate) async fn start_forma(
         return Ok(AppliedForma { operation: None, planned });
     }
     let operation = OperationId::from(ids::mint("op"));
-    // What the operation is said to be on; a plan of records alone has no stack.
+    // The stack that the audit record names. A plan that changes only records may have none.
     let first = prepared.plan.stacks.first().map(|stack| stack.id.clone());
     let start = StartOperation {
         principal: p,

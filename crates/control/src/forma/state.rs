@@ -38,14 +38,14 @@ pub struct StateEntry {
     pub deletion_policy: DeletionPolicy,
     /// The properties that were last applied. Only for a single resource.
     pub properties: Option<Json>,
-    /// The provider's answer to them. Only for a single resource, and a caller who may plan its stack.
+    /// The provider's response to them. Only for a single resource, and a caller who may plan its stack.
     pub attributes: Option<Json>,
 }
 
 /// Resources to remove from the state.
 #[derive(Clone, Debug)]
 pub struct ForgetResources {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// Their addresses.
     pub resources: Vec<String>,
@@ -64,7 +64,7 @@ pub(super) fn address((stack, row): &Listed) -> Address<'_> {
     Address { stack, type_name: row.type_name.as_str(), label: row.label.as_str() }
 }
 
-/// The row that an address means.
+/// The row that an address matches.
 pub(crate) fn find_row<'r>(name: &str, rows: &'r [Listed]) -> Result<&'r Listed, ControlError> {
     Ok(&rows[find(name, &rows.iter().map(address).collect::<Vec<_>>(), "in the state")?])
 }
@@ -127,7 +127,7 @@ impl State {
         Ok(all)
     }
 
-    /// The row that an address means, for a command that edits the state.
+    /// The row that an address matches, for a command that edits the state.
     pub(super) async fn row_to_edit<'r>(
         &self,
         p: &Principal,
@@ -161,7 +161,7 @@ impl State {
     /// The resources in the state; or the one at an address, with its properties.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not mean exactly one resource.
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an address that does not match exactly one resource.
     pub fn entries<'a>(
         &'a self,
         p: &'a Principal,
@@ -220,7 +220,7 @@ impl State {
                 step.cause =
                     Cause::of(format!("`{}` is removed from the state; its object stays", step.label), None);
             }
-            // The engine gets the rows as they are.
+            // The engine needs the stored rows, not the retained copies that the planner saw.
             prepared.rows.retain(|row| !going.contains(&row.id));
             prepared
                 .rows
@@ -235,7 +235,8 @@ impl State {
                 return Ok(AppliedForma { operation: None, planned });
             }
             self.deployer.demand_hash(&prepared, request.plan_hash).await?;
-            let (kind, records) = (OperationKind::Delete, Vec::new());
+            let kind = OperationKind::Delete;
+            let records = Vec::new();
             let work = StartForma { project: &project, kind, prepared, planned, records, permitted };
             start_forma(&self.deployer, p, work, &Decisions::new()).await
         })

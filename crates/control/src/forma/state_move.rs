@@ -27,7 +27,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// A resource to move in the state.
 #[derive(Clone, Debug)]
 pub struct MoveResource {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// Its address.
     pub source: String,
@@ -92,7 +92,7 @@ impl State {
         })
     }
 
-    /// The plan of a move, and the writes to the records of stacks that go with it.
+    /// The plan of a move, and its writes to the records of stacks.
     async fn planned_move(
         &self,
         project: &ProjectId,
@@ -100,7 +100,8 @@ impl State {
         to: Address<'_>,
         origin: &Origin,
     ) -> Result<(PreparedPlan, Vec<ObjectWrite>), ControlError> {
-        let (from, row) = (address(source), &source.1);
+        let from = address(source);
+        let row = &source.1;
         let stack = stack_id(project, to.stack);
         let mut rows = self.reader.rows(&stack).await?;
         demand_movable(source, to, &rows)?;
@@ -120,7 +121,8 @@ impl State {
         let RecordChanges { writes, settings } =
             self.records_after_move(project, [from, to], is_last, origin).await?;
         settings::attach(&mut plan, settings);
-        let (hash, secrets) = (plan.hash(), SecretSlots::new());
+        let hash = plan.hash();
+        let secrets = SecretSlots::new();
         let prepared = PreparedPlan {
             plan: plan.into(),
             hash,
@@ -133,7 +135,7 @@ impl State {
     }
 
     /// Creates the new stack if it does not exist, and points outputs at the new address. A stack that loses its last
-    /// resource is removed when the operation ends, so its outputs go along with the resource.
+    /// resource is removed when the operation ends, so its outputs move with the resource.
     async fn records_after_move(
         &self,
         project: &ProjectId,
@@ -162,7 +164,8 @@ impl State {
             docs.insert(from.stack.to_owned(), empty(from.stack));
         }
 
-        let (shared, mut changes) = (self.stacks.named_policies(project).await?, RecordChanges::default());
+        let shared = self.stacks.named_policies(project).await?;
+        let mut changes = RecordChanges::default();
         for (label, after) in &docs {
             let stack = self.stacks.known_stack(project, label).await?;
             let before = stack.record.as_ref().map(StackDoc::read).transpose()?;
@@ -180,9 +183,10 @@ impl State {
     }
 }
 
-/// Rejects a move whose resource has no certain object, or whose destination is taken.
+/// Rejects a move if the outcome of the resource's last call is unknown, or the destination is taken.
 fn demand_movable(source: &Listed, to: Address<'_>, neighbours: &[Row]) -> Result<(), ControlError> {
-    let (from, row) = (address(source).full(), &source.1);
+    let from = address(source).full();
+    let row = &source.1;
     if row.intent.is_some() {
         let message = format!(
             "Cannot move `{from}`: the outcome of its last call is unknown. Apply its forma first, with `--adopt` or `--discard` if that asks for it."

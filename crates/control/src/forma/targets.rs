@@ -18,7 +18,7 @@ impl FormaPlanner {
     /// The declared targets that must be replaced, because a create-only key of their configuration changes.
     ///
     /// # Errors
-    /// Each target that would be of another namespace: what lives there is of the one that it has.
+    /// One for each target whose namespace would change, which would orphan its resources.
     pub(super) fn replacements(
         &self,
         forma: &Forma,
@@ -45,8 +45,8 @@ impl FormaPlanner {
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(replacements) }
     }
 
-    /// Warnings for a destroy whose forma configures a target for another place than the one where its resources are, as a
-    /// copy of a project does. The destroy uses the stored configuration.
+    /// Warnings for a destroy whose forma points a target at a different location than its resources are in, as happens
+    /// in a copy of a project. The destroy uses the stored configuration.
     ///
     /// # Errors
     /// The same findings, for a project with an id that does not take over.
@@ -89,8 +89,8 @@ impl FormaPlanner {
         Ok(found.warnings().cloned().collect())
     }
 
-    /// Whether a target stays the one that it is when a key changes. Where it comes without hints, its namespace's
-    /// plugin says so.
+    /// Whether a configuration key can change without replacing the target. If the target has no schema hints, the
+    /// plugin of its namespace decides.
     fn may_change(&self, target: &Target, key: &str) -> bool {
         match &target.config_schema {
             Some(schema) => schema.hints.get(key).is_some_and(|hint| !hint.create_only),
@@ -99,7 +99,7 @@ impl FormaPlanner {
     }
 }
 
-/// Notes which of the declared targets become others.
+/// Marks the declared targets that must be replaced.
 pub(crate) fn mark(desired: &mut Desired, replacements: &TargetReplacements) {
     let targets = desired.stacks.iter_mut().filter(|stack| is_target_stack(&stack.id));
     for target in targets.flat_map(|stack| &mut stack.resources) {

@@ -30,16 +30,16 @@ pub(crate) struct UnmanagedDoc {
     pub(crate) type_name: TypeName,
     pub(crate) native_id: NativeId,
     pub(crate) label: String,
-    /// As it was seen, secrets as digests.
+    /// The observed properties, with secrets as digests.
     pub(crate) properties: Stored,
 }
 
 impl FormaPlanner {
-    /// Plans, and adopts what discovery found in place of creating it. A declaration may be fit only for an object that
-    /// exists, as one that keeps a secret is, so a plan that fails is tried again too.
+    /// Plans, and adopts discovered objects instead of creating them. A failed plan is retried too, since some
+    /// declarations, such as one that keeps a secret, are valid only for an existing object.
     ///
     /// # Errors
-    /// Those of the last plan, and faults of the store.
+    /// The errors of the last plan, and store errors.
     pub(super) async fn plan_adopting_found(
         &self,
         p: &Principal,
@@ -58,7 +58,7 @@ impl FormaPlanner {
     /// declared label or id. Returns whether there are any.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// Store errors.
     async fn adopt_found(
         &self,
         p: &Principal,
@@ -84,7 +84,7 @@ impl FormaPlanner {
             .deployer
             .imports(p, desired, &input.rows, (&Instances::new(), known), &input.consultation.fresh)
             .await?;
-        // What is gone since is not there to be adopted.
+        // An object that was deleted since discovery cannot be adopted, so it is created.
         for resource in desired.stacks.iter_mut().flat_map(|stack| &mut stack.resources) {
             let Some(key) = ImportKey::of(resource) else { continue };
             if matches!(input.imports.get(&key), Some(Import::Gone(_))) {
@@ -191,7 +191,8 @@ pub(crate) fn found_id(
 
 /// The query for the records of a project, or of one of its targets.
 pub(crate) fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
-    let (type_name, projects) = (FOUND.to_owned(), vec![project.clone()]);
+    let type_name = FOUND.to_owned();
+    let projects = vec![project.clone()];
     ListQuery { type_name, projects, linked: target.map(at_target), limit: MOST, offset: 0 }
 }
 
@@ -226,7 +227,8 @@ fn created(plan: &Plan) -> BTreeSet<(StackId, TypeName, Label)> {
     creations.map(|step| (step.stack.clone(), step.type_name.clone(), step.label.clone())).collect()
 }
 
-/// The same without a plan: the resources that import nothing, and whose label or alias no row of their type has.
+/// An estimate of [`created`] for when planning failed: the resources that import nothing, and whose label or alias no
+/// row of their type has.
 fn without_rows(input: &FormaPlanInput) -> BTreeSet<(StackId, TypeName, Label)> {
     let taken: BTreeSet<_> =
         input.rows.iter().filter(|row| row.is_live()).map(|row| (&row.type_name, &row.label)).collect();

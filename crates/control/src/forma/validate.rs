@@ -47,11 +47,11 @@ impl Formae {
 }
 
 impl FormaPlanner {
-    /// Whether a forma's targets are configured as their plugins' schemas say, and its resources keep the rules of
-    /// their types and stand for an object each. `targets` are the rows of the project's.
+    /// Checks that a forma's targets match their plugins' schemas, that its resources follow the rules of their types,
+    /// and that no two declare the same object. `targets` are the rows of the project's targets.
     ///
     /// # Errors
-    /// All that is wrong, each at its place.
+    /// Every problem, with its source location.
     pub(super) fn demand_sound(
         &self,
         forma: &Forma,
@@ -73,10 +73,10 @@ impl FormaPlanner {
         if found.has_errors() { Err(ControlError::invalid_template(&found)) } else { Ok(()) }
     }
 
-    /// Asks the plugins that can say so whether they would take what a plan sends them.
+    /// Asks the plugins that support validation whether they accept the resources that a plan sends them.
     ///
     /// # Errors
-    /// All that they refuse, each at its place; or a plugin can't say.
+    /// Every rejection, with its source location; or a plugin's failure to validate.
     pub(super) async fn demand_accepted(
         &self,
         p: &Principal,
@@ -116,13 +116,14 @@ fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, Str
     stored.chain(forma.targets.iter().map(|it| (it.label.as_str(), it.namespace.to_string()))).collect()
 }
 
-/// What the rules of their types have against resources, as they would in a template.
+/// Checks resources against the rules of their types, as for a template.
 fn against_rules(
     desired: &Desired,
     namespaces: &BTreeMap<&str, String>,
     catalog: &dyn Catalog,
 ) -> Diagnostics {
-    let (mut found, mut told) = (Diagnostics::default(), BTreeSet::new());
+    let mut found = Diagnostics::default();
+    let mut told = BTreeSet::new();
     for resource in desired.stacks.iter().flat_map(|stack| &stack.resources) {
         let Some(rules) = catalog.get(&resource.type_name) else { continue };
         if let Some(why) = rules.unavailable() {
@@ -143,7 +144,8 @@ fn against_rules(
     found
 }
 
-/// Why a resource can't live where it is declared. Its plugin would be handed another plugin's credentials.
+/// The error for a resource whose target does not suit its type. A target of another namespace would give its plugin
+/// another plugin's credentials.
 fn misplaced(
     resource: &ResourceDesired,
     needs: Option<&str>,
@@ -159,7 +161,7 @@ fn misplaced(
     let but = match target {
         None => "it has none".to_owned(),
         Some(target) => {
-            // That there is no such target is for the planner to say.
+            // The planner reports a target that does not exist.
             let has = namespaces.get(target.as_str()).filter(|has| !has.eq_ignore_ascii_case(needs))?;
             format!("`{target}` is a target of `{has}`")
         }
@@ -173,8 +175,8 @@ fn misplaced(
     Some(error(format!("`{label}` needs a target of `{needs}`, but {but}")).hint(hint))
 }
 
-/// What is wrong with a target's configuration: nothing if one of the shapes has it, otherwise what keeps it from the
-/// shape that is nearest.
+/// The errors in a target's configuration: none if it matches one of the shapes, otherwise its differences from the
+/// closest shape.
 fn misconfigured(target: &Target, shapes: &[ConfigShape]) -> Vec<Diagnostic> {
     let Some(members) = target.config.members() else { return Vec::new() };
     let problems = shapes.iter().map(|shape| unlike(target, &members, shape));
@@ -220,7 +222,7 @@ fn unlike(target: &Target, members: &[(Arc<str>, Expr)], shape: &ConfigShape) ->
     found
 }
 
-/// Whether a value is of a kind that a key can have. That one is missing is told otherwise.
+/// Whether a value has a kind that the key accepts. Null passes: a missing value is reported separately.
 fn fits(value: &Json, key: &ConfigKey) -> bool {
     let is = |kind: &Kind| match kind {
         Kind::String => value.is_string(),
@@ -234,8 +236,8 @@ fn fits(value: &Json, key: &ConfigKey) -> bool {
     value.is_null() || key.kinds.is_empty() || key.kinds.iter().any(is)
 }
 
-/// The resources that stand for an object that another one stands for already: the caller chooses the ids of their type,
-/// and they have the same at the same target.
+/// Errors for resources that declare the same object: their type has user-chosen ids, and they have the same id on the
+/// same target.
 fn declared_twice(desired: &Desired, catalog: &dyn Catalog) -> Vec<Diagnostic> {
     let mut first: BTreeMap<_, &ResourceDesired> = BTreeMap::new();
     let mut found = Vec::new();

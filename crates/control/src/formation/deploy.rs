@@ -17,10 +17,10 @@ use formwork_store_core::{DomainError, UniqueKey};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// A formation to be made.
+/// A request to create a formation.
 #[derive(Clone, Debug)]
 pub struct CreateFormation {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// Its name, unique in the project.
     pub name: String,
@@ -30,13 +30,13 @@ pub struct CreateFormation {
     pub metadata: Option<Json>,
     /// The parameters.
     pub parameters: Option<Parameters>,
-    /// The plan that was approved; another one is refused.
+    /// The hash of the approved plan. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,
-    /// What a failure means for the rest.
+    /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
 }
 
-/// A further deploy of a formation.
+/// A request to deploy an existing formation again.
 #[derive(Clone, Debug, Default)]
 pub struct UpdateFormation {
     /// The template; `None` applies the stored one again.
@@ -47,15 +47,15 @@ pub struct UpdateFormation {
     pub metadata: Option<Option<Json>>,
     /// The parameters.
     pub parameters: Option<Parameters>,
-    /// The plan that was approved; another one is refused.
+    /// The hash of the approved plan. Any other plan is rejected.
     pub plan_hash: Option<PlanHash>,
-    /// What a failure means for the rest.
+    /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
-    /// What a person decided about earlier creates whose outcome is not known.
+    /// The user's decisions about earlier creates of unknown outcome.
     pub decisions: Decisions,
 }
 
-/// A deploy that has begun: durable, and running whatever the caller does.
+/// A deploy that has started. It is durable and continues without the caller.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Deploy {
     /// The formation.
@@ -65,12 +65,12 @@ pub struct Deploy {
 }
 
 impl Formations {
-    /// Begins a formation's first deploy.
+    /// Starts a formation's first deploy.
     ///
     /// # Errors
     /// `FORBIDDEN`, `VALIDATION_FAILED`, `FORMATION_MISSING_PARAMETERS`,
-    /// `FORMATION_INVALID_METADATA`, `NAME_CONFLICT`, `PLAN_OUTDATED`. Nothing is stored then, but
-    /// for a refusal in the audit.
+    /// `FORMATION_INVALID_METADATA`, `NAME_CONFLICT`, `PLAN_OUTDATED`. An error stores nothing,
+    /// except the audit record of a denial.
     pub fn create<'a>(
         &'a self,
         p: &'a Principal,
@@ -105,6 +105,8 @@ impl Formations {
             self.demand_free_name(&project, &request.name).await?;
             let stack = StackId::from(ids::mint("form"));
             let operation = OperationId::from(ids::mint("form_op"));
+            // The plan was made and hashed with a placeholder id and name, so that it could be
+            // approved in advance.
             rebind(
                 Arc::make_mut(&mut prepared.plan),
                 &stack,
@@ -133,7 +135,7 @@ impl Formations {
         })
     }
 
-    /// Begins a further deploy.
+    /// Starts a deploy of an existing formation.
     ///
     /// # Errors
     /// As [`create`](Self::create), and `RESOURCE_NOT_FOUND`,
@@ -217,7 +219,7 @@ impl Formations {
         Ok(deploy)
     }
 
-    /// Whether a formation may be made in a project.
+    /// The access request for creating a formation in a project.
     pub(crate) fn creating(project: &ProjectId) -> AccessRequest<'_> {
         AccessRequest::new("formations:CreateFormation", project, Srn::any(project, FORMATION_SRN_TYPE))
     }

@@ -1,4 +1,4 @@
-//! Teardown: everything the ledger stands for goes; the template is not needed.
+//! Destroying a formation. It works from the rows and does not need the template.
 
 use super::Formations;
 use super::deploy::Deploy;
@@ -17,7 +17,7 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// How long the pre-flight may take.
+/// The timeout of the check for delete blockers.
 const PREFLIGHT_MILLIS: u64 = 30_000;
 
 impl Formations {
@@ -59,7 +59,7 @@ impl Formations {
     /// Like [`delete`](Self::delete), but only if the plan is the approved one.
     ///
     /// # Errors
-    /// As there, and `PLAN_OUTDATED`.
+    /// As [`delete`](Self::delete), and `PLAN_OUTDATED`.
     pub fn delete_as_planned<'a>(
         &'a self,
         p: &'a Principal,
@@ -75,7 +75,7 @@ impl Formations {
                 .await?;
             self.deployer.demand_idle(&existing.id).await?;
             let prepared = self.prepare_deletion(&existing).await?;
-            // What may not be done at all comes before what can't be done just now.
+            // Check permissions first, so that a denial is reported before a temporary blocker.
             let permitted = self
                 .deployer
                 .permit_plan(p, permit, id.as_str(), &existing.project, &prepared, decisions)
@@ -133,7 +133,7 @@ impl Formations {
         record: &FormationRecord,
         rows: &[Row],
     ) -> Result<(), ControlError> {
-        // All that goes is named, since what goes along blocks nobody.
+        // Pass every object to be deleted, since an object that is deleted too is not a blocker.
         let doomed: Vec<(TypeName, NativeId)> = rows
             .iter()
             .filter_map(|row| row.current.as_ref())
@@ -173,7 +173,7 @@ impl Formations {
     }
 }
 
-/// A teardown whose plan was refused: each resource that may not be deleted is named as a blocker is.
+/// The error for a destroy that cannot be planned. It lists the undeletable resources like blockers.
 fn refused(record: &FormationRecord, rows: &[Row], found: &Diagnostics) -> ControlError {
     let failures: Vec<Json> = found
         .errors()
@@ -193,7 +193,7 @@ fn refused(record: &FormationRecord, rows: &[Row], found: &Diagnostics) -> Contr
     not_deleted(record, &failures).with_diagnostics(found.errors().cloned())
 }
 
-/// A teardown that is refused before anything was deleted.
+/// The error for a destroy that is rejected before anything is deleted.
 fn not_deleted(record: &FormationRecord, failures: &[Json]) -> ControlError {
     let message = format!(
         "Formation '{}' could not be fully deleted; {}. No resource was deleted — the formation is unchanged and still '{}'. Resolve these and delete it again.",

@@ -1,4 +1,4 @@
-//! What there is at the targets of a formation. Nothing is changed and nothing stored.
+//! Discovers the objects on a formation's targets. Nothing is changed or stored.
 
 use super::Formations;
 use crate::{ControlError, Principal, access};
@@ -10,16 +10,16 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Which objects discovery reports.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum DiscoveryScope {
-    /// Those that the formation doesn't stand for.
+    /// Objects that the formation does not manage.
     #[default]
     Others,
-    /// All.
+    /// All objects.
     All,
 }
 
 impl Formations {
-    /// Looks for objects at a formation's targets, of the types that live there and are discovered. Who may
-    /// plan may look.
+    /// Lists the objects of discoverable types on a formation's targets. Requires the permission to plan
+    /// it.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.

@@ -1,4 +1,4 @@
-//! What people and their tools look at: a template's dependency graph, and what a template may be.
+//! The dependency graph of a template, and the JSON Schema of templates.
 
 use super::Templates;
 use crate::{ControlError, TemplateInput};
@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 pub struct GraphView {
     /// The resources.
     pub nodes: Vec<GraphNodeView>,
-    /// What waits for what.
+    /// The dependencies.
     pub edges: Vec<GraphEdgeView>,
 }
 
@@ -23,12 +23,12 @@ pub struct GraphNodeView {
     pub resource_type: String,
 }
 
-/// That one resource waits for another.
+/// A dependency of one resource on another.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GraphEdgeView {
-    /// What waits.
+    /// The logical id of the dependent.
     pub from: String,
-    /// What it waits for.
+    /// The logical id of its dependency.
     pub to: String,
 }
 
@@ -41,7 +41,7 @@ impl Templates {
     /// The dependency graph of a template.
     ///
     /// # Errors
-    /// `VALIDATION_FAILED` with all that is wrong with the template.
+    /// `VALIDATION_FAILED` with all of the template's errors.
     pub fn graph<'a>(&'a self, input: &'a TemplateInput) -> BoxFuture<'a, Result<GraphView, ControlError>> {
         Box::pin(async move {
             let template = self.prepare(input).await?.template;

@@ -1,6 +1,6 @@
-//! Revisions: what each successful deploy of a formation applied. The last ones are kept, each
-//! written in the unit in which its deploy ends, so that there is none without its deploy and no
-//! deploy without its own.
+//! Revisions: the template and parameters of each successful deploy of a formation. The latest are
+//! kept. Each is written in the transaction that ends its deploy, so neither exists without the
+//! other.
 
 use super::record::{FormationDoc, FormationRecord, open_template};
 use super::{FormationRecords, FormationViews};
@@ -16,7 +16,7 @@ const MOST: u64 = 100;
 /// The object type of revisions.
 const TYPE: &str = "formation_revision";
 
-/// What a deploy applied, safe to show.
+/// A revision, with its secrets masked.
 #[derive(Clone, Debug)]
 pub struct RevisionView {
     /// The formation.
@@ -25,7 +25,7 @@ pub struct RevisionView {
     pub number: u64,
     /// The operation that applied it.
     pub operation: OperationId,
-    /// Who began that.
+    /// The actor who started the operation.
     pub actor: ActorId,
     /// When it ended.
     pub at: Timestamp,
@@ -39,7 +39,7 @@ pub struct RevisionView {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct RevisionDoc {
     number: u64,
-    /// Sealed as the formation's own is.
+    /// Encrypted like the formation's own template.
     template: Sealed,
     #[serde(default)]
     resolved_parameters: Option<Json>,
@@ -55,7 +55,8 @@ pub(crate) struct RevisionSource<'a> {
     pub(crate) at: Timestamp,
 }
 
-/// Counts a successful deploy and answers the writes that keep what it applied.
+/// Increments the revision number, and returns the writes that store the revision and prune the
+/// oldest.
 pub(crate) fn keep_revision(
     doc: &mut FormationDoc,
     id: &StackId,
@@ -85,7 +86,7 @@ pub(crate) fn keep_revision(
     std::iter::once(insert).chain(forget).collect()
 }
 
-/// The writes that forget every revision of a formation, which go with it.
+/// The writes that delete all revisions of a deleted formation.
 pub(crate) fn forget_revisions(doc: &FormationDoc, id: &StackId) -> Vec<ObjectWrite> {
     kept(doc).map(|number| ObjectWrite::Delete { id: object_id(id, number) }).collect()
 }
@@ -95,7 +96,7 @@ fn kept(doc: &FormationDoc) -> std::ops::RangeInclusive<u64> {
     doc.revision.saturating_sub(MOST) + 1..=doc.revision
 }
 
-/// No other object's id has a slash.
+/// The id of a revision. It cannot collide, since no other object's id has a slash.
 fn object_id(id: &StackId, number: u64) -> String {
     format!("{id}/revisions/{number}")
 }
@@ -119,7 +120,7 @@ impl FormationViews {
             let total = numbers.clone().count();
             let mut items = Vec::new();
             for number in numbers.rev().skip(offset).take(limit) {
-                // One that a deploy outlived since the record was read is no longer there.
+                // A deploy may have pruned this revision since the record was read.
                 if let Some(object) = self.reader.object(&object_id(id, number)).await? {
                     items.push(view(id, read(&object)?));
                 }

@@ -1,24 +1,25 @@
-//! Stored templates as they may be read, remembered: masking one takes opening, reading and checking
-//! it, and a list asks for many.
+//! A cache of masked templates. Masking one means decrypting, parsing and checking it, and a list
+//! needs many.
 
 use formwork_model::{Json, StackId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// How many bytes of templates are remembered, as they are written.
+/// The maximum total size of the cached templates, measured as they are stored.
 const MOST_BYTES: usize = 32 << 20;
-/// How many templates are remembered.
+/// The maximum number of cached templates.
 const MOST: usize = 10_000;
 
-/// Masked templates by formation, each of one version of its record. The types, and so what they
-/// mark, stay the same as long as the process lives.
+/// Masked templates by formation, each for one version of its record. Nothing else invalidates an
+/// entry: the types, and so the properties that they mark as credentials, are fixed for the life of
+/// the process.
 #[derive(Debug, Default)]
 pub(crate) struct MaskedTemplates(Mutex<Cache>);
 
 #[derive(Debug, Default)]
 struct Cache {
     by_formation: BTreeMap<StackId, Entry>,
-    /// In the order in which they came, outdated ones included.
+    /// The entries in insertion order, outdated ones included.
     order: VecDeque<(StackId, u64)>,
     bytes: usize,
 }
@@ -47,8 +48,8 @@ impl MaskedTemplates {
         entry.map(|entry| Arc::clone(&entry.readable))
     }
 
-    /// Remembers one in place of that of another version; the oldest make room. `bytes`: how long
-    /// it is as it is written.
+    /// Caches a template in place of any other version, and evicts the oldest entries if the cache
+    /// is full. `bytes` is its stored size.
     pub(super) fn put(&self, id: &StackId, version: u64, readable: &Arc<MaskedTemplate>, bytes: usize) {
         if bytes > MOST_BYTES {
             return;

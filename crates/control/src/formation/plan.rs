@@ -1,4 +1,4 @@
-//! Planning: what a deploy would do, changing nothing.
+//! Plans a deploy without changing anything.
 
 use super::prepare::CheckedTemplate;
 use super::record::FormationRecord;
@@ -20,24 +20,24 @@ use futures_util::future::BoxFuture;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// The id a formation has in a plan for one that does not exist yet: plans are deterministic, so
-/// the real id is put in when the plan is carried out.
+/// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
+/// substituted only when the plan is applied.
 pub(crate) const UNBORN: &str = "form_new";
 
-/// And its name: a plan for a new formation can be approved before the name is chosen.
+/// The placeholder name of a new formation, so that its plan can be approved before the name is chosen.
 pub(crate) const UNNAMED: &str = "new";
 
-/// Whether to look at what is there before planning.
+/// Whether to read the live state before planning.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ObservePolicy {
-    /// Yes, now.
+    /// Read the live state.
     #[default]
     Live,
-    /// No: plan from the ledger.
+    /// Plan from the stored state alone.
     Off,
 }
 
-/// What to plan.
+/// A request to plan a formation.
 #[derive(Clone, Debug)]
 pub struct PlanFormation {
     /// The project; needed for a formation that does not exist yet.
@@ -50,24 +50,24 @@ pub struct PlanFormation {
     pub revision: Option<u64>,
     /// The parameters.
     pub parameters: Option<Parameters>,
-    /// Whether to look first.
+    /// Whether to read the live state first.
     pub observe: ObservePolicy,
-    /// What a failure would mean for the rest.
+    /// The effect of a failed step on the rest of the deploy.
     pub on_failure: OnFailure,
 }
 
-/// A plan with what people see of it.
+/// A formation's plan, with the details that are shown to the user.
 #[derive(Clone, Debug)]
 pub struct PlannedFormation {
     /// The plan.
     pub plan: Arc<Plan>,
-    /// What a person approves.
+    /// The hash that identifies the plan for approval.
     pub hash: PlanHash,
     /// One change per resource.
     pub changes: Vec<PlanChange>,
-    /// What is worth a look.
+    /// The warnings.
     pub warnings: Vec<Diagnostic>,
-    /// What the caller may not do.
+    /// The actions that the caller is not permitted to perform.
     pub unauthorized: Vec<DeniedAction>,
 }
 
@@ -98,7 +98,7 @@ impl Formations {
     /// Plans a deploy. Nothing is changed.
     ///
     /// # Errors
-    /// `FORBIDDEN`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND` for a formation that is not there.
+    /// `FORBIDDEN`, `VALIDATION_FAILED`, `RESOURCE_NOT_FOUND` for a formation that does not exist.
     pub fn plan<'a>(
         &'a self,
         p: &'a Principal,
@@ -119,7 +119,7 @@ impl Formations {
         Box::pin(async move { self.plan_and(p, request, Purpose::Approve).await })
     }
 
-    /// Plans a deploy and keeps the plan, so that it can be shown and carried out by its hash.
+    /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
     ///
     /// # Errors
     /// As [`plan`](Self::plan).
@@ -173,7 +173,7 @@ impl Formations {
             self.deployer.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
         let PreparedPlan { plan, hash, secrets, mut warnings, .. } = prepared;
         warnings.extend(self.without_a_model(&project, &plan).await?);
-        // A plan is made with parameters, or shows what would be asked for: that is validation's to say.
+        // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
         if purpose == Purpose::Save {
             let kept = SavePlan {
@@ -189,7 +189,7 @@ impl Formations {
         Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
     }
 
-    /// Whether a deploy may be planned: of a formation, or of one that is yet to be made.
+    /// The access request for planning an existing formation, or a new one.
     pub(crate) fn planning<'a>(project: &'a ProjectId, formation: Option<&StackId>) -> AccessRequest<'a> {
         let id = formation.map_or("*", StackId::as_str);
         AccessRequest::new("formations:PlanFormation", project, Srn::new(project, FORMATION_SRN_TYPE, id))
@@ -280,7 +280,7 @@ impl FormationRecords {
     }
 }
 
-/// The start of what providers say of a plan. It is restricted for a caller who may not deploy it.
+/// An empty consultation of providers. It is restricted for a caller who may not deploy the formation.
 fn consultation(plan_input: &FormationPlanInput<'_>) -> crate::deploy::Consultation {
     let project = plan_input.project;
     let deploying = plan_input.existing.map_or_else(
@@ -298,7 +298,7 @@ fn consultation(plan_input: &FormationPlanInput<'_>) -> crate::deploy::Consultat
     consultation
 }
 
-/// Gives a plan for a formation that did not exist the id it has now.
+/// Replaces the placeholder id and name in the plan of a new formation with the real ones.
 pub(crate) fn rebind(plan: &mut Plan, stack: &StackId, key: &StackKey) {
     for planned in plan.stacks.iter_mut().filter(|planned| planned.id.as_str() == UNBORN) {
         planned.id = stack.clone();

@@ -17,7 +17,7 @@ pub(crate) struct CheckedTemplate {
 }
 
 impl Templates {
-    /// Checks a template statically; all that is wrong comes at once.
+    /// Checks a template statically, and returns all diagnostics at once.
     pub(crate) fn check_template(&self, input: &TemplateInput) -> (Option<Template>, Diagnostics) {
         let document = match input.document(&self.limits) {
             Ok(document) => document,
@@ -33,12 +33,12 @@ impl Templates {
         (checked.template, found)
     }
 
-    /// Checks a template that was sent, which may take long.
+    /// Checks a template from a request as blocking work, since that may take long.
     pub(crate) async fn check_sent(&self, input: &TemplateInput) -> (Option<Template>, Diagnostics) {
         self.blocking.run(|| self.check_template(input)).await
     }
 
-    /// The template, if nothing is wrong with it.
+    /// Checks a template, and fails if it has errors.
     pub(crate) async fn prepare(&self, input: &TemplateInput) -> Result<CheckedTemplate, ControlError> {
         let (template, found) = self.check_sent(input).await;
         match template {
@@ -49,7 +49,8 @@ impl Templates {
         }
     }
 
-    /// The desired state. `strict`: every parameter that is used must have a value.
+    /// Lowers a template to its desired state. With `strict`, every used parameter must have a
+    /// value.
     pub(crate) fn lower(
         &self,
         checked: &mut CheckedTemplate,
@@ -89,7 +90,7 @@ fn demand_parameters(template: &Template, supplied: &Supplied) -> Result<(), Con
     Err(ControlError::new(WireCode::FormationMissingParameters, message).with_diagnostics(missing))
 }
 
-/// The order of creation, or the cycles that forbid one.
+/// The order of creation, or the cycles that prevent one.
 pub(crate) fn order(template: &Template) -> Result<formwork_planner::Order, Diagnostics> {
     let graph = template.graph();
     let nodes: Vec<_> = graph

@@ -9,7 +9,7 @@ use formwork_model::{
 use formwork_platform::Platform;
 
 impl Formations {
-    /// What a plan would fail at in a project that has no default model route.
+    /// Warnings for the steps that would fail because the project has no default model route.
     pub(crate) async fn without_a_model(
         &self,
         project: &ProjectId,
@@ -36,7 +36,7 @@ impl Formations {
     }
 }
 
-/// What a template takes from whichever project it is deployed to.
+/// Warnings for the resources that inherit the default model route of their project.
 pub(crate) fn taken_from_the_project(desired: &Desired) -> Vec<Diagnostic> {
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
     let inheriting = resources.filter(|resource| names_none(&resource.type_name, &resource.properties));
@@ -55,8 +55,8 @@ fn bindings(type_name: &TypeName) -> String {
     Platform::model_bindings(type_name).join(" or ")
 }
 
-/// Whether a step leaves an object that takes its model from its project. An update leaves what it does
-/// not name.
+/// Whether a step's object will inherit its project's model. An update keeps the properties that it omits, so
+/// it counts only if it clears the model.
 fn will_inherit(step: &Step) -> bool {
     let Some(after) = &step.after else { return false };
     let clears = |after: &Planned| {
@@ -70,7 +70,7 @@ fn will_inherit(step: &Step) -> bool {
     }
 }
 
-/// Whether properties of a type with a model say nothing of where it comes from.
+/// Whether the type uses a model and the properties set none of its model bindings.
 fn names_none<L: Clone>(type_name: &TypeName, properties: &Tree<L>) -> bool {
     let names = Platform::model_bindings(type_name);
     let is_named = |name: &&str| {

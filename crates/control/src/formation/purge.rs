@@ -16,16 +16,16 @@ use std::collections::BTreeSet;
 /// How many records are read at a time.
 const BATCH: usize = 100;
 
-/// What a purge found, formation by formation, oldest first.
+/// The result of a purge.
 #[derive(Clone, Debug)]
 pub struct Purge {
-    /// Whether it only looked.
+    /// Whether it was a dry run, which removes nothing.
     pub dry_run: bool,
-    /// The formations whose records hold what they must not.
+    /// The formations with credentials in their stored outputs, oldest first.
     pub formations: Vec<PurgedFormation>,
 }
 
-/// A formation whose record holds outputs that it must not.
+/// A formation with credentials in its stored outputs.
 #[derive(Clone, Debug)]
 pub struct PurgedFormation {
     /// The formation.
@@ -34,14 +34,13 @@ pub struct PurgedFormation {
     pub name: String,
     /// The outputs' names.
     pub outputs: BTreeSet<String>,
-    /// Whether an operation runs on it: it is left to the next purge.
+    /// Whether an operation is running on it. If so, it is left for the next purge.
     pub busy: bool,
 }
 
 impl Formations {
-    /// Removes credentials from the outputs that formations keep, those of deleted ones too. What
-    /// is to go follows from each formation's own template, so a second purge finds nothing. Admins
-    /// only.
+    /// Removes credentials from the stored outputs of all formations, including deleted ones. Each formation's own
+    /// template determines the outputs to remove, so a second purge finds nothing. Admins only.
     ///
     /// # Errors
     /// `FORBIDDEN`, `SECRET_NOT_DECRYPTABLE`.
@@ -111,8 +110,8 @@ impl Formations {
     }
 }
 
-/// The outputs, of those that a formation kept, that name credentials by what was found in its template:
-/// all of them, if not all that was found is told.
+/// The stored outputs that the template's diagnostics flag as credentials. If the diagnostics were truncated, all
+/// outputs count as credentials.
 pub(super) fn credential_outputs(found: &Diagnostics, kept: &Json) -> BTreeSet<String> {
     let kept = kept.as_object().into_iter().flat_map(serde_json::Map::keys);
     if found.left_out() > 0 {
@@ -132,7 +131,7 @@ fn output_at(path: &Path) -> Option<String> {
     }
 }
 
-/// Outputs without those of these names.
+/// Removes the named outputs.
 pub(super) fn without(outputs: Json, names: &BTreeSet<String>) -> Json {
     match outputs {
         Json::Object(mut outputs) => {
@@ -143,7 +142,7 @@ pub(super) fn without(outputs: Json, names: &BTreeSet<String>) -> Json {
     }
 }
 
-/// Removes outputs from a record, unless a deploy began meanwhile, which writes them anew.
+/// Removes outputs from a record, unless a deploy has started since and will rewrite them.
 fn purge(tx: &mut dyn DomainTx, formation: &PurgedFormation) -> Result<(), DomainError> {
     let Some(object) = tx.get(formation.id.as_str())? else { return Ok(()) };
     let Ok(mut doc) = serde_json::from_value::<FormationDoc>(object.doc) else { return Ok(()) };

@@ -1,5 +1,5 @@
-//! A formation's record, as the store keeps it. Its template is sealed as a whole: literal
-//! credentials may stand anywhere in it.
+//! The stored record of a formation. Its whole template is encrypted, since literal credentials may
+//! appear anywhere in it.
 
 use crate::ControlError;
 use crate::access::authorise::AccessRequest;
@@ -26,16 +26,16 @@ pub enum FormationStatus {
     Updating,
     /// The last deploy failed.
     Failed,
-    /// Teardown in progress.
+    /// A destroy is in progress.
     Deleting,
     /// All resources removed.
     Deleted,
-    /// The teardown failed.
+    /// The destroy failed.
     DeleteFailed,
 }
 
 impl FormationStatus {
-    /// The status as it is written.
+    /// The status as it appears in the API and the store.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Creating => "creating",
@@ -70,7 +70,7 @@ pub(crate) struct FormationDoc {
     /// The revision of the last successful deploy.
     #[serde(default)]
     pub(crate) revision: u64,
-    /// What the running operation will make of it.
+    /// The running deploy, if any.
     #[serde(default)]
     pub(crate) pending: Option<PendingDeploy>,
 }
@@ -117,7 +117,7 @@ impl FormationRecord {
         })
     }
 
-    /// Whether an action may be done on it.
+    /// The access request for an action on this formation.
     pub(crate) fn question<'a>(&'a self, action: &'a str) -> AccessRequest<'a> {
         AccessRequest::new(
             action,
@@ -136,8 +136,8 @@ impl FormationRecord {
 }
 
 impl FormationDoc {
-    /// The record of a formation whose first deploy begins. Its template is kept at once, so that a
-    /// deploy that fails can be retried without sending it again.
+    /// The record of a formation whose first deploy is starting. Its template is stored
+    /// immediately, so that a failed deploy can be retried without sending it again.
     pub(crate) fn creating(name: &str, metadata: Option<Json>, pending: PendingDeploy) -> Self {
         Self {
             name: name.to_owned(),
@@ -153,7 +153,7 @@ impl FormationDoc {
         }
     }
 
-    /// The write that makes the record.
+    /// The write that creates the record.
     pub(crate) fn insert(&self, id: &StackId, project: &ProjectId) -> ObjectWrite {
         ObjectWrite::Insert(NewObject {
             id: id.to_string(),
@@ -192,7 +192,7 @@ impl FormationDoc {
     }
 }
 
-/// By which the formations that are not deleted are listed.
+/// The link that lists the formations that are not deleted.
 pub(crate) fn live_link() -> Link {
     Link { field: "live".to_owned(), to: "formations".to_owned() }
 }
@@ -201,12 +201,12 @@ fn template_aad(id: &StackId) -> Vec<u8> {
     format!("formation:{id}:template").into_bytes()
 }
 
-/// Seals a template for its formation.
+/// Encrypts a template and binds it to its formation.
 pub(crate) fn seal_template(key: &InstanceKey, id: &StackId, template: &Json) -> Sealed {
     key.seal(&template_aad(id), template.to_string().as_bytes())
 }
 
-/// Opens a formation's template.
+/// Decrypts a formation's template.
 pub(crate) fn open_template(key: &InstanceKey, id: &StackId, sealed: &Sealed) -> Result<Json, ControlError> {
     let refused = || {
         ControlError::new(

@@ -1,4 +1,4 @@
-//! Plans that are kept: shown without their source, and carried out by their hash.
+//! Saved plans, which are shown without their source and applied by their hash.
 
 use super::Formations;
 use super::deploy::Deploy;
@@ -20,28 +20,28 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// A kept plan, safe to show.
+/// A saved plan, without its secrets.
 #[derive(Clone, Debug)]
 pub struct SavedPlanView {
     /// Its hash.
     pub hash: PlanHash,
     /// The plan.
     pub plan: Arc<Plan>,
-    /// The formation it is for; `None`: one that is yet to be made.
+    /// The formation that it is for; `None` for a new one.
     pub formation: Option<StackId>,
     /// When it was made.
     pub created_at: Timestamp,
 }
 
-/// What carrying a plan out needs beside the plan.
+/// The inputs for applying a saved plan, other than the plan and its secrets.
 #[derive(Debug, Serialize, Deserialize)]
 struct Request {
     formation: Option<StackId>,
-    /// The digest of the template that the formation had when the plan was made: what differs in it
-    /// may be in no row (outputs, metadata), and would be lost.
+    /// The digest of the formation's template at planning time. A later deploy may change only
+    /// outputs or metadata, which no row reflects, and applying the plan would lose that change.
     #[serde(default)]
     base: Option<Digest>,
-    /// Sealed under the formation's id, or under that of the unborn.
+    /// Encrypted and bound to the formation's id, or to the placeholder id of a new one.
     template: Sealed,
     resolved_parameters: Option<Json>,
 }
@@ -57,7 +57,7 @@ pub(crate) struct SavePlan<'a> {
 }
 
 impl Formations {
-    /// Keeps a plan.
+    /// Saves a plan.
     pub(crate) async fn keep(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
         let SavePlan { hash, secrets, plan, existing, template, resolved_parameters } = kept;
         let owner = existing.map_or_else(|| StackId::from(UNBORN), |record| record.id.clone());
@@ -89,7 +89,7 @@ impl Formations {
         Ok((saved, request))
     }
 
-    /// A plan that was kept.
+    /// A saved plan.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
@@ -112,13 +112,12 @@ impl Formations {
         })
     }
 
-    /// Carries a kept plan out, exactly as it is. `name` is for a formation that is yet to be made.
+    /// Applies a saved plan exactly as it was planned. `name` is for a new formation.
     ///
     /// # Errors
-    /// `PLAN_OUTDATED` names the first step that rests on something that is no longer so, or says
-    /// that the formation has another template by now;
-    /// `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `NAME_CONFLICT`, `OPERATION_IN_PROGRESS`,
-    /// `VALIDATION_FAILED`.
+    /// `PLAN_OUTDATED` names the first step whose state has changed since planning, or reports that
+    /// the formation's template has changed; `FORBIDDEN`, `RESOURCE_NOT_FOUND`, `NAME_CONFLICT`,
+    /// `OPERATION_IN_PROGRESS`, `VALIDATION_FAILED`.
     pub fn apply_plan<'a>(
         &'a self,
         p: &'a Principal,
@@ -169,7 +168,8 @@ impl Formations {
         })
     }
 
-    /// Demands what carrying a kept plan out takes, before anything is said of the request's body.
+    /// Checks the permission to apply a saved plan, before any error in the request's body is
+    /// reported.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`.
@@ -239,6 +239,7 @@ impl Formations {
         check_name(name)?;
         let stack = StackId::from(ids::mint("form"));
         rebind(plan, &stack, &StackKey::new(saved.project.clone(), name));
+        // The template was bound to the placeholder id, so encrypt it again for the real one.
         let template = open_template(&self.key, &UNBORN.into(), &request.template)?;
         let template = seal_template(&self.key, &stack, &template);
         let kind = OperationKind::Create;

@@ -1,4 +1,4 @@
-//! Targets that a template declares otherwise than they are: what of it makes one another target.
+//! Finds the targets that a template replaces, and checks that their resources can follow.
 
 use super::Formations;
 use super::plan::{FormationPlanInput, ObservePolicy};
@@ -31,7 +31,7 @@ impl Formations {
         }
     }
 
-    /// Reads a formation's objects, each at the address that it will have, and finds out which only change that.
+    /// Reads a formation's objects, each at its target's new address, and detects those that only change address.
     ///
     /// # Errors
     /// As [`relocate`](crate::deploy::Deployer::relocate); `RATE_LIMITED`.
@@ -42,7 +42,8 @@ impl Formations {
         rows: &[Row],
         consultation: &crate::deploy::Consultation,
     ) -> Result<(MoveFacts, BTreeMap<RowId, Observation>), ControlError> {
-        let (p, mut observed) = (plan_input.principal, BTreeMap::new());
+        let p = plan_input.principal;
+        let mut observed = BTreeMap::new();
         let (Some(record), ObservePolicy::Live) = (plan_input.existing, plan_input.observe) else {
             return Ok((MoveFacts::default(), observed));
         };
@@ -59,10 +60,10 @@ impl Formations {
         Ok((relocations.facts, observed))
     }
 
-    /// Refuses to make a target another one while something lives there that may not be created anew elsewhere.
+    /// Rejects the replacement of a target that has a resource which cannot be recreated elsewhere.
     ///
     /// # Errors
-    /// All that stands in the way, at the place of what changes.
+    /// The blocking resources, at the source location of each changed configuration key.
     pub(super) fn demand_portable_from(
         &self,
         template: &Template,

@@ -1,4 +1,4 @@
-//! Validation: everything that can be said without deploying, all at once.
+//! Validates a template without deploying it, and reports all diagnostics at once.
 
 use super::Templates;
 use super::plan::{UNBORN, UNNAMED};
@@ -11,7 +11,7 @@ use formwork_formation::{Supplied, Template, invalid_parameters, missing_paramet
 use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path, StackKey};
 use futures_util::future::BoxFuture;
 
-/// What lets somebody have handlers asked.
+/// The actions that each allow a caller's validation to call handlers.
 const VALIDATING: [&str; 4] = [
     "formations:ValidateFormation",
     "formations:PlanFormation",
@@ -22,7 +22,7 @@ const VALIDATING: [&str; 4] = [
 const NOT_ASKED: &str =
     "Handlers of custom types were not called: that requires `formations:ValidateFormation` in a project.";
 
-/// What to validate.
+/// A request to validate a template.
 #[derive(Clone, Debug)]
 pub struct ValidateFormation {
     /// The template.
@@ -31,12 +31,12 @@ pub struct ValidateFormation {
     pub parameters: Option<Parameters>,
 }
 
-/// What was found.
+/// The result of a validation.
 #[derive(Clone, Debug)]
 pub struct Validation {
     /// Whether it may be deployed.
     pub valid: bool,
-    /// What forbids it, and what is worth a look.
+    /// The errors and warnings.
     pub found: Diagnostics,
 }
 
@@ -49,12 +49,12 @@ enum Providers {
 
 impl Templates {
     /// Validates a template. It needs no project and changes nothing. Handlers of custom types are
-    /// asked once everything else is right, if the principal may validate formations anywhere: they
-    /// are servers of the operator's, which not everybody who can log in may call.
+    /// called only if there are no other errors and the principal may validate formations in some
+    /// project: they are the operator's servers, and logging in is not enough to call them.
     ///
     /// # Errors
     /// `VALIDATION_FAILED`: an output would publish a credential, which a script must not overlook;
-    /// `FORMATION_HANDLER_FAILED`: a handler could not say; `RATE_LIMITED`.
+    /// `FORMATION_HANDLER_FAILED`: a handler failed to validate; `RATE_LIMITED`.
     pub fn validate<'a>(
         &'a self,
         p: &'a Principal,
@@ -72,7 +72,7 @@ impl Templates {
     /// Validates a template without calling any handler or plugin.
     ///
     /// # Errors
-    /// None for a template that is invalid: that is in the result.
+    /// An invalid template is not an error: the result reports it.
     pub fn validate_offline<'a>(
         &'a self,
         p: &'a Principal,
@@ -101,8 +101,8 @@ impl Templates {
         Ok(Validation { valid: is_template && !found.has_errors(), found })
     }
 
-    /// What handlers, and the rules with the parameters' values, say of a template that is valid so
-    /// far.
+    /// Lowers a template that is valid so far, which checks it with the parameter values, then
+    /// calls the handlers.
     async fn ask_about(
         &self,
         p: &Principal,
@@ -137,7 +137,7 @@ impl Templates {
         Ok(())
     }
 
-    /// Whether the principal may validate, or do what begins with it, in any project.
+    /// Whether the principal may validate, plan or deploy formations in any project.
     async fn may_call_handlers(&self, p: &Principal) -> Result<bool, ControlError> {
         for action in VALIDATING {
             let reach = self.authoriser.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;

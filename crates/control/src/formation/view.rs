@@ -1,4 +1,4 @@
-//! Formations, as people read them: credentials masked.
+//! Views of formations, with credentials masked.
 
 use super::masked::MaskedTemplate;
 use super::purge::{credential_outputs, without};
@@ -30,7 +30,7 @@ pub struct FormationView {
     pub template: Arc<Json>,
     /// Its outputs.
     pub outputs: Option<Json>,
-    /// How far it is.
+    /// Its status.
     pub status: FormationStatus,
     /// Static annotations.
     pub metadata: Option<Json>,
@@ -42,16 +42,16 @@ pub struct FormationView {
     pub error: Option<Failure>,
     /// Its resources, tombstones included; `None` in lists.
     pub resources: Option<Vec<Row>>,
-    /// The operation that runs on it now.
+    /// The running operation, if any.
     pub operation: Option<OperationId>,
-    /// When it was made.
+    /// When it was created.
     pub created_at: Timestamp,
     /// When it last changed.
     pub updated_at: Timestamp,
 }
 
-/// The rows that tell something. One that never stood for anything tells why a deploy failed, or what
-/// it did not come to; once a deploy has worked, it is about nothing any more.
+/// Filters the rows to show. A row that never had an object explains why a deploy failed or which steps it did
+/// not reach, and is irrelevant once a deploy has succeeded.
 fn worth_showing(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
     if matches!(status, FormationStatus::Creating | FormationStatus::Updating | FormationStatus::Failed) {
         return rows;
@@ -99,8 +99,7 @@ impl FormationViews {
         })
     }
 
-    /// The formation that the principal has just deployed: who may deploy it is told what came of
-    /// it.
+    /// The formation that the principal has just deployed. The permission to deploy includes seeing the result.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`.
@@ -259,7 +258,7 @@ impl FormationViews {
         self.readable(template).0
     }
 
-    /// A stored template with its declared credentials masked, and what is found in it.
+    /// A stored template with its declared credentials masked, and its diagnostics.
     fn readable(&self, template: Json) -> (Json, Diagnostics) {
         let (template, found) = self.templates.check_template(&TemplateInput::Json(template));
         let masked = template.map_or(Json::Null, |template| template.credentials_masked(&*self.catalog));

@@ -13,13 +13,13 @@ use futures_util::future::BoxFuture;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How many operations are looked at in one go.
+/// The number of operations that one query reads.
 const BATCH: usize = 100;
 
-/// Which commands.
+/// Selects the commands to list.
 #[derive(Clone, Debug, Default)]
 pub struct CommandQuery {
-    /// In which project.
+    /// The project.
     pub project_id: Option<ProjectId>,
     /// A query that selects the commands. By default, all of them.
     pub query: Option<String>,
@@ -28,9 +28,9 @@ pub struct CommandQuery {
 /// Selects the commands to cancel.
 #[derive(Clone, Debug)]
 pub enum CancelSelector {
-    /// This one, in whichever project.
+    /// The command with this id, in any project.
     One(OperationId),
-    /// Those that are found; the principal's last one if no query is given.
+    /// The running commands that match a query; without a query, the principal's latest one.
     Found(CommandQuery),
 }
 
@@ -48,9 +48,9 @@ pub struct CommandList {
 pub struct CommandView {
     /// Its operation.
     pub record: OperationRecord,
-    /// How far it is.
+    /// Its state.
     pub state: CommandState,
-    /// What becomes of each resource; `None` in lists.
+    /// The progress of each resource; `None` in lists.
     pub updates: Option<Vec<ResourceUpdate>>,
 }
 
@@ -60,7 +60,7 @@ impl CommandView {
         command(self.record.kind)
     }
 
-    /// What asked for it: `user`, or what acts for policies.
+    /// Its initiator: `user`, or the background job that enforces a policy.
     pub fn source(&self) -> &'static str {
         source(&self.record.actor)
     }
@@ -78,25 +78,25 @@ fn command(kind: OperationKind) -> &'static str {
     }
 }
 
-/// How far a command is.
+/// The state of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CommandState {
     /// It was accepted.
     NotStarted,
-    /// It runs, or its process is gone and nobody has taken it over yet.
+    /// It is running, or its process has died and no other has resumed it yet.
     InProgress,
-    /// It was asked to stop, and what is under way is awaited. A query finds it as `InProgress`.
+    /// It was asked to stop and is waiting for calls in flight. A query matches it as `InProgress`.
     Canceling,
-    /// All was done.
+    /// Every step succeeded.
     Success,
-    /// Something was not done.
+    /// It ended with an error.
     Failed,
-    /// It was stopped.
+    /// It was canceled.
     Canceled,
 }
 
 impl CommandState {
-    /// As it is written.
+    /// The state as it appears in the API and in queries.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::NotStarted => "NotStarted",
@@ -120,7 +120,7 @@ impl CommandState {
     }
 }
 
-/// What becomes of one resource.
+/// The progress of one resource in a command.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ResourceUpdate {
     /// Its stack, by name.
@@ -129,43 +129,43 @@ pub struct ResourceUpdate {
     pub type_name: TypeName,
     /// Its label.
     pub label: String,
-    /// What is done (`create`, `update`, `replace`, `delete`, …).
+    /// The action (`create`, `update`, `replace`, `delete`, …).
     pub operation: &'static str,
-    /// How far that is.
+    /// The state of the action.
     pub state: UpdateState,
-    /// Its object.
+    /// The provider's id of its object.
     pub native_id: Option<NativeId>,
-    /// Why it failed, or was not begun.
+    /// The reason that it failed or was skipped.
     pub error: Option<String>,
-    /// What is awaited, or what a rollback did.
+    /// The reason that it is waiting, or a note that it was rolled back.
     pub message: Option<String>,
     /// The attempt, from 1.
     pub attempt: Option<u32>,
-    /// When it began.
+    /// When it started.
     pub started_at: Option<Timestamp>,
     /// When it last changed.
     pub changed_at: Option<Timestamp>,
 }
 
-/// How far the update of a resource is.
+/// The state of a resource's update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UpdateState {
-    /// It was not begun.
+    /// It has not started.
     NotStarted,
-    /// It was begun.
+    /// It is running.
     InProgress,
-    /// It was done.
+    /// It succeeded.
     Success,
-    /// It was tried in vain.
+    /// It failed.
     Failed,
-    /// It was not begun, because what it needs failed.
+    /// It was skipped, because a dependency failed.
     Rejected,
-    /// It was not begun, because the command was stopped.
+    /// It was skipped, because the command was canceled.
     Canceled,
 }
 
 impl UpdateState {
-    /// As it is written.
+    /// The state as it appears in the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::NotStarted => "NotStarted",
@@ -197,7 +197,7 @@ impl Operations {
     /// The newest commands of a project that the principal may follow.
     ///
     /// # Errors
-    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for a query that can't be understood.
+    /// `API_KEY_PROJECT_SCOPE`; `VALIDATION_FAILED` for an invalid query.
     pub fn commands<'a>(
         &'a self,
         p: &'a Principal,
@@ -225,7 +225,7 @@ impl Operations {
         })
     }
 
-    /// One command with what becomes of each resource.
+    /// One command, with the progress of each resource.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, also where the principal may not see it.
@@ -245,7 +245,7 @@ impl Operations {
         })
     }
 
-    /// How far a command is. Whether one that runs was asked to stop is in its journal.
+    /// The state of a command. Only the journal shows whether a running one was asked to stop.
     async fn command_state(&self, record: &OperationRecord) -> Result<CommandState, ControlError> {
         let state = CommandState::of(record);
         if state != CommandState::InProgress {
@@ -256,10 +256,10 @@ impl Operations {
         Ok(if asked { CommandState::Canceling } else { state })
     }
 
-    /// Asks commands to stop that are not over. Answers which.
+    /// Asks the selected running commands to stop. Returns their ids.
     ///
     /// # Errors
-    /// `RESOURCE_NOT_FOUND` if there is none; as of [`cancel`](Self::cancel) for the first that can't be stopped.
+    /// `RESOURCE_NOT_FOUND` if there is none; as [`cancel`](Self::cancel) for the first that can't be stopped.
     pub fn cancel_commands<'a>(
         &'a self,
         p: &'a Principal,
@@ -333,14 +333,15 @@ impl Operations {
         Ok(found)
     }
 
-    /// The newest of a project's operations that pass.
+    /// The newest of a project's operations that match a predicate.
     async fn latest(
         &self,
         project: &ProjectId,
         most: usize,
         passes: impl Fn(&OperationRecord) -> bool,
     ) -> Result<Vec<OperationRecord>, ControlError> {
-        let (mut found, mut before) = (Vec::new(), None);
+        let mut found = Vec::new();
+        let mut before = None;
         while found.len() < most {
             let batch = self.reader.latest_operations(project, before, BATCH).await?;
             let Some((last, _)) = batch.last() else { break };
@@ -349,7 +350,7 @@ impl Operations {
                 match record {
                     Ok(record) if passes(&record) => found.push(record),
                     Ok(_) => {}
-                    // A damaged record is a fault of its own wherever it is asked for.
+                    // A damaged record fails a request for that record, but must not break the list.
                     Err(error) => tracing::warn!(number, %error, "an operation is not listed"),
                 }
             }
@@ -363,7 +364,7 @@ fn passes(p: &Principal, query: &Query, record: &OperationRecord) -> bool {
     query.passes(record) && follows(p, record)
 }
 
-/// What a plan does to each resource, with how far that is.
+/// The action and progress of each resource in a plan.
 fn updates(plan: &Plan, events: &[Event], state: CommandState) -> Vec<ResourceUpdate> {
     let mut of_step: BTreeMap<StepId, Vec<&Event>> = BTreeMap::new();
     for event in events {
@@ -375,7 +376,7 @@ fn updates(plan: &Plan, events: &[Event], state: CommandState) -> Vec<ResourceUp
     shown.map(|step| update(plan, step, of_step.get(&step.id).map_or(&[], Vec::as_slice), state)).collect()
 }
 
-/// Whether a step is one that people count: neither nothing nor a part of a replacement.
+/// Whether a step is listed. No-ops, reads, record updates, cleanups and the delete of a replacement are not.
 fn is_shown(step: &Step) -> bool {
     !matches!(
         step.action,

@@ -23,19 +23,19 @@ use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How often an operation of another process is looked at.
+/// The interval for polling an operation that runs in another process.
 const POLL: Duration = Duration::from_millis(200);
 /// The most events an operation's view carries.
 const MOST_EVENTS: usize = 1_000_000;
 
-/// An operation with what happened in it.
+/// An operation with its events and plan.
 #[derive(Clone, Debug)]
 pub struct OperationView {
     /// The record.
     pub record: OperationRecord,
-    /// What happened, in order.
+    /// The events, in order.
     pub events: Vec<Event>,
-    /// The plan it carries out. Very large strings in it may be empty.
+    /// The plan that it executes. Very large strings in it may be empty.
     pub plan: Option<Arc<Plan>>,
     /// The formation.
     pub formation: StackId,
@@ -108,26 +108,26 @@ impl Operations {
         })
     }
 
-    /// Rises with every event that this process stores.
+    /// A counter that increases with every event that this process stores.
     pub fn event_signal(&self) -> tokio::sync::watch::Receiver<u64> {
         self.store.event_signal()
     }
 
-    /// What an operation of this process waits for.
+    /// The current waits of an operation that runs in this process.
     pub fn waiting(&self, id: &OperationId) -> Vec<Waiting> {
         self.runs.handle(id).map(|handle| handle.waiting()).unwrap_or_default()
     }
 
-    /// Waits until an operation is over, in this process or another.
+    /// Waits until an operation ends, in this process or another.
     ///
     /// # Errors
-    /// Faults of the store.
+    /// Store errors.
     pub fn wait<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, Result<(), ControlError>> {
         Box::pin(async move {
             if let Some(handle) = self.runs.handle(id) {
                 handle.finished().await;
             }
-            // Lost to another process, or never ours: the store knows.
+            // Another process may run it or have taken it over, so the store has the final status.
             while self.reader.operation(id).await?.is_some_and(|record| !record.status.is_final()) {
                 tokio::time::sleep(POLL).await;
             }
@@ -135,8 +135,8 @@ impl Operations {
         })
     }
 
-    /// Waits until this process gives an operation up unfinished, because it can't reach the store;
-    /// for ever if it ends, or runs elsewhere.
+    /// Waits until this process abandons an operation because it can't reach the store. Never returns if the
+    /// operation ends, or runs elsewhere.
     pub fn given_up<'a>(&'a self, id: &'a OperationId) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             match self.runs.handle(id) {
@@ -146,8 +146,8 @@ impl Operations {
         })
     }
 
-    /// Asks an operation to stop; `force` gives up its undos too. It takes what starting it takes, of each of its
-    /// stacks.
+    /// Asks an operation to stop; `force` also skips its rollback. Requires the permission to start it, on each of
+    /// its stacks.
     ///
     /// # Errors
     /// `RESOURCE_NOT_FOUND`, `FORBIDDEN`, and `OPERATION_IN_PROGRESS` if another process runs it.
@@ -166,7 +166,7 @@ impl Operations {
             if record.status.is_final() {
                 return Ok(());
             }
-            // Written before: what a canceled operation does is in its own journal.
+            // Audit before canceling. The effects of the cancellation are in the operation's own journal.
             let detail = serde_json::json!({ "cancel": true, "force": force });
             for permit in permits {
                 self.store.audit(permit.record(id.as_str(), detail.clone())).await?;
@@ -199,25 +199,25 @@ pub(crate) async fn operation_view(
     Ok(OperationView { record, events, plan, formation })
 }
 
-/// Who started an operation may follow it, and so may whoever could have, or may read what it is on.
+/// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
     let may = |asked| about(record, asked).iter().all(|question| access::may(p, question));
     access::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
-/// What a caller wants to do with an operation.
+/// A caller's intended use of an operation.
 #[derive(Clone, Copy, Debug)]
 enum Intent {
     Follow,
     Start,
 }
 
-/// Whether an operation is one on formae.
+/// Whether an operation is on forma stacks rather than a formation.
 pub(crate) fn is_of_formae(record: &OperationRecord) -> bool {
     record.stacks.first().is_some_and(is_forma_stack)
 }
 
-/// What starting an operation takes.
+/// The action that is required to start an operation on a formation.
 pub(crate) fn starting(kind: OperationKind) -> &'static str {
     match kind {
         OperationKind::Create => "formations:CreateFormation",
@@ -226,7 +226,7 @@ pub(crate) fn starting(kind: OperationKind) -> &'static str {
     }
 }
 
-/// The questions about what an operation is on: its formation, or each of its stacks. All must be answered by yes.
+/// The access requests for an operation's formation, or for each of its stacks. All must be allowed.
 fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
         let action = match (asked, record.kind) {
@@ -247,12 +247,12 @@ fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
     vec![AccessRequest::new(action, &record.project, srn)]
 }
 
-/// The stacks of an operation, by name. Where targets live is none that anybody named.
+/// The names of an operation's stacks, except the internal stack that holds targets.
 pub(crate) fn stacks_of(record: &OperationRecord) -> impl Iterator<Item = &str> {
     record.names.iter().map(|name| &**name).filter(|name| *name != TARGET_STACK)
 }
 
-/// "2 resource(s) could not be removed: Bot (agent), Kb (memory)".
+/// Summarises failed deletions: "2 resource(s) could not be removed: Bot (agent), Kb (memory)".
 pub(crate) fn name_failures(failures: &[formwork_model::Json]) -> String {
     let named: Vec<_> = failures
         .iter()
