@@ -4,7 +4,7 @@ use crate::ControlError;
 use formwork_model::{Suggest, name_problem};
 
 /// The most candidates that an error lists.
-const MOST_LISTED: usize = 10;
+const MAX_LISTED: usize = 10;
 
 /// The stack, type and label that identify a resource.
 #[derive(Clone, Copy, Debug)]
@@ -48,7 +48,7 @@ pub(crate) fn find(name: &str, all: &[Address<'_>], among: &str) -> Result<usize
             Err(ControlError::validation(format!("There is no resource `{name}` {among}.{hint}")))
         }
         several => {
-            let names: Vec<String> = several.iter().take(MOST_LISTED).map(|at| all[*at].full()).collect();
+            let names: Vec<String> = several.iter().take(MAX_LISTED).map(|at| all[*at].full()).collect();
             let (count, names) = (several.len(), names.join("`, `"));
             Err(ControlError::validation(format!(
                 "`{name}` matches {count} resources {among}. Use one of `{names}`."

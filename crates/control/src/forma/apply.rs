@@ -87,7 +87,7 @@ impl Formae {
         let made = self.planner.prepare_forma(p, &project, request).await?;
         demand_asked_for(&made.cascaded, request.cascade)?;
         if request.mode == Mode::Reconcile && !request.force {
-            self.planner.demand_no_rival(&made).await?;
+            self.planner.demand_no_concurrent_operation(&made).await?;
             demand_no_drift(&request.forma, &made)?;
         }
         let PreparedForma { prepared, records, drift, .. } = made;

@@ -86,22 +86,22 @@ impl FormaPlanner {
         on_failure: OnFailure,
     ) -> Result<bool, ControlError> {
         let FormaPlanInput { desired, cascade, rows, .. } = input;
-        let reached = self.reached(plan, rows, cascade).await?;
+        let reached = self.new_dependents(plan, rows, cascade).await?;
         let mut found = Diagnostics::default();
         let mut known = Rows::new();
         for Dependent { row, goes } in &reached {
             let Some(key) = self.stacks.key_of_stack(desired, &row.stack).await? else {
-                found.push(of_a_formation(row));
+                found.push(formation_dependent_error(row));
                 continue;
             };
             let resource = self.stacks.following(&desired.project, row, &mut known).await?;
-            let stack = stack_in(desired, &row.stack, key, on_failure);
+            let stack = find_or_add_stack(desired, &row.stack, key, on_failure);
             if *goes {
                 cascade.going.insert(row.id.clone());
                 continue;
             }
             let Some(resource) = resource else {
-                found.push(unsettled(row));
+                found.push(unknown_outcome_error(row));
                 continue;
             };
             stack.resources.push(resource);
@@ -117,7 +117,7 @@ impl FormaPlanner {
     }
 
     /// The rows that refer to a replaced or deleted resource and are not yet in the plan or the cascade.
-    async fn reached(
+    async fn new_dependents(
         &self,
         plan: &Plan,
         rows: &[Row],
@@ -274,7 +274,7 @@ pub(crate) fn demand_asked_for(cascaded: &[CascadedChange], cascade: bool) -> Re
         return Ok(());
     }
     let listed: Vec<Json> = cascaded.iter().map(CascadedChange::to_json).collect();
-    let message = format!("{} Change them too with --on-dependents cascade.", told(cascaded));
+    let message = format!("{} Change them too with --on-dependents cascade.", summary(cascaded));
     Err(ControlError::new(WireCode::StillReferenced, message)
         .with_meta(serde_json::json!({ "dependents": listed })))
 }
@@ -284,13 +284,13 @@ pub(super) fn warning(cascaded: &[CascadedChange]) -> Option<Diagnostic> {
     if cascaded.is_empty() {
         return None;
     }
-    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), told(cascaded));
+    let warning = Diagnostic::warning(DiagnosticCode::DependentNotDeclared, Path::root(), summary(cascaded));
     let mut warning = warning.hint("applying this requires `--on-dependents cascade`");
     warning.notes = cascaded.iter().map(CascadedChange::in_words).collect();
     Some(warning)
 }
 
-fn told(cascaded: &[CascadedChange]) -> String {
+fn summary(cascaded: &[CascadedChange]) -> String {
     let named: Vec<String> = cascaded.iter().take(10).map(CascadedChange::in_words).collect();
     let more = if cascaded.len() > named.len() { ", …" } else { "" };
     format!(
@@ -313,7 +313,7 @@ impl CascadedChange {
 }
 
 /// The desired stack with this id. If it is missing, it is added as an empty patch.
-fn stack_in<'d>(
+fn find_or_add_stack<'d>(
     desired: &'d mut Desired,
     id: &StackId,
     key: StackKey,
@@ -336,7 +336,7 @@ fn stack_in<'d>(
     &mut desired.stacks[at]
 }
 
-fn of_a_formation(row: &Row) -> Diagnostic {
+fn formation_dependent_error(row: &Row) -> Diagnostic {
     let message = format!(
         "`{}` in the formation `{}` refers to a resource that is being replaced or deleted, and cannot be \
          updated without its template",
@@ -346,7 +346,7 @@ fn of_a_formation(row: &Row) -> Diagnostic {
         .hint("deploy the formation without that reference first")
 }
 
-fn unsettled(row: &Row) -> Diagnostic {
+fn unknown_outcome_error(row: &Row) -> Diagnostic {
     let message = format!(
         "`{}` refers to a resource that is being replaced, and has an earlier call whose outcome is unknown",
         row.label

@@ -73,7 +73,7 @@ impl RowFilter<'_> {
 }
 
 impl DestroySelector {
-    fn understood(&self) -> Result<RowFilter<'_>, ControlError> {
+    fn row_filter(&self) -> Result<RowFilter<'_>, ControlError> {
         match self {
             Self::Declared(forma) => {
                 let resources = forma.resources.iter();
@@ -120,7 +120,7 @@ struct DestroySet {
 
 impl DestroySet {
     fn of(request: &DestroyForma, all: &[(String, Vec<Row>)]) -> Result<Self, ControlError> {
-        let wanted = request.what.understood()?;
+        let wanted = request.what.row_filter()?;
         let live = || {
             let rows = all.iter().flat_map(|(label, rows)| rows.iter().map(move |row| (label, row)));
             rows.filter(|(_, row)| row.is_live())
@@ -229,11 +229,11 @@ impl Formae {
                         |rows: &[Row]| rows.iter().any(|row| row.is_live() && !doomed.contains(&row.id));
                     let remains =
                         |label: &str| all.iter().any(|(other, rows)| other == label && has_more(rows));
-                    self.stacks.policies_gone(&project, forma, remains).await?
+                    self.stacks.policy_deletions(&project, forma, remains).await?
                 }
                 DestroySelector::Found(_) | DestroySelector::Stack(_) => RecordChanges::default(),
             };
-            let mut prepared = self.planner.teardown(&project, &all, &doomed).await?;
+            let mut prepared = self.planner.plan_destroy(&project, &all, &doomed).await?;
             warnings
                 .extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
             prepared.warnings.extend(warnings);
@@ -301,7 +301,7 @@ impl FormaStacks {
 
 impl FormaPlanner {
     /// Plans the deletion of the `doomed` rows.
-    pub(super) async fn teardown(
+    pub(super) async fn plan_destroy(
         &self,
         project: &ProjectId,
         all: &[(String, Vec<Row>)],

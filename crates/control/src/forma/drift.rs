@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 impl FormaPlanner {
     /// The drift that a plan would overwrite. Drift is left out if the plan does not change the object, or keeps the
     /// drifted property's live value: the forma already agrees with it.
-    pub(super) fn drift_under(
+    pub(super) fn overwritten_drift(
         &self,
         plan: &Plan,
         rows: &[Row],
@@ -34,7 +34,10 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// `OPERATION_IN_PROGRESS` if it still runs, `PLAN_OUTDATED` if it has ended.
-    pub(super) async fn demand_no_rival(&self, made: &PreparedForma) -> Result<(), ControlError> {
+    pub(super) async fn demand_no_concurrent_operation(
+        &self,
+        made: &PreparedForma,
+    ) -> Result<(), ControlError> {
         if made.drift.is_empty() {
             return Ok(());
         }
@@ -65,7 +68,7 @@ impl FormaPlanner {
         if let DriftFound::Changed(changes) = &mut drift.found
             && (replacing.is_some() || steps.iter().all(|step| step.action == Action::Update))
         {
-            changes.retain(|change| steps.iter().any(|step| !self.says(step, row, seen, change)));
+            changes.retain(|change| steps.iter().any(|step| !self.keeps_live_value(step, row, seen, change)));
             if changes.is_empty() {
                 return None;
             }
@@ -74,7 +77,7 @@ impl FormaPlanner {
     }
 
     /// Whether a step keeps a drifted property's live value. False if that cannot be determined, as for a secret.
-    fn says(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
+    fn keeps_live_value(&self, step: &Step, row: &Row, seen: &Observation, change: &DriftChange) -> bool {
         let Some(after) = &step.after else { return false };
         let Some(declared) = after.at(&change.path) else {
             return change.is.as_ref().is_none_or(Json::is_null);
@@ -110,7 +113,7 @@ pub(super) fn demand_no_drift(forma: &Forma, prepared: &PreparedForma) -> Result
     let mut found = Diagnostics::default();
     for drift in drift {
         let at = declared_at(forma, &prepared.prepared.plan, &prepared.prepared.rows, drift);
-        for (path, message) in told(drift) {
+        for (path, message) in drift_messages(drift) {
             let path = path.map_or_else(|| at.clone(), |path| at.key("Properties").join(path));
             let place = forma.source_map.place(&path);
             let error = Diagnostic::error(DiagnosticCode::Drifted, path, message).at(place);
@@ -136,10 +139,10 @@ fn declared_at(forma: &Forma, plan: &Plan, rows: &[Row], drift: &ResourceDrift) 
 }
 
 /// The messages for an object's drift, each with its property's path if it has one.
-fn told(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
+fn drift_messages(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
     let label = &drift.logical_id;
     match &drift.found {
-        DriftFound::Changed(changes) => changes.iter().map(|change| of_change(label, change)).collect(),
+        DriftFound::Changed(changes) => changes.iter().map(|change| change_message(label, change)).collect(),
         DriftFound::Gone => vec![(None, format!("`{label}` was deleted since it was last applied"))],
         DriftFound::Unreadable(why) => {
             vec![(
@@ -150,7 +153,10 @@ fn told(drift: &ResourceDrift) -> Vec<(Option<&Path>, String)> {
     }
 }
 
-fn of_change<'d>(label: &str, DriftChange { path, was, is }: &'d DriftChange) -> (Option<&'d Path>, String) {
+fn change_message<'d>(
+    label: &str,
+    DriftChange { path, was, is }: &'d DriftChange,
+) -> (Option<&'d Path>, String) {
     let (was, is) = (in_words(was.as_ref()), in_words(is.as_ref()));
     (Some(path), format!("`{label}.{path}` was changed since it was last applied: {was} → {is}"))
 }

@@ -26,7 +26,7 @@ pub(crate) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
     let ends = policies.iter().filter(|policy| policy["Type"] == "ttl").filter_map(|policy| {
         let at = match (policy["TTLSeconds"].as_u64(), policy["ExpiresAt"].as_str()) {
             (Some(seconds), _) => created_at.plus(seconds.saturating_mul(1000)),
-            (None, Some(text)) => moment(text)?,
+            (None, Some(text)) => parse_expiry_time(text)?,
             (None, None) => return None,
         };
         Some(Expiry { at, cascade: policy["OnDependents"] == "cascade" })
@@ -35,7 +35,7 @@ pub(crate) fn end(policies: &[&Json], created_at: Timestamp) -> Option<Expiry> {
     ends.min_by_key(|end| (end.at, end.cascade))
 }
 
-fn moment(text: &str) -> Option<Timestamp> {
+fn parse_expiry_time(text: &str) -> Option<Timestamp> {
     let millis = text.parse::<jiff::Timestamp>().ok()?.as_millisecond();
     (millis >= EARLIEST).then_some(Timestamp(millis))
 }

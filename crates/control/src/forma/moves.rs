@@ -12,7 +12,7 @@ use formwork_model::{
 use std::collections::BTreeSet;
 
 /// The most creates per plan that are checked for an object that another stack manages. Each costs a query.
-const MOST_CHECKED: usize = 100;
+const MAX_CHECKED: usize = 100;
 
 impl FormaPlanner {
     /// Records the allowed moves in `input`. A row may leave a stack that has no resources in the forma only if the
@@ -67,7 +67,7 @@ impl FormaPlanner {
     pub(super) async fn managed_elsewhere(&self, plan: &Plan) -> Result<Vec<Diagnostic>, ControlError> {
         let creates = plan.steps.iter().filter(|step| step.action == Action::Create);
         let named: Vec<_> =
-            creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MOST_CHECKED).collect();
+            creates.filter_map(|step| Some((step, chosen_id(plan, step)?))).take(MAX_CHECKED).collect();
         let mut warnings = Vec::new();
         for (step, native_id) in named {
             for owner in self.deployer.owners(&step.type_name, &native_id).await? {

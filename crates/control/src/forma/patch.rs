@@ -47,7 +47,9 @@ impl FormaPlanner {
                 let Some(row) = row else { continue };
                 let before = expression(&self.stacks.properties_of(&desired.project, row, &mut known).await?);
                 for name in self.fill_in(resource, row, &before, observed.get(&row.id)) {
-                    warnings.push(kept_by_hand(resource, &name).at(desired.source_map.place(&resource.path)));
+                    warnings.push(
+                        kept_drift_warning(resource, &name).at(desired.source_map.place(&resource.path)),
+                    );
                 }
             }
         }
@@ -96,7 +98,7 @@ fn changed(row: &Row, seen: Option<&Observation>, key: &Segment) -> Option<Json>
         .then(|| now.map_or(Some(Json::Null), Stored::into_plain))?
 }
 
-fn kept_by_hand(resource: &ResourceDesired, name: &str) -> Diagnostic {
+fn kept_drift_warning(resource: &ResourceDesired, name: &str) -> Diagnostic {
     let message = format!(
         "`{}.{name}` was changed out of band; this patch keeps the change, so it no longer counts as drift",
         resource.label

@@ -126,13 +126,14 @@ impl Formae {
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<PlannedForma, ControlError>> {
         Box::pin(async move {
-            let (project, PreparedForma { prepared, drift, .. }) = self.forma_to_show(p, request).await?;
+            let (project, PreparedForma { prepared, drift, .. }) =
+                self.authorise_and_plan(p, request).await?;
             self.planner.shown(p, &project, &prepared, drift).await
         })
     }
 
     /// Checks the permission to plan each stack, then plans.
-    pub(super) async fn forma_to_show(
+    pub(super) async fn authorise_and_plan(
         &self,
         p: &Principal,
         request: &ApplyForma,
@@ -214,7 +215,7 @@ impl FormaPlanner {
         let replacements = self.replacements(&request.forma, &targets)?;
         mark(&mut desired, &replacements);
         super::secret_settings::seal(&mut desired, &request.forma, &targets);
-        self.demand_sound(&request.forma, &desired, &targets)?;
+        self.demand_valid(&request.forma, &desired, &targets)?;
         if self.leaves_targets_alone(&desired, targets) {
             desired.stacks.retain(|stack| !is_target_stack(&stack.id));
         }
@@ -256,7 +257,7 @@ impl FormaPlanner {
         let mut prepared = self.deployer.prepare(planning, rows, observed).await?;
         kept.extend(self.managed_elsewhere(&prepared.plan).await?);
         kept.extend(self.deployer.check_redirection(&prepared, request.origin.on_redirection()).await?);
-        let drift = self.drift_under(&prepared.plan, &prepared.rows, &prepared.observed);
+        let drift = self.overwritten_drift(&prepared.plan, &prepared.rows, &prepared.observed);
         let cascaded = self.cascaded(&prepared.plan, &named).await?;
         let foreign = self.stacks.check_reached_stacks(request, &prepared.plan, &cascaded).await?;
         // Avoid duplicates: a patch already has warnings for the stacks that it names.

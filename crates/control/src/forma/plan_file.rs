@@ -93,7 +93,7 @@ impl Formae {
         request: &'a ApplyForma,
     ) -> BoxFuture<'a, Result<(PlannedForma, String), ControlError>> {
         Box::pin(async move {
-            let (project, made) = self.forma_to_show(p, request).await?;
+            let (project, made) = self.authorise_and_plan(p, request).await?;
             demand_asked_for(&made.cascaded, request.cascade)?;
             self.deployer.demand_hash(&made.prepared, request.plan_hash).await?;
             if request.mode == Mode::Reconcile && !request.force {
@@ -102,13 +102,13 @@ impl Formae {
             let PreparedForma { prepared, records, drift, .. } = made;
             let stacks = self.stacks.stacks_labelled(&project, &labels_of(&prepared.plan)).await?;
             let owners = Owners::of(&request.origin, NamedStack::docs(&stacks)?);
-            let text = self.sealed(request, &project, &prepared, records, owners)?;
+            let text = self.encode_plan_file(request, &project, &prepared, records, owners)?;
             let planned = self.planner.shown(p, &project, &prepared, drift).await?;
             Ok((planned, text))
         })
     }
 
-    fn sealed(
+    fn encode_plan_file(
         &self,
         request: &ApplyForma,
         project: &ProjectId,
@@ -139,7 +139,8 @@ impl Formae {
             owners,
         };
         let mut document = serde_json::to_value(public).map_err(|_| unwritable())?;
-        let seal = |under: &Json, slot: &str, value: &[u8]| self.key.seal(&bound(under, slot), value);
+        let seal =
+            |under: &Json, slot: &str, value: &[u8]| self.key.seal(&associated_data(under, slot), value);
         let slots = prepared.secrets.iter().map(|(slot, secret)| {
             (slot.clone(), seal(&document, slot.as_str(), secret.expose().to_string().as_bytes()))
         });
@@ -164,7 +165,7 @@ impl Formae {
         decisions: &'a Decisions,
     ) -> BoxFuture<'a, Result<AppliedForma, ControlError>> {
         Box::pin(async move {
-            let PlanFile { public, secrets, rest } = self.opened(&request.text)?;
+            let PlanFile { public, secrets, rest } = self.decode_plan_file(&request.text)?;
             if let Some(named) = request.project_id.filter(|named| *named != public.project_id) {
                 let message =
                     format!("The plan belongs to the project '{}', not to '{named}'.", public.project_id);
@@ -192,7 +193,7 @@ impl Formae {
             for stack in &rest.stacks {
                 rows.extend(self.reader.rows(stack).await?);
             }
-            demand_unmoved(&public.plan, &rest.used, &rows)?;
+            demand_rows_unchanged(&public.plan, &rest.used, &rows)?;
             let observed = rest.observed.into_iter().map(|seen| (seen.row().clone(), seen)).collect();
             let PublicPart { plan, plan_hash: hash, .. } = public;
             let prepared =
@@ -213,7 +214,7 @@ impl Formae {
         })
     }
 
-    fn opened(&self, text: &str) -> Result<PlanFile, ControlError> {
+    fn decode_plan_file(&self, text: &str) -> Result<PlanFile, ControlError> {
         let refused = |why: &str| ControlError::validation(format!("The plan file can't be used: {why}."));
         let mut document: Json = read_stored(text).map_err(|_| refused("it is not a Formwork plan"))?;
         let format = document[MARK].as_u64();
@@ -234,13 +235,16 @@ impl Formae {
         // Remove the parts in reverse order of writing, since each is bound to the document without it.
         let rest = document.as_object_mut().and_then(|members| members.shift_remove(REST));
         let rest: Sealed = serde_json::from_value(rest.unwrap_or_default()).map_err(|_| edited())?;
-        let rest = self.key.open_own(&bound(&document, REST), &rest).map_err(|_| edited())?;
+        let rest = self.key.open_own(&associated_data(&document, REST), &rest).map_err(|_| edited())?;
         let slots = document.as_object_mut().and_then(|members| members.shift_remove(SLOTS));
         let slots: Vec<(SlotId, Sealed)> =
             serde_json::from_value(slots.unwrap_or_default()).map_err(|_| edited())?;
         let mut secrets = SecretSlots::new();
         for (slot, sealed) in &slots {
-            let opened = self.key.open_own(&bound(&document, slot.as_str()), sealed).map_err(|_| edited())?;
+            let opened = self
+                .key
+                .open_own(&associated_data(&document, slot.as_str()), sealed)
+                .map_err(|_| edited())?;
             let secret = serde_json::from_slice(opened.expose()).map_err(|_| edited())?;
             secrets.insert(slot.clone(), Secret::new(secret));
         }
@@ -263,7 +267,7 @@ fn unwritable() -> ControlError {
 }
 
 /// The associated data of an encrypted part: the digest of the file as written before it, and the part's name.
-fn bound(before: &Json, place: &str) -> Vec<u8> {
+fn associated_data(before: &Json, place: &str) -> Vec<u8> {
     format!("plan-file:{}:{place}", sha256_hex(&canonical_bytes(before))).into_bytes()
 }
 
@@ -289,7 +293,7 @@ fn used(plan: &Plan, rows: &[Row]) -> BTreeMap<RowId, u64> {
 }
 
 /// Rejects a plan if a row that it changes or uses has changed since planning.
-fn demand_unmoved(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
+fn demand_rows_unchanged(plan: &Plan, used: &BTreeMap<RowId, u64>, rows: &[Row]) -> Result<(), ControlError> {
     let states = |stack: &StackId| {
         let of_stack = rows.iter().filter(|row| row.stack == *stack);
         let state =

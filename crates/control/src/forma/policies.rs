@@ -95,7 +95,7 @@ impl FormaStacks {
     ///
     /// # Errors
     /// Store errors.
-    pub(super) async fn policies_gone(
+    pub(super) async fn policy_deletions(
         &self,
         project: &ProjectId,
         forma: &Forma,

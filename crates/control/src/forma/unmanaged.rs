@@ -21,7 +21,7 @@ use std::collections::BTreeSet;
 const FOUND: &str = "forma_found";
 
 /// The maximum number of records that one query lists.
-const MOST: usize = 1_000_000;
+const MAX_RECORDS: usize = 1_000_000;
 
 /// The stored record of an unmanaged object that discovery found.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -47,7 +47,7 @@ impl FormaPlanner {
     ) -> Result<PlanOutput, ControlError> {
         let first = self.consulted_plan(p, input).await;
         let created = first.as_ref().map_or_else(|_| without_rows(input), |planning| created(&planning.plan));
-        if !self.adopt_found(p, input, &created).await? {
+        if !self.adopt_discovered(p, input, &created).await? {
             return first;
         }
         self.complete_patch(input).await?;
@@ -59,7 +59,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// Store errors.
-    async fn adopt_found(
+    async fn adopt_discovered(
         &self,
         p: &Principal,
         input: &mut FormaPlanInput,
@@ -67,14 +67,14 @@ impl FormaPlanner {
     ) -> Result<bool, ControlError> {
         let desired = &mut input.desired;
         let project = desired.project.clone();
-        if created.is_empty() || !self.stacks.has_found(&project).await? {
+        if created.is_empty() || !self.stacks.has_discoveries(&project).await? {
             return Ok(false);
         }
         let mut scopes = Scopes::new(&self.deployer, ScopeSource::Plugins);
         for stack in &mut desired.stacks {
             for resource in &mut stack.resources {
                 if created.contains(&(stack.id.clone(), resource.type_name.clone(), resource.label.clone())) {
-                    resource.import = self.stacks.found_as(&project, resource, &mut scopes).await?;
+                    resource.import = self.stacks.discovered_id(&project, resource, &mut scopes).await?;
                     resource.handling.found = resource.import.is_some();
                 }
             }
@@ -111,13 +111,13 @@ impl FormaStacks {
     }
 
     /// Whether the project has any records.
-    async fn has_found(&self, project: &ProjectId) -> Result<bool, ControlError> {
+    async fn has_discoveries(&self, project: &ProjectId) -> Result<bool, ControlError> {
         let query = ListQuery { limit: 1, ..records(project, None) };
         Ok(self.reader.objects(&query).await?.total > 0)
     }
 
     /// The id of the unmanaged object that a declaration names, if discovery found one.
-    async fn found_as(
+    async fn discovered_id(
         &self,
         project: &ProjectId,
         resource: &ResourceDesired,
@@ -193,7 +193,7 @@ pub(crate) fn found_id(
 pub(crate) fn records(project: &ProjectId, target: Option<&str>) -> ListQuery {
     let type_name = FOUND.to_owned();
     let projects = vec![project.clone()];
-    ListQuery { type_name, projects, linked: target.map(at_target), limit: MOST, offset: 0 }
+    ListQuery { type_name, projects, linked: target.map(at_target), limit: MAX_RECORDS, offset: 0 }
 }
 
 /// The writes that delete the records of a target.

@@ -41,7 +41,7 @@ impl Formae {
                 on_failure: OnFailure::Continue,
                 catalog: &*self.catalog,
             };
-            self.planner.demand_sound(forma, &desired(forma, &request), &targets)
+            self.planner.demand_valid(forma, &desired(forma, &request), &targets)
         })
     }
 }
@@ -52,7 +52,7 @@ impl FormaPlanner {
     ///
     /// # Errors
     /// Every problem, with its source location.
-    pub(super) fn demand_sound(
+    pub(super) fn demand_valid(
         &self,
         forma: &Forma,
         desired: &Desired,
@@ -66,7 +66,7 @@ impl FormaPlanner {
                 found.push(problem.at(place));
             }
         }
-        let problems = against_rules(desired, &namespaces(forma, targets), &*self.catalog);
+        let problems = rule_violations(desired, &namespaces(forma, targets), &*self.catalog);
         found.extend(problems.iter().map(|it| it.clone().at(forma.source_map.place(&it.path))));
         found.extend(forma.masks());
         found.extend(declared_twice(desired, &*self.catalog));
@@ -117,7 +117,7 @@ fn namespaces<'a>(forma: &'a Forma, targets: &'a [Row]) -> BTreeMap<&'a str, Str
 }
 
 /// Checks resources against the rules of their types, as for a template.
-fn against_rules(
+fn rule_violations(
     desired: &Desired,
     namespaces: &BTreeMap<&str, String>,
     catalog: &dyn Catalog,
@@ -179,11 +179,11 @@ fn misplaced(
 /// closest shape.
 fn misconfigured(target: &Target, shapes: &[ConfigShape]) -> Vec<Diagnostic> {
     let Some(members) = target.config.members() else { return Vec::new() };
-    let problems = shapes.iter().map(|shape| unlike(target, &members, shape));
+    let problems = shapes.iter().map(|shape| shape_mismatches(target, &members, shape));
     problems.min_by_key(Vec::len).unwrap_or_default()
 }
 
-fn unlike(target: &Target, members: &[(Arc<str>, Expr)], shape: &ConfigShape) -> Vec<Diagnostic> {
+fn shape_mismatches(target: &Target, members: &[(Arc<str>, Expr)], shape: &ConfigShape) -> Vec<Diagnostic> {
     let ConfigShape(keys) = shape;
     let at = target.path.key("Config");
     let names = || keys.iter().map(|(name, _)| &**name);

@@ -123,7 +123,7 @@ impl Formations {
             key: &self.key,
             incomplete: false,
         });
-        let output = planning.map_err(|found| refused(existing, &rows, &found))?;
+        let output = planning.map_err(|found| unplannable_deletion(existing, &rows, &found))?;
         self.deployer.prepare(output, rows, BTreeMap::new()).await
     }
 
@@ -174,7 +174,7 @@ impl Formations {
 }
 
 /// The error for a destroy that cannot be planned. It lists the undeletable resources like blockers.
-fn refused(record: &FormationRecord, rows: &[Row], found: &Diagnostics) -> ControlError {
+fn unplannable_deletion(record: &FormationRecord, rows: &[Row], found: &Diagnostics) -> ControlError {
     let failures: Vec<Json> = found
         .errors()
         .map(|error| {

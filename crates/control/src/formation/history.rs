@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 /// How many revisions of a formation are kept.
-const MOST: u64 = 100;
+const MAX_REVISIONS: u64 = 100;
 
 /// The object type of revisions.
 const TYPE: &str = "formation_revision";
@@ -81,7 +81,7 @@ pub(crate) fn keep_revision(
         keys: Vec::new(),
         links: Vec::new(),
     });
-    let outlived = doc.revision.checked_sub(MOST).filter(|number| *number > 0);
+    let outlived = doc.revision.checked_sub(MAX_REVISIONS).filter(|number| *number > 0);
     let forget = outlived.map(|number| ObjectWrite::Delete { id: object_id(id, number) });
     std::iter::once(insert).chain(forget).collect()
 }
@@ -93,7 +93,7 @@ pub(crate) fn forget_revisions(doc: &FormationDoc, id: &StackId) -> Vec<ObjectWr
 
 /// The numbers of the revisions that are kept.
 fn kept(doc: &FormationDoc) -> std::ops::RangeInclusive<u64> {
-    doc.revision.saturating_sub(MOST) + 1..=doc.revision
+    doc.revision.saturating_sub(MAX_REVISIONS) + 1..=doc.revision
 }
 
 /// The id of a revision. It cannot collide, since no other object's id has a slash.

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The maximum total size of the cached templates, measured as they are stored.
-const MOST_BYTES: usize = 32 << 20;
+const MAX_BYTES: usize = 32 << 20;
 /// The maximum number of cached templates.
-const MOST: usize = 10_000;
+const MAX_ENTRIES: usize = 10_000;
 
 /// Masked templates by formation, each for one version of its record. Nothing else invalidates an
 /// entry: the types, and so the properties that they mark as credentials, are fixed for the life of
@@ -51,7 +51,7 @@ impl MaskedTemplates {
     /// Caches a template in place of any other version, and evicts the oldest entries if the cache
     /// is full. `bytes` is its stored size.
     pub(super) fn put(&self, id: &StackId, version: u64, readable: &Arc<MaskedTemplate>, bytes: usize) {
-        if bytes > MOST_BYTES {
+        if bytes > MAX_BYTES {
             return;
         }
         let mut remembered = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -59,7 +59,7 @@ impl MaskedTemplates {
         remembered.bytes += bytes;
         remembered.order.push_back((id.clone(), version));
         remembered.by_formation.insert(id.clone(), Entry { version, readable: Arc::clone(readable), bytes });
-        while remembered.bytes > MOST_BYTES || remembered.order.len() > MOST {
+        while remembered.bytes > MAX_BYTES || remembered.order.len() > MAX_ENTRIES {
             let Some((oldest, version)) = remembered.order.pop_front() else { break };
             if remembered.by_formation.get(&oldest).is_some_and(|entry| entry.version == version) {
                 remembered.forget(&oldest);
@@ -100,17 +100,17 @@ mod tests {
         let masked = MaskedTemplates::default();
         let id = |number: usize| StackId::from(format!("form_{number}").as_str());
         for number in 0..3 {
-            masked.put(&id(number), 1, &template("large"), MOST_BYTES / 2);
+            masked.put(&id(number), 1, &template("large"), MAX_BYTES / 2);
         }
         let kept: Vec<_> = (0..3).map(|number| masked.get(&id(number), 1).is_some()).collect();
         assert_eq!(kept, [false, true, true]);
-        masked.put(&id(9), 1, &template("too large"), MOST_BYTES + 1);
+        masked.put(&id(9), 1, &template("too large"), MAX_BYTES + 1);
         assert_eq!(masked.get(&id(9), 1), None);
-        for version in 0..3 * MOST as u64 {
+        for version in 0..3 * MAX_ENTRIES as u64 {
             masked.put(&id(7), version, &template("small"), 1);
         }
         let remembered = masked.0.lock().unwrap();
-        assert!(remembered.order.len() <= MOST);
+        assert!(remembered.order.len() <= MAX_ENTRIES);
         assert_eq!((remembered.by_formation.len(), remembered.bytes), (1, 1));
     }
 }

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// The placeholder id of a formation that does not exist yet. Plans are deterministic, so the real id is
 /// substituted only when the plan is applied.
-pub(crate) const UNBORN: &str = "form_new";
+pub(crate) const PLACEHOLDER_ID: &str = "form_new";
 
 /// The placeholder name of a new formation, so that its plan can be approved before the name is chosen.
 pub(crate) const UNNAMED: &str = "new";
@@ -104,7 +104,7 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_and(p, request, Purpose::Preview).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Preview).await })
     }
 
     /// Plans a deploy, and rejects missing parameters as the deploy would.
@@ -116,7 +116,7 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_and(p, request, Purpose::Approve).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Approve).await })
     }
 
     /// Plans a deploy and saves the plan, so that it can be shown and applied by its hash.
@@ -128,10 +128,10 @@ impl Formations {
         p: &'a Principal,
         request: PlanFormation,
     ) -> BoxFuture<'a, Result<PlannedFormation, ControlError>> {
-        Box::pin(async move { self.plan_and(p, request, Purpose::Save).await })
+        Box::pin(async move { self.plan_for_purpose(p, request, Purpose::Save).await })
     }
 
-    async fn plan_and(
+    async fn plan_for_purpose(
         &self,
         p: &Principal,
         request: PlanFormation,
@@ -172,7 +172,7 @@ impl Formations {
         let unauthorized =
             self.deployer.plan_permissions(p, &project, &prepared, &nothing_decided).await?.denied;
         let PreparedPlan { plan, hash, secrets, mut warnings, .. } = prepared;
-        warnings.extend(self.without_a_model(&project, &plan).await?);
+        warnings.extend(self.missing_model_warnings(&project, &plan).await?);
         // This warning belongs to validation. A plan either has the parameter or reports it as missing.
         warnings.retain(|warning| warning.code != DiagnosticCode::ParameterWithoutDefault);
         if purpose == Purpose::Save {
@@ -184,7 +184,7 @@ impl Formations {
                 template: checked.template.raw(),
                 resolved_parameters: resolved_parameters(&checked.template, &supplied),
             };
-            self.keep(kept).await?;
+            self.store_plan(kept).await?;
         }
         Ok(PlannedFormation { plan, hash, changes, warnings, unauthorized })
     }
@@ -201,7 +201,7 @@ impl Formations {
         checked: &mut CheckedTemplate,
         plan_input: &FormationPlanInput<'_>,
     ) -> Result<PreparedPlan, ControlError> {
-        let stack = plan_input.existing.map_or_else(|| UNBORN.into(), |record| record.id.clone());
+        let stack = plan_input.existing.map_or_else(|| PLACEHOLDER_ID.into(), |record| record.id.clone());
         let key = StackKey::new(plan_input.project.clone(), plan_input.name);
         let mut desired =
             self.templates.lower(checked, plan_input.supplied, stack.clone(), key, plan_input.strict)?;
@@ -300,14 +300,14 @@ fn consultation(plan_input: &FormationPlanInput<'_>) -> crate::deploy::Consultat
 
 /// Replaces the placeholder id and name in the plan of a new formation with the real ones.
 pub(crate) fn rebind(plan: &mut Plan, stack: &StackId, key: &StackKey) {
-    for planned in plan.stacks.iter_mut().filter(|planned| planned.id.as_str() == UNBORN) {
+    for planned in plan.stacks.iter_mut().filter(|planned| planned.id.as_str() == PLACEHOLDER_ID) {
         planned.id = stack.clone();
         planned.key = key.clone();
     }
-    for step in plan.steps.iter_mut().filter(|step| step.stack.as_str() == UNBORN) {
+    for step in plan.steps.iter_mut().filter(|step| step.stack.as_str() == PLACEHOLDER_ID) {
         step.stack = stack.clone();
     }
-    for base in plan.bases.iter_mut().filter(|base| base.stack.as_str() == UNBORN) {
+    for base in plan.bases.iter_mut().filter(|base| base.stack.as_str() == PLACEHOLDER_ID) {
         base.stack = stack.clone();
     }
 }

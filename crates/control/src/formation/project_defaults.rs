@@ -10,7 +10,7 @@ use formwork_platform::Platform;
 
 impl Formations {
     /// Warnings for the steps that would fail because the project has no default model route.
-    pub(crate) async fn without_a_model(
+    pub(crate) async fn missing_model_warnings(
         &self,
         project: &ProjectId,
         plan: &Plan,
@@ -37,9 +37,10 @@ impl Formations {
 }
 
 /// Warnings for the resources that inherit the default model route of their project.
-pub(crate) fn taken_from_the_project(desired: &Desired) -> Vec<Diagnostic> {
+pub(crate) fn inherited_model_warnings(desired: &Desired) -> Vec<Diagnostic> {
     let resources = desired.stacks.iter().flat_map(|stack| &stack.resources);
-    let inheriting = resources.filter(|resource| names_none(&resource.type_name, &resource.properties));
+    let inheriting =
+        resources.filter(|resource| lacks_model_binding(&resource.type_name, &resource.properties));
     let taken = inheriting.map(|resource| {
         let message = format!(
             "'{}' names no {}: it inherits the default model route of its project, which must have one",
@@ -64,14 +65,14 @@ fn will_inherit(step: &Step) -> bool {
         names.iter().any(|name| after.at(&Path::of([*name])).is_some())
     };
     match step.action {
-        Action::Create | Action::Replace => names_none(&step.type_name, after),
-        Action::Update => names_none(&step.type_name, after) && clears(after),
+        Action::Create | Action::Replace => lacks_model_binding(&step.type_name, after),
+        Action::Update => lacks_model_binding(&step.type_name, after) && clears(after),
         _ => false,
     }
 }
 
 /// Whether the type uses a model and the properties set none of its model bindings.
-fn names_none<L: Clone>(type_name: &TypeName, properties: &Tree<L>) -> bool {
+fn lacks_model_binding<L: Clone>(type_name: &TypeName, properties: &Tree<L>) -> bool {
     let names = Platform::model_bindings(type_name);
     let is_named = |name: &&str| {
         let value = properties.at(&Path::of([*name]));

@@ -54,10 +54,10 @@ impl Formations {
                 AccessRequest::global("formations:PurgeSecretOutputs", Srn::any_global(FORMATION_SRN_TYPE));
             if dry_run {
                 access::demand(p, &question)?;
-                return Ok(Purge { dry_run, formations: self.exposing().await? });
+                return Ok(Purge { dry_run, formations: self.formations_to_purge().await? });
             }
             let permit = self.authoriser.permit(p, &question, "").await?;
-            let formations = self.exposing().await?;
+            let formations = self.formations_to_purge().await?;
             let doomed: Vec<_> = formations.iter().filter(|formation| !formation.busy).cloned().collect();
             let detail: Vec<Json> = doomed
                 .iter()
@@ -78,7 +78,7 @@ impl Formations {
     }
 
     /// The formations whose outputs hold credentials.
-    async fn exposing(&self) -> Result<Vec<PurgedFormation>, ControlError> {
+    async fn formations_to_purge(&self) -> Result<Vec<PurgedFormation>, ControlError> {
         let mut found = Vec::new();
         for offset in (0..).step_by(BATCH) {
             let query = ListQuery {

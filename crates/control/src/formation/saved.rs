@@ -2,7 +2,7 @@
 
 use super::Formations;
 use super::deploy::Deploy;
-use super::plan::{UNBORN, rebind};
+use super::plan::{PLACEHOLDER_ID, rebind};
 use super::record::{
     FormationDoc, FormationRecord, FormationStatus, PendingDeploy, open_template, seal_template,
 };
@@ -35,7 +35,7 @@ pub struct SavedPlanView {
 
 /// The inputs for applying a saved plan, other than the plan and its secrets.
 #[derive(Debug, Serialize, Deserialize)]
-struct Request {
+struct ApplyInputs {
     formation: Option<StackId>,
     /// The digest of the formation's template at planning time. A later deploy may change only
     /// outputs or metadata, which no row reflects, and applying the plan would lose that change.
@@ -58,10 +58,10 @@ pub(crate) struct SavePlan<'a> {
 
 impl Formations {
     /// Saves a plan.
-    pub(crate) async fn keep(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
+    pub(crate) async fn store_plan(&self, kept: SavePlan<'_>) -> Result<(), ControlError> {
         let SavePlan { hash, secrets, plan, existing, template, resolved_parameters } = kept;
-        let owner = existing.map_or_else(|| StackId::from(UNBORN), |record| record.id.clone());
-        let request = Request {
+        let owner = existing.map_or_else(|| StackId::from(PLACEHOLDER_ID), |record| record.id.clone());
+        let request = ApplyInputs {
             formation: existing.map(|record| record.id.clone()),
             base: existing.map(|record| self.template_digest(record)).transpose()?,
             template: seal_template(&self.key, &owner, template),
@@ -81,7 +81,7 @@ impl Formations {
         Ok(self.store.save_plan(saved).await?)
     }
 
-    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<(SavedPlan, Request), ControlError> {
+    async fn saved(&self, p: &Principal, hash: PlanHash) -> Result<(SavedPlan, ApplyInputs), ControlError> {
         let missing = || ControlError::not_found("Plan", &hash.to_string());
         let saved = self.reader.saved_plan(&hash).await?.filter(|saved| access::sees(p, &saved.project));
         let saved = saved.ok_or_else(missing)?;
@@ -182,7 +182,7 @@ impl Formations {
         &self,
         p: &Principal,
         saved: &SavedPlan,
-        request: &Request,
+        request: &ApplyInputs,
         name: Option<&str>,
     ) -> Result<Permit, ControlError> {
         match &request.formation {
@@ -200,7 +200,7 @@ impl Formations {
         &self,
         p: &Principal,
         stack: StackId,
-        request: Request,
+        request: ApplyInputs,
         operation: &OperationId,
     ) -> Result<Destination, ControlError> {
         let existing = self.formation_records.get(p, &stack).await?;
@@ -227,7 +227,7 @@ impl Formations {
     fn onto_new(
         &self,
         saved: &SavedPlan,
-        request: Request,
+        request: ApplyInputs,
         name: Option<&str>,
         operation: &OperationId,
         plan: &mut Plan,
@@ -240,7 +240,7 @@ impl Formations {
         let stack = StackId::from(ids::mint("form"));
         rebind(plan, &stack, &StackKey::new(saved.project.clone(), name));
         // The template was bound to the placeholder id, so encrypt it again for the real one.
-        let template = open_template(&self.key, &UNBORN.into(), &request.template)?;
+        let template = open_template(&self.key, &PLACEHOLDER_ID.into(), &request.template)?;
         let template = seal_template(&self.key, &stack, &template);
         let kind = OperationKind::Create;
         let pending = pending(operation, kind, template, request.resolved_parameters);

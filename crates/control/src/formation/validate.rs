@@ -1,9 +1,9 @@
 //! Validates a template without deploying it, and reports all diagnostics at once.
 
 use super::Templates;
-use super::plan::{UNBORN, UNNAMED};
+use super::plan::{PLACEHOLDER_ID, UNNAMED};
 use super::prepare::CheckedTemplate;
-use super::project_defaults::taken_from_the_project;
+use super::project_defaults::inherited_model_warnings;
 use crate::access::stacks::FORMATION_SRN_TYPE;
 use crate::input::supplied;
 use crate::{ControlError, Parameters, Principal, TemplateInput};
@@ -12,7 +12,7 @@ use formwork_model::{Catalog as _, Diagnostic, DiagnosticCode, Diagnostics, Path
 use futures_util::future::BoxFuture;
 
 /// The actions that each allow a caller's validation to call handlers.
-const VALIDATING: [&str; 4] = [
+const HANDLER_ACTIONS: [&str; 4] = [
     "formations:ValidateFormation",
     "formations:PlanFormation",
     "formations:CreateFormation",
@@ -96,14 +96,14 @@ impl Templates {
         }
         let is_template = template.is_some();
         if let (false, Some(template)) = (found.has_errors(), template) {
-            self.ask_about(p, template, &supplied, providers, &mut found).await?;
+            self.check_lowered(p, template, &supplied, providers, &mut found).await?;
         }
         Ok(Validation { valid: is_template && !found.has_errors(), found })
     }
 
     /// Lowers a template that is valid so far, which checks it with the parameter values, then
     /// calls the handlers.
-    async fn ask_about(
+    async fn check_lowered(
         &self,
         p: &Principal,
         template: Template,
@@ -113,14 +113,14 @@ impl Templates {
     ) -> Result<(), ControlError> {
         let mut checked = CheckedTemplate { template, warnings: Vec::new() };
         let key = StackKey::new("".into(), UNNAMED);
-        let desired = match self.lower(&mut checked, supplied, UNBORN.into(), key, false) {
+        let desired = match self.lower(&mut checked, supplied, PLACEHOLDER_ID.into(), key, false) {
             Ok(desired) => desired,
             Err(error) => {
                 found.extend(error.diagnostics);
                 return Ok(());
             }
         };
-        found.extend(taken_from_the_project(&desired));
+        found.extend(inherited_model_warnings(&desired));
         if providers == Providers::NotAsked {
             return Ok(());
         }
@@ -139,7 +139,7 @@ impl Templates {
 
     /// Whether the principal may validate, plan or deploy formations in any project.
     async fn may_call_handlers(&self, p: &Principal) -> Result<bool, ControlError> {
-        for action in VALIDATING {
+        for action in HANDLER_ACTIONS {
             let reach = self.authoriser.reach(p, p.scope.as_ref(), action, FORMATION_SRN_TYPE).await?;
             if reach.is_none_or(|projects| !projects.is_empty()) {
                 return Ok(true);

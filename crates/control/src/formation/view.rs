@@ -52,7 +52,7 @@ pub struct FormationView {
 
 /// Filters the rows to show. A row that never had an object explains why a deploy failed or which steps it did
 /// not reach, and is irrelevant once a deploy has succeeded.
-fn worth_showing(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
+fn rows_to_show(mut rows: Vec<Row>, status: FormationStatus) -> Vec<Row> {
     if matches!(status, FormationStatus::Creating | FormationStatus::Updating | FormationStatus::Failed) {
         return rows;
     }
@@ -218,9 +218,9 @@ impl FormationViews {
     }
 
     fn view(&self, record: FormationRecord, rows: Option<Vec<Row>>) -> Result<FormationView, ControlError> {
-        let readable = self.readable_of(&record)?;
+        let readable = self.cached_masked_template(&record)?;
         let FormationRecord { id, project, doc, created_at, updated_at, .. } = record;
-        let rows = rows.map(|rows| worth_showing(rows, doc.status));
+        let rows = rows.map(|rows| rows_to_show(rows, doc.status));
         Ok(FormationView {
             id,
             project_id: project,
@@ -239,11 +239,11 @@ impl FormationViews {
         })
     }
 
-    fn readable_of(&self, record: &FormationRecord) -> Result<Arc<MaskedTemplate>, ControlError> {
+    fn cached_masked_template(&self, record: &FormationRecord) -> Result<Arc<MaskedTemplate>, ControlError> {
         if let Some(readable) = self.masked_templates.get(&record.id, record.version) {
             return Ok(readable);
         }
-        let (template, found) = self.readable(record.template(&self.key)?);
+        let (template, found) = self.check_and_mask(record.template(&self.key)?);
         let outputs = record.doc.outputs.as_ref();
         let credentials = outputs.map(|outputs| credential_outputs(&found, outputs)).unwrap_or_default();
         let readable = Arc::new(MaskedTemplate { template: Arc::new(template), credentials });
@@ -255,11 +255,11 @@ impl FormationViews {
     /// A stored template with its declared credentials masked. One that no longer parses, since
     /// rules may have become stricter, is not shown at all rather than shown unmasked.
     pub(crate) fn masked(&self, template: Json) -> Json {
-        self.readable(template).0
+        self.check_and_mask(template).0
     }
 
     /// A stored template with its declared credentials masked, and its diagnostics.
-    fn readable(&self, template: Json) -> (Json, Diagnostics) {
+    fn check_and_mask(&self, template: Json) -> (Json, Diagnostics) {
         let (template, found) = self.templates.check_template(&TemplateInput::Json(template));
         let masked = template.map_or(Json::Null, |template| template.credentials_masked(&*self.catalog));
         (masked, found)

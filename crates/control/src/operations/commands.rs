@@ -268,8 +268,8 @@ impl Operations {
     ) -> BoxFuture<'a, Result<Vec<OperationId>, ControlError>> {
         Box::pin(async move {
             let running = match which {
-                CancelSelector::One(id) => self.running_one(p, id).await?,
-                CancelSelector::Found(asked) => self.running_of(p, asked).await?,
+                CancelSelector::One(id) => self.running_by_id(p, id).await?,
+                CancelSelector::Found(asked) => self.running_by_query(p, asked).await?,
             };
             let mut canceled = Vec::new();
             for record in running {
@@ -280,7 +280,7 @@ impl Operations {
         })
     }
 
-    async fn running_one(
+    async fn running_by_id(
         &self,
         p: &Principal,
         id: &OperationId,
@@ -294,7 +294,7 @@ impl Operations {
         Ok(vec![record])
     }
 
-    async fn running_of(
+    async fn running_by_query(
         &self,
         p: &Principal,
         asked: &CommandQuery,

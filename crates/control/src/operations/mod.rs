@@ -26,7 +26,7 @@ use std::time::Duration;
 /// The interval for polling an operation that runs in another process.
 const POLL: Duration = Duration::from_millis(200);
 /// The most events an operation's view carries.
-const MOST_EVENTS: usize = 1_000_000;
+const MAX_EVENTS: usize = 1_000_000;
 
 /// An operation with its events and plan.
 #[derive(Clone, Debug)]
@@ -160,7 +160,7 @@ impl Operations {
         Box::pin(async move {
             let record = self.record(p, id).await?;
             let mut permits = Vec::new();
-            for question in about(&record, Intent::Start) {
+            for question in access_requests(&record, Intent::Start) {
                 permits.push(self.authoriser.permit(p, &question, id.as_str()).await?);
             }
             if record.status.is_final() {
@@ -193,7 +193,7 @@ pub(crate) async fn operation_view(
     reader: &dyn Reader,
     record: OperationRecord,
 ) -> Result<OperationView, ControlError> {
-    let events = reader.events(&record.id, 0, MOST_EVENTS).await?;
+    let events = reader.events(&record.id, 0, MAX_EVENTS).await?;
     let plan = reader.plan_outline(&record.id).await?;
     let formation = record.stacks.first().cloned().unwrap_or_else(|| "".into());
     Ok(OperationView { record, events, plan, formation })
@@ -201,7 +201,7 @@ pub(crate) async fn operation_view(
 
 /// Whether a principal may follow an operation: it started it, could have started it, or may read its stacks.
 pub(crate) fn follows(p: &Principal, record: &OperationRecord) -> bool {
-    let may = |asked| about(record, asked).iter().all(|question| access::may(p, question));
+    let may = |asked| access_requests(record, asked).iter().all(|question| access::may(p, question));
     access::sees(p, &record.project) && (p.actor == record.actor || may(Intent::Follow) || may(Intent::Start))
 }
 
@@ -227,7 +227,7 @@ pub(crate) fn starting(kind: OperationKind) -> &'static str {
 }
 
 /// The access requests for an operation's formation, or for each of its stacks. All must be allowed.
-fn about(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
+fn access_requests(record: &OperationRecord, asked: Intent) -> Vec<AccessRequest<'_>> {
     if is_of_formae(record) {
         let action = match (asked, record.kind) {
             (Intent::Follow, _) => "stacks:ListStacks",
