@@ -113,7 +113,11 @@ impl From<ControlError> for Error {
         if error.code == WireCode::InternalError {
             return Self::internal(formwork_http::with_causes(&error)).transient(true);
         }
-        Self { meta: error.meta.unwrap_or_default(), ..Self::wire(error.code, error.message) }
+        let mut meta = error.meta.unwrap_or_default();
+        if let Some(precise) = error.registered.filter(|_| meta.is_null() || meta.is_object()) {
+            meta["precise_code"] = precise.as_str().into();
+        }
+        Self { meta, ..Self::wire(error.code, error.message) }
     }
 }
 

@@ -94,9 +94,13 @@ fn print_refusal(error: &ApiError, map: &SourceMap) {
         let heading = "error".style(Styles::new().error);
         say(format_args!(
             "{heading}: {}: {}",
-            text::lines(error.body.shown_code()),
+            text::lines(&error.body.code),
             text::lines(&error.body.message)
         ));
+        // Scripts search the line above for the code, so a precise one gets a line of its own.
+        if error.body.shown_code() != error.body.code {
+            say(format_args!("  explain: formwork explain {}", text::lines(error.body.shown_code())));
+        }
     }
     for dependent in &meta.dependents {
         say(format_args!(

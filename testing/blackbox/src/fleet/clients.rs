@@ -25,15 +25,8 @@ forma {
 "#;
 
 /// The words of the errors that a kill or a restart may cause.
-const EXPECTED: [&str; 7] = [
-    "cannot connect to",
-    "the connection to",
-    "OPERATION_IN_PROGRESS",
-    "TOO_MANY_OPERATIONS",
-    "REQUEST_TIMEOUT",
-    "STATE_UNAVAILABLE",
-    "PLAN_OUTDATED",
-];
+const EXPECTED: [&str; 5] =
+    ["cannot connect to", "the connection to", "OPERATION_IN_PROGRESS", "REQUEST_TIMEOUT", "PLAN_OUTDATED"];
 
 /// A client, and how far it is.
 #[derive(Debug, Default)]
