@@ -46,20 +46,29 @@ fn rsa_key(call: &Call) -> Result<PrivateKey, CallError> {
 }
 
 macro_rules! elliptic {
-    ($curve:ident) => {{
-        use $curve::elliptic_curve::rand_core::OsRng;
-        use $curve::pkcs8::{EncodePublicKey as _, LineEnding};
-        let private = $curve::SecretKey::random(&mut OsRng);
+    ($library:ident::$curve:ident) => {{
+        use $library::elliptic_curve::rand_core::OsRng;
+        use $library::elliptic_curve::sec1::ToEncodedPoint as _;
+        use $library::elliptic_curve::zeroize::Zeroizing;
+        use $library::pkcs8::{AssociatedOid as _, EncodePublicKey as _, LineEnding, SecretDocument};
+        let private = $library::SecretKey::random(&mut OsRng);
         let public = private.public_key();
-        (pem(private.to_sec1_pem(LineEnding::LF))?, failed(public.to_public_key_pem(LineEnding::LF))?)
+        // The library's own `to_sec1_pem` leaves out the curve, without which OpenSSL cannot read the key.
+        let document = failed(SecretDocument::encode_msg(&sec1::EcPrivateKey {
+            private_key: &Zeroizing::new(private.to_bytes()),
+            parameters: Some(sec1::EcParameters::NamedCurve($library::$curve::OID)),
+            public_key: Some(public.to_encoded_point(false).as_bytes()),
+        }))?;
+        let private = pem(document.to_pem("EC PRIVATE KEY", LineEnding::LF))?;
+        (private, failed(public.to_public_key_pem(LineEnding::LF))?)
     }};
 }
 
 fn elliptic_key(curve: &str) -> Result<(String, String), CallError> {
     Ok(match curve {
-        "256" => elliptic!(p256),
-        "384" => elliptic!(p384),
-        "521" => elliptic!(p521),
+        "256" => elliptic!(p256::NistP256),
+        "384" => elliptic!(p384::NistP384),
+        "521" => elliptic!(p521::NistP521),
         other => {
             return Err(CallError::Argument {
                 name: "params",
@@ -118,6 +127,16 @@ mod tests {
         let (private, public) = drawn("encoding=sec1&params=521");
         let private = p521::SecretKey::from_sec1_pem(&private).unwrap();
         assert_eq!(p521::PublicKey::from_public_key_pem(&public).unwrap(), private.public_key());
+    }
+
+    #[test]
+    fn an_elliptic_private_key_names_its_curve() {
+        for (bits, curve) in [(256, "1.2.840.10045.3.1.7"), (384, "1.3.132.0.34"), (521, "1.3.132.0.35")] {
+            let (private, _) = drawn(&format!("encoding=sec1&params={bits}"));
+            let (_, document) = p256::pkcs8::SecretDocument::from_pem(&private).unwrap();
+            let key: sec1::EcPrivateKey<'_> = document.decode_msg().unwrap();
+            assert_eq!(key.parameters.unwrap().named_curve().unwrap().to_string(), curve);
+        }
     }
 
     #[test]
