@@ -44,6 +44,11 @@ pub(crate) fn fitted(text: &str, most: usize) -> String {
 /// Escapes the characters in JSON text that a terminal would act on; JSON itself escapes only those below U+0020. JSON
 /// is ASCII outside its strings, so each such character is inside one, where an escape is valid.
 pub(crate) fn json(text: String) -> String {
+    escape_in_json(text, |letter| letter >= ' ' && is_invisible(letter))
+}
+
+/// Escapes the chosen characters in JSON text. Each must be one that can occur only in a string.
+pub(crate) fn escape_in_json(text: String, needs_escape: fn(char) -> bool) -> String {
     if !text.chars().any(needs_escape) {
         return text;
     }
@@ -58,11 +63,6 @@ pub(crate) fn json(text: String) -> String {
         }
     }
     safe
-}
-
-/// Whether a character is invisible, and JSON does not escape it by itself.
-fn needs_escape(letter: char) -> bool {
-    letter >= ' ' && is_invisible(letter)
 }
 
 /// Quotes a string as one shell word, if necessary.

@@ -91,13 +91,22 @@ fn parse(text: &str) -> Option<Value> {
     formwork_formation::parse("", text.as_bytes(), &Limits::default()).ok().map(|document| document.value)
 }
 
+/// The canonical text of a JSON template. It must not change between releases, or `fmt --check` would fail on files that
+/// passed; so it escapes a fixed list of characters, and not every invisible one.
+fn format_json(value: &Value) -> String {
+    crate::ui::text::escape_in_json(
+        format!("{value:#}\n"),
+        |letter| matches!(letter, '\u{7f}'..='\u{9f}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}'),
+    )
+}
+
 /// Formats a YAML or JSON file, and prints its name if it differed. Returns whether it did.
 fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
     let name = path.display().to_string();
     let text = files::text(path)?;
     let value = parse(&text).ok_or_else(|| unreadable(&name, text.as_bytes()))?;
     let is_json = serde_json::from_str::<serde::de::IgnoredAny>(&text).is_ok();
-    let formatted = if is_json { json::pretty(&value) + "\n" } else { yaml::format(&text) };
+    let formatted = if is_json { format_json(&value) } else { yaml::format(&text) };
     if formatted == text {
         return Ok(false);
     }
@@ -112,4 +121,14 @@ fn format_template(path: &Path, check: bool) -> Result<bool, CommandError> {
     }
     json::print_text(&format!("{}\n", clean(&name)))?;
     Ok(true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn json_keeps_a_soft_hyphen_and_escapes_a_mark_of_direction() {
+        assert_eq!(format_json(&"a\u{ad}\u{200b}\u{202e}".into()), "\"a\u{ad}\u{200b}\\u202e\"\n");
+    }
 }
