@@ -136,7 +136,10 @@ async fn discover(cloud: Arc<ScriptedPlugin>, types: &[&str], managed: &[(&str, 
         labels: BTreeMap::new(),
         managed: managed.iter().map(|(kind, id)| ((*kind).into(), (*id).into())).collect::<BTreeSet<_>>(),
     };
-    engine(&world, cloud).discover(request).await
+    let found = engine(&world, cloud.clone()).discover(request).await;
+    let writes = [Operation::Create, Operation::Update, Operation::Delete].map(|write| cloud.calls(write));
+    assert_eq!(writes, [0; 3], "discovery changes nothing");
+    found
 }
 
 fn labels(found: &Discoveries) -> Vec<&str> {
