@@ -118,6 +118,7 @@ fn imports_and_re_exports_are_both_noticed() {
     let source = |path: &str, text: &str| Source { path: path.to_owned(), text: text.to_owned() };
     let sources = [
         source("lib.rs", "pub use formation::{Deploy, Purge};"),
+        source("formation/a.rs", ""),
         source("forma/b.rs", "use crate::formation::Record;\nuse crate::{Control, Deploy};"),
         source("objects/d.rs", "use crate::formation::Record;"),
     ];
